@@ -112,7 +112,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.MemcachedDB, "memcached-db", d.MemcachedDB, "Redis database `N` (0 to 15) that holds the keys of memcached clients. Choose one that --evict bounds. Use the same value on every server")
 	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep this value below your clients' read timeout, because a client that times out first may send a write twice")
 	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. To let commands wait for a failover to finish, set this flag to 4.5s, but only if your clients' own timeout is longer than that")
-	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
+	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all (FLUSHDB is always allowed in a database with an allkeys --evict policy)")
 	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the dashboard, metrics, health checks and profiles; \"off\" disables this listener")
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
 	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "disable encryption and authentication, even if other machines can reach this server")

@@ -11,6 +11,7 @@ import (
 
 const (
 	errBitAt       Error = "ERR bit offset is not an integer or out of range"
+	errBitTooFar   Error = errBitAt + ValueLimitHint
 	errBit         Error = "ERR bit is not an integer or out of range"
 	errBitArgument Error = "ERR The bit argument must be 1 or 0."
 
@@ -75,7 +76,7 @@ func (v *Value) growToBit(at int64) error {
 		return err
 	}
 	if at/8 >= int64(v.backing.Sizes.Most) {
-		return errBitAt
+		return errBitTooFar
 	}
 	if size := int(at/8 + 1); size > len(v.bytes) {
 		v.extend(size)

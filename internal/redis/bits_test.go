@@ -97,9 +97,9 @@ func TestBitsBeyondTheLimit(t *testing.T) {
 	d := newDB(t)
 	d.sizes = collection.SizesFor(1024)
 	d.steps(
-		[2]string{"setbit k 8192 1", "-" + string(errBitAt)},
-		[2]string{"bitfield k set u8 0 1 set u8 8185 1", "-" + string(errBitAt)},
-		[2]string{"bitfield k incrby i64 4294967295 1", "-" + string(errBitAt)},
+		[2]string{"setbit k 8192 1", "-" + string(errBitTooFar)},
+		[2]string{"bitfield k set u8 0 1 set u8 8185 1", "-" + string(errBitTooFar)},
+		[2]string{"bitfield k incrby i64 4294967295 1", "-" + string(errBitTooFar)},
 		[2]string{"exists k", ":0"},
 		[2]string{"bitfield k set u8 8184 1", "*1 :0"},
 		[2]string{"strlen k", ":1024"},

@@ -49,6 +49,10 @@ type Command struct {
 	// ParseQuery parses a read-only command that needs all of its keys at once. It gets all arguments.
 	ParseQuery func(args [][]byte) (keys [][]byte, do Query, err error)
 
+	// Cache is optional beside ParseQuery. After the query has succeeded on a single key, Cache may store the result in
+	// the value. Skipping it never changes a later result of the query, so it runs only if the client may write the key.
+	Cache func(v *Value)
+
 	// ParseBlocking is set if the command may wait. It gets the arguments from Keys.First on. Inside MULTI and scripts
 	// such a command does not wait, and ParseKey or ParseTxn applies.
 	ParseBlocking func(args [][]byte) (*Blocking, error)
@@ -64,9 +68,12 @@ type Command struct {
 	stores    bool      // see Stores
 }
 
-// Commands returns the commands on strings, keys, hashes, lists, sets, sorted sets and streams.
+// Commands returns the commands on strings, keys, hashes, lists, sets, sorted sets, streams and HyperLogLogs.
 func Commands() []Command {
-	return slices.Concat(stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands, moveCommands, storeCommands, streamCommands)
+	return slices.Concat(
+		stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands,
+		moveCommands, storeCommands, streamCommands, hyperLogLogCommands,
+	)
 }
 
 // KeySpec gives the positions of a command's keys among its arguments, as COMMAND reports them. A negative Last counts
@@ -186,7 +193,7 @@ func (c *Command) KeysIn(args [][]byte) (keys [][]byte) {
 		}
 	case c.Flags&MovableKeys != 0 && c.ParseTxn != nil:
 		keys, _, _ = c.ParseTxn(args)
-	case c.ParseQuery != nil:
+	case c.Flags&MovableKeys != 0 && c.ParseQuery != nil:
 		keys, _, _ = countedKeys(c.Name, args[1:])
 	case c.numKeysAt > 0:
 		keys, _, _ = countedKeys(c.Name, args[c.numKeysAt:])

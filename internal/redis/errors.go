@@ -6,7 +6,7 @@ import (
 )
 
 // Error is an error reply: an upper-case prefix that programs test for, followed by a message. Where Redis has the same
-// error, the text is identical.
+// error, the text starts with Redis's.
 type Error string
 
 func (f Error) Error() string { return string(f) }
@@ -22,8 +22,11 @@ const (
 	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {jobs} and {jobs}:working; a name without braces has no tag. To use any keys together, select a single-shard database (16 to 31) or connect to the --resp-single port"
 	ErrNoKey         Error = "ERR no such key"
 	ErrReplyTooLarge Error = "ERR the reply would be too large; request less data at a time"
-	ErrStringTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+	ErrStringTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)" + ValueLimitHint
 )
+
+// ValueLimitHint ends the errors about the size of a value. Redis's own texts name another setting, or none.
+const ValueLimitHint = "; the size of a value is limited by chordd --max-value-bytes"
 
 // WrongArity returns the error for a command with the wrong number of arguments.
 func WrongArity(name string) Error {

@@ -59,15 +59,7 @@ func (r *Replay) Do(args [][]byte, most int) ([]byte, error) {
 // returns [ErrTooLarge] if a string would grow beyond the limit most.
 func (r *Replay) Apply(args [][]byte, most int) ([]byte, error) {
 	reply, err := r.do(args, most, 0)
-	if errors.Is(err, errBitAt) {
-		if bytes.EqualFold(args[0], []byte("bitfield")) { // Redis logs only valid offsets
-			return nil, ErrTooLarge
-		}
-		if at, ok := ParseInt(args[2]); ok && at/8 >= int64(most) {
-			return nil, ErrTooLarge
-		}
-	}
-	if errors.Is(err, ErrStringTooLong) || r.v.form == node.Plain && r.v.size > most {
+	if errors.Is(err, errBitTooFar) || errors.Is(err, ErrStringTooLong) || r.v.form == node.Plain && r.v.size > most {
 		return nil, ErrTooLarge
 	}
 	return reply, err

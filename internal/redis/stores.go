@@ -22,7 +22,7 @@ var storeCommands = []Command{
 
 const joinSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]"
 
-// Stores reports whether the command is BITOP, SUNIONSTORE or one of its relatives. Its ParseTxn returns the
+// Stores reports whether the command is BITOP, PFMERGE, SUNIONSTORE or one of its relatives. Its ParseTxn returns the
 // destination and then the sources, which it only reads.
 func (c *Command) Stores() bool { return c.stores }
 

@@ -135,7 +135,7 @@ func TestChannels(t *testing.T) {
 func TestLargeMessages(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := open(t, doortest.New(t), Config{})()
-		const large = "-ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+		const large = "-ERR string exceeds maximum allowed size (proto-max-bulk-len); the size of a value is limited by chordd --max-value-bytes"
 		name := strings.Repeat("c", maxChannel+1)
 		c.say("publish "+name+" x", "-"+string(errChannel))
 		c.say("spublish "+name+" x", "-"+string(errChannel))

@@ -145,7 +145,7 @@ func mayWorkSeparately(err error) bool {
 	case door.Full, door.Invalid, door.Denied, door.TooMuch, door.Broken:
 		return !errors.Is(err, quota.ErrExhausted)
 	case 0:
-		causes := []error{errLargeProgram, node.ErrApart, program.ErrInvalidKey, program.ErrPanic}
+		causes := []error{errLargeProgram, errOldOwner, node.ErrApart, program.ErrInvalidKey, program.ErrPanic}
 		return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 	}
 	return false
@@ -211,6 +211,7 @@ func (x *dispatch) accept(g *group, r node.Result, err error) bool {
 		g.acks = int(r.Acks)
 		x.replyBytes.Add(int64(len(r.Value)))
 	}
+	g.explainOldOwner()
 	return g.err == nil
 }
 
@@ -231,6 +232,8 @@ func (x *dispatch) retry(g *group) {
 	}()
 	for {
 		switch err := g.err; {
+		case g.onlyCaches(): // a read must not fail because the store is full, or report an unknown outcome
+			g.forbidWrites()
 		case errors.Is(err, node.ErrUnknown):
 			return
 		case errors.Is(err, program.ErrNoSource) && !g.withSources:

@@ -23,7 +23,7 @@ type Config struct {
 	Keys       *door.Keys    // access to the ring; required
 	Channels   *channels.Bus // if nil, subscribers receive only messages published on this server
 	MaxValue   int           // the size limit for a value, in bytes
-	AllowFlush bool          // enables FLUSHDB and FLUSHALL
+	AllowFlush bool          // enables FLUSHALL, and FLUSHDB in databases without an allkeys eviction policy
 	Version    string        // the server version that INFO reports
 	Ring       Ring          // the topology for Redis Cluster clients; if nil, only this server is reported
 

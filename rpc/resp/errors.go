@@ -63,6 +63,9 @@ func failureOf(err error) redis.Error {
 	if is == door.Invalid {
 		// What precedes the reason names servers and internal operations.
 		if _, reason, ok := strings.Cut(err.Error(), node.ErrInvalid.Error()+": "); ok {
+			if strings.HasPrefix(reason, "the value ") && strings.Contains(reason, "but the limit is") {
+				reason += redis.ValueLimitHint
+			}
 			return redis.Error("ERR " + reason)
 		}
 	}

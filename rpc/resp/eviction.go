@@ -1,5 +1,14 @@
 package resp
 
+import "strings"
+
+// evictsAnyKey reports whether the selected database is a cache, in which no key is guaranteed to stay. That is never
+// the case while the servers disagree on whether the database is bounded.
+func (s *session) evictsAnyKey() bool {
+	b, bounded := s.door.keys.Bound(s.db)
+	return bounded && strings.HasPrefix(b.Policy, "allkeys-")
+}
+
 // eviction returns what INFO reports as used_memory, maxmemory, maxmemory_policy and evicted_keys. If the selected
 // database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns.
 func (s *session) eviction() (used, limit int64, policy string, evicted int64) {

@@ -23,7 +23,7 @@ func TestPage(t *testing.T) {
 			all = append(all, &cmd.sub[i])
 		}
 	}
-	groups := []string{"string", "hash", "list", "set", "sorted-set", "bitmap", "generic", "pubsub", "transactions", "scripting", "connection", "server", "cluster"}
+	groups := []string{"string", "hash", "list", "set", "sorted-set", "bitmap", "hyperloglog", "generic", "pubsub", "transactions", "scripting", "connection", "server", "cluster"}
 	slices.SortFunc(all, func(a, b *command) int {
 		return cmp.Or(cmp.Compare(slices.Index(groups, a.Group), slices.Index(groups, b.Group)), cmp.Compare(a.Name, b.Name))
 	})

@@ -46,6 +46,19 @@ func (g *group) add(s *session, st *step, key []byte) {
 	g.program.Steps, g.keys = append(g.program.Steps, part), append(g.keys, key)
 }
 
+// onlyCaches reports whether the program may write, but only through [redis.Command.Cache].
+func (g *group) onlyCaches() bool {
+	return g.mayWrite && !slices.ContainsFunc(g.steps, func(st *step) bool { return !st.readOnly() && st.cmd.Cache == nil })
+}
+
+// forbidWrites makes the program read-only.
+func (g *group) forbidWrites() {
+	g.mayWrite = false
+	for i := range g.program.Steps {
+		g.program.Steps[i].ReadOnly = true
+	}
+}
+
 // keyUse summarizes the steps on one key, or on a hash tag whose steps must be in one program.
 type keyUse struct {
 	reads, writes int

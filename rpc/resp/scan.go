@@ -47,7 +47,7 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "flushdb", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: redis.Write, Group: "server", Since: "1.0.0",
-			Differs: "requires `chordd --allow-flush`; keys that are written during the flush may survive",
+			Differs: "requires `chordd --allow-flush`, unless the database has an `allkeys` [eviction policy](eviction.md#policies); keys that are written during the flush may survive",
 		},
 		serve: flush,
 	},
@@ -287,7 +287,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		s.Fail(redis.ErrSyntax)
 		return
 	}
-	if !s.door.cfg.AllowFlush {
+	if !s.door.cfg.AllowFlush && (name == "FLUSHALL" || !s.evictsAnyKey()) {
 		s.Fail(redis.Error("ERR " + name + " is disabled; start the server with --allow-flush to enable it"))
 		return
 	}

@@ -173,9 +173,11 @@ func TestReplies(t *testing.T) {
 			{"memory usage k", ":102"},
 		},
 		{
-			{"setbit k 8388608 1", "-ERR bit offset is not an integer or out of range"},
-			{"setrange k 1048576 x", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)"},
+			{"setbit k 8388608 1", "-ERR bit offset is not an integer or out of range; the size of a value is limited by chordd --max-value-bytes"},
+			{"bitfield k set u8 8388601 1", "-ERR bit offset is not an integer or out of range; the size of a value is limited by chordd --max-value-bytes"},
+			{"setrange k 1048576 x", "-ERR string exceeds maximum allowed size (proto-max-bulk-len); the size of a value is limited by chordd --max-value-bytes"},
 			{"setbit k 8388607 1", ":0"},
+			{"append k x", "-ERR the value would have 1048577 bytes, but the limit is 1048576; the size of a value is limited by chordd --max-value-bytes"},
 			{"strlen k", ":1048576"},
 			{"watch k", "+OK"},
 			{"set k x", "+OK"},

@@ -24,10 +24,12 @@ var snapshotDatabases = []int{0, 1, 15}
 // releasedStream is the stream on which the tests run XNACK. In a ring, it has one more consumer, with an empty name.
 const releasedStream = "released"
 
-// snapshotCommands add streams and bit commands to those in logged. X stands for a stream, and I for an entry's ID.
+// snapshotCommands add streams, bit commands and HyperLogLogs to those in logged. X stands for a stream, I for an
+// entry's ID, and P for a HyperLogLog.
 var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xadd X I E E n N|xadd X I E E|xadd X maxlen 20 I E E|xadd timed * E E|xdel X I
 xgroup create X N 0 mkstream|xreadgroup group N E count 2 streams X >|xreadgroup group N E noack streams X >|xack X N I|xgroup createconsumer X N E
-xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1`, "\n", "|"), "|"), logged...)
+xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1
+pfadd P E E|pfadd P I I I|pfmerge P P P|expire P 100000|del P`, "\n", "|"), "|"), logged...)
 
 // newerCommands are logged in a form that a ring does not serve. A server that is too old refuses them. H stands for a
 // hash, R for a reference policy, and Y for a stream whose pending entries may be released.
@@ -55,6 +57,7 @@ func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int, commands []st
 	words := map[string]func() any{
 		"K": func() any { return fmt.Sprint("key", r.IntN(60)) },
 		"X": func() any { return fmt.Sprint("stream", r.IntN(10)) },
+		"P": func() any { return fmt.Sprint("sketch", r.IntN(5)) },
 		"Y": func() any { return releasedStream },
 		"H": func() any { return fmt.Sprint("hash", r.IntN(5)) },
 		"R": func() any { return []string{"keepref", "delref", "acked"}[r.IntN(3)] },

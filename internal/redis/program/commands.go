@@ -131,13 +131,25 @@ func (b *batch) command(w *redis.Reply, cmd *redis.Command, args [][]byte) error
 		if err != nil {
 			return err
 		}
-		return query(values, w)
+		if err := query(values, w); err != nil {
+			return err
+		}
+		if cmd.Cache != nil && len(values) == 1 && b.mayWrite(values[0]) {
+			cmd.Cache(values[0])
+		}
+		return nil
 	case cmd.ParseBlocking != nil:
 		return b.popFirst(w, cmd, args)
 	case cmd.SingleKey():
 		return b.part(w, cmd, args[cmd.Keys.First:])
 	}
 	return b.eachKey(w, cmd, args)
+}
+
+// mayWrite reports whether the current step is allowed to modify a value.
+func (b *batch) mayWrite(v *redis.Value) bool {
+	x := &b.current
+	return !x.step.ReadOnly && (x.rights == nil || x.rights.AllowWrite(v.Key()) == nil)
 }
 
 // part runs a command's ParseKey on the arguments for one key.

@@ -71,7 +71,7 @@ type Step struct {
 	// Source is the text of a script. It may be nil, in which case the program fails with [ErrNoSource] unless the
 	// owner has the script in its cache.
 	Source   []byte
-	ReadOnly bool   // the script may not call commands that write
+	ReadOnly bool   // a script may not call commands that write, and no command runs its [redis.Command.Cache]
 	Seed     uint32 // seeds the script's math.random
 
 	// Ticket identifies the blocked client of an Attempt or a Check to [Config.Turn]. It may be empty.

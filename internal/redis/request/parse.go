@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
 )
@@ -22,7 +23,7 @@ type protocolError string
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
 // ErrTooLarge is the error for a command that was skipped because an argument, or the whole command, is too large.
-var ErrTooLarge = errors.New("string exceeds maximum allowed size (proto-max-bulk-len)")
+var ErrTooLarge = errors.New(strings.TrimPrefix(string(redis.ErrStringTooLong), "ERR "))
 
 // Parser splits a client's input into commands. It remembers its position in an incomplete command, so that it does not
 // parse the same bytes again for every packet.

@@ -65,11 +65,11 @@ func TestParser(t *testing.T) {
 		{"*1\r\n$5\r\n123456\n", `["12345"]`}, // the two bytes behind an argument are not looked at
 		{
 			"*3\r\n$3\r\nSET\r\n$101\r\n" + strings.Repeat("x", 101) + "\r\n$1\r\nv\r\nPING\r\n",
-			`(string exceeds maximum allowed size (proto-max-bulk-len))["PING"]`,
+			`(string exceeds maximum allowed size (proto-max-bulk-len); the size of a value is limited by chordd --max-value-bytes)["PING"]`,
 		},
 		{
 			"*2\r\n$101\r\n" + strings.Repeat("x", 101) + "\r\n$101\r\n" + strings.Repeat("x", 101) + "\r\nPING\r\n",
-			`(string exceeds maximum allowed size (proto-max-bulk-len))["PING"]`,
+			`(string exceeds maximum allowed size (proto-max-bulk-len); the size of a value is limited by chordd --max-value-bytes)["PING"]`,
 		},
 		{"*2000\r\n" + strings.Repeat("$1\r\nx\r\n", 2000), "[" + strings.Repeat(`"x" `, 1999) + `"x"]`},
 		{strings.Repeat("x", maxLine+1), "(Protocol error: too big inline request)"},

@@ -41,7 +41,6 @@ var redisTypes = func() map[string]redisType {
 		{redisType{form: node.Stream, makes: true}, "XADD"},
 		{redisType{form: node.Stream}, "XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID XDELEX XACKDEL XNACK XCFGSET XIDMPRECORD"},
 		{redisType{form: node.Stream, makes: true, keyIndex: 1}, "XGROUP"},
-		{redisType{kind: hyperLogLog, makes: true}, "PFADD PFMERGE"},
 		{redisType{kind: "array", makes: true}, "ARSET ARMSET ARINSERT ARRING ARSEEK ARDEL ARDELRANGE"},
 	} {
 		for name := range strings.FieldsSeq(t.commands) {
@@ -50,9 +49,6 @@ var redisTypes = func() map[string]redisType {
 	}
 	return types
 }()
-
-// hyperLogLog is a string in truth, which the ring takes if the file has it whole.
-const hyperLogLog = "hyperloglog"
 
 // tooLarge is behind the type of a collection that is more than MaxCollection.
 const tooLarge = " of more than 256 MiB"
@@ -92,8 +88,6 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 		made.Form, made.kind = t.form, t.kind
 		return c.put(c.db, made), nil
 	case k.err != nil:
-	case t.kind == hyperLogLog && k.Form == node.Plain && k.kind == "":
-		k.kind = hyperLogLog
 	case k.Form != t.form || k.Form == node.Plain && k.kind != t.kind:
 		return nil, fmt.Errorf("%s %s: the key already holds a %s, possibly because the file mixes several databases", name, QuoteKey(key), k.typeName())
 	}
@@ -103,7 +97,7 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 // vanished reports whether a logged command for another type proves that a collection that is left out no longer
 // exists. The import cannot tell when such a collection loses its last element.
 func (c *redisCommands) vanished(k *redisKey, t redisType) bool {
-	return c.o.completeLog && k.kind != "" && k.kind != hyperLogLog && (k.Form != t.form || k.Form == node.Plain && k.kind != t.kind)
+	return c.o.completeLog && k.kind != "" && (k.Form != t.form || k.Form == node.Plain && k.kind != t.kind)
 }
 
 // change carries out a command on a collection.

@@ -25,7 +25,7 @@ func isTimeOption(word string) bool {
 // it varies.
 var stringEdits = map[string]int{
 	"APPEND": 2, "SETRANGE": 3, "SETBIT": 3, "INCR": 1, "DECR": 1, "INCRBY": 2, "DECRBY": 2, "INCRBYFLOAT": 2,
-	"BITFIELD": 0,
+	"BITFIELD": 0, "PFADD": 0,
 }
 
 // newKey returns a key that the current command creates.
@@ -187,8 +187,6 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 	switch {
 	case old == nil || c.vanished(old, redisType{}):
 		c.warnMissing(name, k.Key)
-	case old.kind == hyperLogLog:
-		return nil // the value stays unknown
 	case old.kind != "" || old.Form != node.Plain:
 		return fmt.Errorf("%s %s: the key holds a %s", name, QuoteKey(k.Key), old.typeName())
 	case old.Value == nil:
@@ -200,7 +198,7 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 		k.editor = redis.ReplayOf(node.Plain, k.Value)
 	}
 	err = redis.ErrTooLarge
-	if args[len(args)-1] != nil { // the reader replaces an argument that is too long with nil
+	if !slices.ContainsFunc(args, func(arg []byte) bool { return arg == nil }) { // the reader replaces an argument that is too long with nil
 		_, err = k.editor.Apply(append([][]byte{[]byte(name)}, args...), c.o.maxBytes)
 	}
 	switch {
@@ -216,6 +214,41 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 		}
 	}
 	c.put(c.db, k)
+	return nil
+}
+
+// pfMerge is PFMERGE. If one of its keys is unknown or too long, so is the result.
+func (c *redisCommands) pfMerge(name string, args [][]byte) error {
+	if len(args) == 0 {
+		return wrongCount(name, args)
+	}
+	result := c.newKey(args[0], nil)
+	sketches := make(map[string]*redis.Replay)
+	for i, key := range args {
+		k, err := c.find(c.db, key)
+		switch {
+		case err != nil:
+			return err
+		case k == nil:
+			sketches[string(key)] = redis.ReplayOf(node.Plain, nil)
+			continue
+		case !k.known() || k.Form == node.Plain && k.Value == nil:
+			result.kind, result.err = k.kind, k.err
+			c.put(c.db, result)
+			return nil
+		case i == 0:
+			result.Expires = k.Expires
+		}
+		sketches[string(key)] = k.open()
+	}
+	merged := sketches[string(args[0])]
+	switch err := merged.Store(append(words(name), args...), func(key []byte) *redis.Replay { return sketches[string(key)] }, c.o.maxBytes); {
+	case err == nil:
+		result.Value = merged.Value()
+	case !errors.Is(err, redis.ErrStringTooLong):
+		return commandError(name, result.Key, err)
+	}
+	c.put(c.db, result)
 	return nil
 }
 
