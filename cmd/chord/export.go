@@ -31,6 +31,11 @@ type exportFlags struct {
 	resume     bool
 	force      bool
 	checkpoint string
+
+	// Only for the RDB format.
+	singleShard     bool
+	databasesChosen bool // with --db or --single-shard
+	listpacks       string
 }
 
 func newExport(a *app) *cobra.Command {
@@ -39,8 +44,17 @@ func newExport(a *app) *cobra.Command {
 		Use:        "export [FILE|-]",
 		Short:      "Write every key and value to a file",
 		SuggestFor: []string{"dump"},
-		Long: `Write every key and value to a file or standard output, one pair per line, in hash order. Each key
-appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
+		Long: `Write every key and value to a file or standard output, in hash order. Each key appears once. The
+export is not atomic: it may or may not reflect writes made while it runs.
+
+The format is tsv if FILE ends in .tsv, rdb if it ends in .rdb, and json otherwise; --format overrides
+this. "chord import" reads all three.
+
+An rdb file is for Redis 7 or later, and Valkey. It holds all types and TTLs, but no memcached flags.
+It covers databases 0 to 15. With --single-shard, it covers the single-shard databases instead, under
+the numbers 0 to 15. With --db, it covers one database, as database 0. If chord has to skip a key, it
+says why, and the exit code is 1. FILE appears only when it is complete, and --resume is not
+available. The rest of this text describes json and tsv, which have one pair per line.
 
 The export covers all Redis databases, and "chord import" restores each key to its database. With
 --db, it covers one database and omits the number, so "chord import --db" can load it into another.
@@ -49,8 +63,7 @@ The export skips any Redis collection (hash, list, set, sorted set or stream) th
 larger than 256 MiB. At the end, chord prints the keys of the corrupt collections and the number of oversized
 collections. If any collection was skipped, the exit code is 1.
 
-The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
-reads both. Only json preserves TTLs, memcached flags, Redis collections and chunked values (large
+Unlike tsv, json preserves TTLs, memcached flags, Redis collections and chunked values (large
 values stored by "chord put --chunked"). A chunked value takes several lines: one for each block,
 plus the manifest that lists the blocks. If a tsv export has to skip a collection or a chunked
 value, the exit code is 1.
@@ -61,6 +74,7 @@ FILE.checkpoint every second, so --resume can continue an interrupted export. If
 device, chord writes to it directly.`,
 		Example: `  chord export dump.jsonl
   chord export dump.tsv
+  chord export dump.rdb --single-shard
   chord export | gzip > dump.jsonl.gz
   chord export dump.jsonl --resume`,
 		Args: cli.Args(cobra.MaximumNArgs(1)),
@@ -72,36 +86,47 @@ device, chord writes to it directly.`,
 			if err := f.check(path); err != nil {
 				return err
 			}
+			if err := f.checkRDB(cmd.Flags().Changed, a.LookupEnv); err != nil {
+				return err
+			}
 			if isStdout(path) {
 				path = "-"
+			}
+			if format.Name(f.format) == format.RDB {
+				return a.exportRDB(cmd.Context(), path, f)
 			}
 			return a.export(cmd.Context(), path, f)
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.format, "format", string(format.Auto), "output format: auto, json or tsv")
+	fl.StringVar(&f.format, "format", string(format.Auto), "output format: auto, json, tsv or rdb")
 	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted export from its checkpoint file")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
-	cli.CompleteWith(cmd, "format", "auto", "json", "tsv")
+	fl.BoolVar(&f.singleShard, "single-shard", false, "for rdb: export the single-shard databases 16 to 31, as databases 0 to 15")
+	fl.StringVar(&f.listpacks, "listpacks", "portable", "for rdb: the `variant` of the stream encoding: portable, old (Redis 7.0) or new (Redis 8.8, Valkey 9.1)")
+	cli.CompleteWith(cmd, "format", "auto", "json", "tsv", "rdb")
+	cli.CompleteWith(cmd, "listpacks", "portable", "old", "new")
 	return cmd
 }
 
 func (f *exportFlags) check(path string) error {
 	switch format.Name(f.format) {
-	case format.JSON, format.TSV:
+	case format.JSON, format.TSV, format.RDB:
 	case format.Auto:
 		f.format = string(format.JSON)
 		switch ext := strings.ToLower(filepath.Ext(path)); ext {
 		case ".tsv":
 			f.format = string(format.TSV)
+		case ".rdb":
+			f.format = string(format.RDB)
 		case ".csv", ".xls", ".xlsx", ".ods":
-			return cli.Usagef("export: cannot write %s, because only the json and tsv formats are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
+			return cli.Usagef("export: cannot write %s, because only the json, tsv and rdb formats are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
 		case ".gz", ".zst", ".xz", ".bz2", ".zip":
 			return cli.Usagef("export: cannot write %s, because this command does not compress its output", path).WithHint("Use a pipe instead: chord export | gzip > dump.jsonl.gz")
 		}
 	default:
-		return cli.Usagef(`--format must be "auto", "json" or "tsv", but is %q`, f.format)
+		return cli.Usagef(`--format must be "auto", "json", "tsv" or "rdb", but is %q`, f.format)
 	}
 	if path == "-" && (f.resume || f.checkpoint != "" || f.force) {
 		return cli.Usagef("--resume, --checkpoint and --force require a FILE")
@@ -154,7 +179,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	if x.flagged > 0 && x.state.Format != format.JSON {
 		a.Note("The file omits the memcached flags of %s. Use --format json to keep them.", cli.Plural(x.flagged, "key"))
 	}
-	if err := a.reportExport(summary, x, took); err != nil {
+	if err := a.reportExport(summary, x.state.Keys, x.added, took); err != nil {
 		return err
 	}
 	return x.incomplete()
@@ -185,6 +210,11 @@ func (x *exporter) incomplete() error {
 		parts = append(parts, string(list))
 		hints = append(hints, "All other keys were exported. See "+doctor.Docs+"operations.md#damaged-collections")
 	}
+	return incompleteExport(parts, hints)
+}
+
+// incompleteExport returns the error for an export that has skipped parts, or nil if there are none.
+func incompleteExport(parts, hints []string) error {
 	if parts == nil {
 		return nil
 	}
@@ -194,16 +224,17 @@ func (x *exporter) incomplete() error {
 	}
 }
 
-func (a *app) reportExport(w io.Writer, x *exporter, took time.Duration) error {
-	rate := float64(x.added) / max(took.Seconds(), 1e-9)
+// reportExport prints how many keys the output has, of which this run has written added.
+func (a *app) reportExport(w io.Writer, keys, added int64, took time.Duration) error {
+	rate := float64(added) / max(took.Seconds(), 1e-9)
 	if a.JSON() {
 		if w != a.Stdout {
 			return nil // standard error is for errors alone, standard output for the keys
 		}
-		return a.PrintJSON(map[string]any{"keys": x.state.Keys, "elapsed_ns": int64(took), "keys_per_second": rate})
+		return a.PrintJSON(map[string]any{"keys": keys, "elapsed_ns": int64(took), "keys_per_second": rate})
 	}
 	if !a.Quiet {
-		fmt.Fprintf(w, "%s exported in %s (%s/s)\n", cli.Plural(x.state.Keys, "key"), roundDuration(took), cli.GroupDigits(int64(rate)))
+		fmt.Fprintf(w, "%s exported in %s (%s/s)\n", cli.Plural(keys, "key"), roundDuration(took), cli.GroupDigits(int64(rate)))
 	}
 	return nil
 }

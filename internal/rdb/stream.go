@@ -97,10 +97,15 @@ func parseID(b []byte) ID { return ID{binary.BigEndian.Uint64(b), binary.BigEndi
 
 func (r *Reader) rawID() ID { return parseID(r.fill(make([]byte, rawIDBytes))) }
 
+// Flags of a stream entry.
+const (
+	entryDeleted = 1 << iota
+	entrySameFields
+)
+
 // streamNode reads a run of entries. The run starts with a base ID and a list of field names. Each entry's ID is
 // relative to the base, and an entry with exactly those field names omits them.
 func (r *Reader) streamNode(visit func(ID, [][]byte)) {
-	const deleted, sameFields = 1, 2
 	key := r.string(rawIDBytes)
 	if len(key) != rawIDBytes {
 		r.corrupt("invalid stream ID")
@@ -115,7 +120,7 @@ func (r *Reader) streamNode(visit func(ID, [][]byte)) {
 			flags := p.integer()
 			id := ID{base.Ms + uint64(p.integer()), base.Seq + uint64(p.integer())}
 			var fields streamStrings
-			if flags&sameFields != 0 {
+			if flags&entrySameFields != 0 {
 				fields = r.streamStrings(2*names.count, func(i int64) []byte {
 					if i%2 == 1 {
 						return p.string()
@@ -127,7 +132,7 @@ func (r *Reader) streamNode(visit func(ID, [][]byte)) {
 				fields = r.streamStrings(2*p.integer(), func(int64) []byte { return p.string() })
 			}
 			p.integer() // the number of items in the entry, for reading backward
-			if flags&deleted == 0 && p.check(fields.count > 0) {
+			if flags&entryDeleted == 0 && p.check(fields.count > 0) {
 				live--
 				r.tooLong = r.tooLong || fields.tooLong
 				visit(id, fields.all)

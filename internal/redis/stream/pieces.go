@@ -13,6 +13,9 @@ import (
 // The result is not a snapshot, but it loses no work. A group's position is read before its pending entries, and those
 // before the entries. An entry that is never acknowledged is therefore either pending or not yet delivered.
 type Pieces struct {
+	// Entry receives the entries in order, instead of the result. It may be nil.
+	Entry func(Entry)
+
 	items  [][]byte
 	cursor []byte
 	size   int
@@ -31,15 +34,34 @@ func (p *Pieces) Read(c *collection.Collection, count int) (done bool) {
 			p.cursor = append(slices.Clone(item), 0)
 		}
 	}
-	p.items = append(p.items, items...)
+	for record := range slices.Chunk(items, 2) {
+		p.add(record[0], record[1])
+	}
 	return to == c.Len()
+}
+
+func (p *Pieces) add(key, value []byte) {
+	if p.Entry != nil && len(key) == len(entryPrefix)+idBytes && key[0] == entryKind {
+		p.Entry(Entry{idOf(key), appendDecoded(nil, value)})
+	} else {
+		p.items = append(p.items, key, value)
+	}
 }
 
 // Size returns the bytes that have been read.
 func (p *Pieces) Size() int { return p.size }
 
-// Value returns the stream as [Snapshot.Encode] does, after making the pieces agree with each other.
+// Value returns the stream as [Snapshot.Encode] does.
 func (p *Pieces) Value() ([]byte, error) {
+	all, err := p.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return all.Encode()
+}
+
+// Snapshot returns the stream, after making the pieces agree with each other.
+func (p *Pieces) Snapshot() (*Snapshot, error) {
 	c := collection.Of(node.Stream, nil, p.items, nil, collection.Sizes{})
 	s, ok := openTrailer(c)
 	if !ok {
@@ -67,5 +89,5 @@ func (p *Pieces) Value() ([]byte, error) {
 		}
 		all.Groups = append(all.Groups, group)
 	}
-	return all.Encode()
+	return all, nil
 }

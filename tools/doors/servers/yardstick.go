@@ -7,14 +7,17 @@ import (
 
 // Redis starts a redis-server that listens only on a Unix socket in dir, and returns the socket's path. The path is
 // limited to about 100 bytes.
-func Redis(dir string) (*Process, string, error) { return redis(dir, "no") }
+func Redis(dir string) (*Process, string, error) { return redis("redis-server", dir, "no") }
+
+// Valkey is like [Redis], but starts a valkey-server.
+func Valkey(dir string) (*Process, string, error) { return redis("valkey-server", dir, "no") }
 
 // RedisFromLog is like [Redis], but the server loads the append-only file that an earlier one has left in dir.
-func RedisFromLog(dir string) (*Process, string, error) { return redis(dir, "yes") }
+func RedisFromLog(dir string) (*Process, string, error) { return redis("redis-server", dir, "yes") }
 
-func redis(dir, appendOnly string) (*Process, string, error) {
+func redis(program, dir, appendOnly string) (*Process, string, error) {
 	socket := filepath.Join(dir, "redis.sock")
-	p, err := start(dir, "redis-server", "--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir, "--appendonly", appendOnly)
+	p, err := start(dir, program, "--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir, "--appendonly", appendOnly)
 	return listening(p, socket, err)
 }
 

@@ -13,7 +13,7 @@ type File struct {
 
 // NewFile creates a file in the system's temporary directory.
 func NewFile() (*File, error) {
-	f, err := os.CreateTemp("", "chord-import-")
+	f, err := os.CreateTemp("", "chord-spool-")
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file (TMPDIR selects the directory): %w", err)
 	}
