@@ -1,8 +1,10 @@
 package chord
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,6 +66,14 @@ func classify(err error) error {
 		return &classifiedError{err, ErrWrongType}
 	}
 	return err
+}
+
+// combine is like errors.Join, but keeps the text on one line.
+func combine(first, second error) error {
+	if first == nil || second == nil {
+		return cmp.Or(first, second)
+	}
+	return fmt.Errorf("%w: %w", first, second)
 }
 
 // classifiedError is an error that also matches a sentinel of this package.

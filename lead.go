@@ -20,7 +20,7 @@ func (c *Client) Lead(ctx context.Context, key string, f func(ctx context.Contex
 	}
 	defer func() {
 		if lost := l.Unlock(); errors.Is(lost, ErrDeposed) { // after another error, the lease expires by itself
-			err = errors.Join(lost, err)
+			err = combine(lost, err)
 		}
 	}()
 	term, cancel := context.WithCancelCause(ctx)

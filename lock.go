@@ -60,7 +60,7 @@ type Lock struct {
 //
 // The client renews a lease in the background. If the program dies or cannot reach the ring, the lease expires and
 // another program can acquire the lock. The lease lasts 10 seconds; the option [ExpireIn] changes that. A failover of
-// the ring can take several seconds, so a shorter lease may be lost when a server fails.
+// the ring can take about a second, so a lease of one or two seconds may be lost when a server fails.
 //
 // A program that was paused can act for a moment before it notices that its lease has expired. Protect what the lock
 // guards with [Lock.Fence].
@@ -133,7 +133,7 @@ func (l *Lock) contend(ctx context.Context) (until time.Time, err error) {
 			continue
 		}
 		if !errors.Is(err, ctx.Err()) {
-			err = errors.Join(ctx.Err(), err)
+			err = combine(ctx.Err(), err)
 		}
 		if wrote {
 			_ = l.release() // otherwise the lease expires

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -103,7 +104,7 @@ func TestLeaderRenewsUntilItsKeyIsDeleted(t *testing.T) {
 		<-ctx.Done()
 		return failure
 	}, chord.ExpireIn(5*time.Second))
-	if !errors.Is(err, chord.ErrDeposed) || !errors.Is(err, failure) {
+	if !errors.Is(err, chord.ErrDeposed) || !errors.Is(err, failure) || strings.Contains(err.Error(), "\n") {
 		t.Errorf("got %v, want both errors", err)
 	}
 }

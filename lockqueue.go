@@ -2,7 +2,6 @@ package chord
 
 import (
 	"context"
-	"errors"
 	"sync"
 )
 
@@ -35,7 +34,7 @@ func (l *lockQueues) enter(ctx context.Context, key string) (leave func(), err e
 			_ = l.exit(key)
 		}, nil
 	case <-ctx.Done():
-		return nil, errors.Join(ctx.Err(), l.exit(key))
+		return nil, combine(ctx.Err(), l.exit(key))
 	}
 }
 
