@@ -71,6 +71,10 @@ func (f Format) Decode(text []byte, v any) *Result {
 // parse returns the only document of a file, or nil after it has reported a problem.
 func (d *decoder) parse(text []byte) ast.Node {
 	text = bytes.TrimPrefix(text, []byte("\uFEFF")) // the parser would take a byte-order mark for a part of the first name
+	if bytes.HasPrefix(text, []byte("```")) {
+		d.problem("", nil, "the file begins with a Markdown code fence; remove the lines with ```")
+		return nil
+	}
 	file, err := parser.ParseBytes(text, 0)
 	var at yaml.Error
 	if errors.As(err, &at) && at.GetToken() != nil {

@@ -46,6 +46,7 @@ data:
 	}
 	for _, c := range []struct{ old, new, want string }{
 		{"41000000", "41.5", `ring.yaml:7:44: data[0].records: the value must be a whole number, but is "41.5"`},
+		{"copy-rate", "```yaml\ncopy-rate", "Markdown code fence"},
 		{"41000000", "41.000", "must be a whole number"},
 		{"43000000000", "1,500GB", "a comma ends the value"},
 		{"data:", "growth:\ndata:", "ring.yaml:6:1: growth: the field has no value"},
