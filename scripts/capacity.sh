@@ -48,7 +48,7 @@ fi
 $plan || exit 0
 
 echo
-echo "| Servers | Most keys | Most operations per second | Keys that fail over | Copied | Longest wait |"
+echo "| Servers | Most keys | Most operations per second | Keys that fail over | Copied |"
 for n in 3 10 30 100 300 1000; do
   "$dir/chordsim" rehearse --costs "$costs" --ring-size "$n" --cores 2 --disk 500GB \
     --keys "$((n * 50000000))" --size 1000 --operations "$((n * 5000))" --out "$dir/plan$n" >/dev/null
@@ -56,8 +56,7 @@ for n in 3 10 30 100 300 1000; do
     { expected[$1] = $2; low[$1] = $3; high[$1] = $4 }
     END {
       ops = "most_operations_per_second"
-      printf "| %d | %.2f billion | %.0f (%.0f unbatched) | %.2g%% | %.0f GB | %.1f s |\n", n, expected["most_keys"] / 1e9,
-        high[ops], low[ops], 100 * expected["failover_share"], expected["copied_bytes"] / 1e9,
-        high["wait_seconds"]
+      printf "| %d | %.2f billion | %.0f (%.0f unbatched) | %.2g%% | %.0f GB |\n", n, expected["most_keys"] / 1e9,
+        high[ops], low[ops], 100 * expected["failover_share"], expected["copied_bytes"] / 1e9
     }' "$dir/plan$n/figures.csv"
 done

@@ -14,7 +14,7 @@ import (
 const (
 	errEmptyKey redis.Error = "ERR empty keys are not supported"
 	errReserved redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
-	errSilent   redis.Error = "UNAVAILABLE the server that owns the key is not responding, and failover takes a few seconds; nothing was applied"
+	errSilent   redis.Error = "UNAVAILABLE the server that owns the key is not responding, and no other server has taken over yet; nothing was applied"
 	errChanging redis.Error = "UNAVAILABLE the collection kept changing while it was being read; nothing was applied. Retry, or give all keys of the command the same hash tag"
 	errTooMuch  redis.Error = "ERR the command accesses too many elements of a large collection; read it in parts, for example with HSCAN or LRANGE, or change fewer elements at a time"
 )
