@@ -31,8 +31,8 @@ func oneServer(t *testing.T) *servers.Chordd {
 	return ring
 }
 
-// runChord runs the chord command against a ring, and returns its output.
-func runChord(t *testing.T, ring *servers.Chordd, stdin []byte, args ...string) (string, error) {
+// chordAt runs the chord command against a ring, and returns its output.
+func chordAt(t *testing.T, ring *servers.Chordd, stdin []byte, args ...string) (string, error) {
 	programs, err := programs()
 	must(t, err)
 	cmd := programs.Chord(append(args, "--server", ring.Listen)...)
@@ -44,7 +44,7 @@ func runChord(t *testing.T, ring *servers.Chordd, stdin []byte, args ...string) 
 // exportSnapshot returns the path of a new dump.rdb.
 func exportSnapshot(t *testing.T, ring *servers.Chordd, flags ...string) string {
 	path := filepath.Join(folder(t), "dump.rdb")
-	if out, err := runChord(t, ring, nil, append([]string{"export", path}, flags...)...); err != nil {
+	if out, err := chordAt(t, ring, nil, append([]string{"export", path}, flags...)...); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return path
@@ -162,7 +162,7 @@ func TestExportToRedis(t *testing.T) {
 	addEdgeCases(t, inDatabase(t, source, 0))
 	chunked := make([]byte, 3<<20+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(chunked) // it never fails
-	if out, err := runChord(t, ring, chunked, "put", "--chunked", "chunked", "-"); err != nil {
+	if out, err := chordAt(t, ring, chunked, "put", "--chunked", "chunked", "-"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	want := make(map[int]map[string]any)
@@ -190,7 +190,7 @@ func TestExportToRedis(t *testing.T) {
 	t.Run("import", func(t *testing.T) {
 		second := oneServer(t)
 		for _, args := range [][]string{{"import", ordinary}, {"import", single, "--single-shard"}} {
-			if out, err := runChord(t, second, nil, args...); err != nil {
+			if out, err := chordAt(t, second, nil, args...); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 		}
@@ -205,7 +205,7 @@ func TestExportOfAmbiguousStream(t *testing.T) {
 	ring := oneServer(t)
 	source := endpoint{"tcp", ring.Resp}
 	must(t, inDatabase(t, source, 0).Do(t.Context(), "xadd", "s", "1-1", "f", strings.Repeat("x", 16378), "g", "v").Err())
-	if out, err := runChord(t, ring, nil, "export", filepath.Join(folder(t), "dump.rdb")); err == nil || !strings.Contains(out, "--listpacks") {
+	if out, err := chordAt(t, ring, nil, "export", filepath.Join(folder(t), "dump.rdb")); err == nil || !strings.Contains(out, "--listpacks") {
 		t.Errorf("without --listpacks: %v: %s", err, out)
 	}
 	files := []string{exportSnapshot(t, ring, "--listpacks", "old"), exportSnapshot(t, ring, "--listpacks", "new")}
