@@ -138,7 +138,7 @@ type operatorOf struct{ pass *access.Pass }
 var _ kube.Servers = operatorOf{}
 
 // Status implements kube.Servers.
-func (o operatorOf) Status(ctx context.Context, addr string) (*chordv1.StatusResponse, error) {
+func (o operatorOf) Status(ctx context.Context, addr string, checkReplicas bool) (*chordv1.StatusResponse, error) {
 	conn, err := rpc.NewConn(addr, rpc.WithPass(o.pass)...)
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (o operatorOf) Status(ctx context.Context, addr string) (*chordv1.StatusRes
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	return chordv1.NewAdminServiceClient(conn).Status(ctx, &chordv1.StatusRequest{CheckReplicas: true})
+	return chordv1.NewAdminServiceClient(conn).Status(ctx, &chordv1.StatusRequest{CheckReplicas: checkReplicas})
 }
 
 // Leave implements kube.Servers.

@@ -25,8 +25,8 @@ const (
 
 // Servers sends administrative requests to the servers of a ring.
 type Servers interface {
-	// Status returns the status of the server at addr, including the check of its replicas.
-	Status(ctx context.Context, addr string) (*chordv1.StatusResponse, error)
+	// Status returns the status of the server at addr. With checkReplicas, that server waits for its peers.
+	Status(ctx context.Context, addr string, checkReplicas bool) (*chordv1.StatusResponse, error)
 	// Leave makes the server at addr hand off its data and leave the ring.
 	Leave(ctx context.Context, addr string) error
 }
@@ -66,7 +66,8 @@ func (p *PreStop) Run(ctx context.Context) error {
 	waiting := errors.New("clients may still be connecting")
 	// Bound: the end of ctx.
 	for wait := endpointDelay; sleep(ctx, wait); wait = retryInterval {
-		own, err := p.Servers.Status(ctx, p.Addr)
+		// A check of the replicas is slow while a peer hangs, and would make this server appear to be down.
+		own, err := p.Servers.Status(ctx, p.Addr, false)
 		if err != nil {
 			// The kubelet also runs the hook for a server that has failed its liveness probe.
 			if silent++; silent == maxSilent {
@@ -101,7 +102,7 @@ func (p *PreStop) try(ctx context.Context, own *chordv1.StatusResponse, waited t
 	case err != nil:
 		replicas = int(own.GetReplicas())
 	}
-	return checkRing(ctx, p.Servers, own, replicas)
+	return checkRing(ctx, p.Servers, own.GetAddr(), replicas)
 }
 
 // leave writes the note first, because a server that has left exits, which also ends the hook.

@@ -21,6 +21,7 @@ type fakeRing struct {
 	apiErr   error
 	leaveErr error
 	left     bool
+	slow     bool        // checks of the replicas time out
 	round    func(n int) // called before each round of the hook, counting from 1
 	rounds   int
 }
@@ -35,8 +36,11 @@ func newFakeRing(size int) *fakeRing {
 	return r
 }
 
-func (r *fakeRing) Status(_ context.Context, addr string) (*chordv1.StatusResponse, error) {
-	if addr == "c" {
+func (r *fakeRing) Status(_ context.Context, addr string, checkReplicas bool) (*chordv1.StatusResponse, error) {
+	if checkReplicas && r.slow {
+		return nil, context.DeadlineExceeded
+	}
+	if addr == "c" && !checkReplicas {
 		r.rounds++
 		r.round(r.rounds)
 	}
@@ -65,6 +69,7 @@ func TestPreStop(t *testing.T) {
 		{name: "a healthy ring", size: 3, setup: func(*fakeRing) {}, after: endpointDelay},
 		{name: "a server is down", size: 3, setup: bIsDown, after: limit, err: "b does not respond"},
 		{name: "a distant server is down", size: 9, setup: func(r *fakeRing) { delete(r.servers, "h") }, after: limit, err: "h does not respond"},
+		{name: "a server hangs", size: 3, setup: func(r *fakeRing) { r.slow = true }, after: limit, err: "deadline exceeded"},
 		{name: "a server is stopping", size: 3, setup: func(r *fakeRing) { r.servers["a"].Draining = true }, after: limit, err: "a is not serving"},
 		{name: "a server is joining", size: 3, setup: func(r *fakeRing) { r.servers["a"].Ready = false }, after: limit, err: "a is not serving"},
 		{name: "the ring waits for a server", size: 5, setup: func(r *fakeRing) { r.servers["e"].Repair = &chordv1.RepairStatus{Held: 1} }, after: limit, err: "e: a replica is down"},

@@ -9,21 +9,18 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// checkRing returns why the ring cannot do without the server whose status is own. It asks every server, because each
+// checkRing returns why the ring cannot do without the server that advertises own. It asks every server, because each
 // reports only the key ranges that it owns. pods is the number of servers that the ring should have.
-func checkRing(ctx context.Context, servers Servers, own *chordv1.StatusResponse, pods int) error {
-	addrs := []string{own.GetAddr()}
+func checkRing(ctx context.Context, servers Servers, own string, pods int) error {
+	addrs := []string{own}
 	// Bound: the servers of the ring, each of which is asked once.
 	for i := 0; i < len(addrs); i++ {
-		s := own
-		if i > 0 {
-			var err error
-			if s, err = servers.Status(ctx, addrs[i]); err != nil {
-				return fmt.Errorf("%s does not respond: %w", addrs[i], err)
-			}
-			if !s.GetReady() || s.GetDraining() { // a server drains while it shuts down
-				return fmt.Errorf("%s is not serving", addrs[i])
-			}
+		s, err := servers.Status(ctx, addrs[i], true)
+		if err != nil {
+			return fmt.Errorf("%s does not respond: %w", addrs[i], err)
+		}
+		if addrs[i] != own && (!s.GetReady() || s.GetDraining()) { // a server drains while it shuts down
+			return fmt.Errorf("%s is not serving", addrs[i])
 		}
 		if err := checkReplicas(s, min(pods, int(s.GetReplicas()))); err != nil {
 			return fmt.Errorf("%s: %w", addrs[i], err)
