@@ -30,6 +30,8 @@ type follower struct {
 	started  time.Time
 	due      time.Time // of the next refresh
 
+	pendingSince time.Time // since when no refresh has settled; zero if the last one has
+
 	next      Server // the server that is about to become the master
 	nextSince time.Time
 }
@@ -47,7 +49,11 @@ func (s *Sentinel) Run(ctx context.Context) {
 		changes := s.cfg.Ring.Changes()
 		var refreshes sync.WaitGroup
 		for db := range followers {
-			if f := &followers[db]; changes != seen || !time.Now().Before(f.due) {
+			f := &followers[db]
+			if changes != seen {
+				f.due, f.pendingSince = time.Time{}, time.Time{}
+			}
+			if !time.Now().Before(f.due) {
 				refreshes.Go(func() { f.refresh(ctx) })
 			}
 		}
@@ -74,14 +80,30 @@ func (s *Sentinel) allNamed() bool {
 func (f *follower) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	f.due = time.Time{}
-	if settled := f.update(ctx); settled {
-		f.due, f.next = time.Now().Add(refreshInterval), Server{}
+	if f.pendingSince.IsZero() {
+		f.pendingSince = time.Now()
+	}
+	switch f.update(ctx) {
+	case settled:
+		f.due, f.next, f.pendingSince = time.Now().Add(refreshInterval), Server{}, time.Time{}
+	case awaitingGossip: // a change in the list of servers ends the wait
+		f.due = f.started.Add(startupWait)
+	case pending: // a failover is followed closely, but a long outage must not cause a steady stream of lookups
+		f.due = time.Now().Add(min(time.Since(f.pendingSince)/16, refreshInterval))
 	}
 }
 
-// update changes the master if necessary. It reports false if a change may be pending.
-func (f *follower) update(ctx context.Context) (settled bool) {
+// progress is the result of an update.
+type progress int
+
+const (
+	settled        progress = iota
+	pending                 // the master may be about to change
+	awaitingGossip          // there is no master yet, because the owner is not in the list of servers
+)
+
+// update changes the master if necessary.
+func (f *follower) update(ctx context.Context) progress {
 	ring, current := f.sentinel.cfg.Ring, f.sentinel.master(f.db).Server
 	owners, err := ring.Owners(ctx, f.db)
 	servers := ring.Servers()
@@ -89,33 +111,37 @@ func (f *follower) update(ctx context.Context) (settled bool) {
 	ownerListed := err == nil && slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == owners[0] })
 
 	if current.Single == "" {
-		if !ownerListed && time.Since(f.started) < startupWait {
-			return false
+		starting := time.Since(f.started) < startupWait
+		if starting && err != nil {
+			return pending
+		}
+		if starting && !ownerListed {
+			return awaitingGossip
 		}
 		f.sentinel.setMaster(f.db, wanted)
-		return ownerListed
+		return settled
 	}
 	if err != nil {
-		return false // the last answer stays during a failover
+		return pending // the last answer stays during a failover
 	}
 	if wanted == current {
-		return true
+		return settled
 	}
 	if !ownerListed && owners[0] == current.Addr {
-		return false // the master has just answered the lookup, so the list is out of date
+		return pending // the master has just answered the lookup, so the list is out of date
 	}
 	if wanted != f.next {
 		f.next, f.nextSince = wanted, time.Now()
 	}
 	if slices.Contains(servers, current) && time.Since(f.nextSince) < holdDown {
-		return false
+		return pending
 	}
 	// A server on the minority side of a partition finds an owner on its own side, which cannot serve the database.
 	if !ring.Available(ctx, f.db) {
-		return false
+		return pending
 	}
 	f.sentinel.setMaster(f.db, wanted)
-	return true
+	return settled
 }
 
 // choose returns the first of the owners that advertises a stand-alone port, or else the server with the lowest ID that
