@@ -1,8 +1,8 @@
-# The stages of CI. `make ci` runs all except kubernetes, and `.ci/run --help` describes each.
-.PHONY: ci lint quick models full race packages kubernetes
+# The stages of CI. `make ci` runs all except failover and kubernetes, and `.ci/run --help` describes each.
+.PHONY: ci lint quick models full race packages failover kubernetes
 ci:
 	.ci/run
-lint quick models full race packages kubernetes:
+lint quick models full race packages failover kubernetes:
 	.ci/run $@
 
 # Runs the papers' experiments at full size, into docs/data. It takes hours. After an interruption it resumes, and it

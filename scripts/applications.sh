@@ -3,12 +3,18 @@
 # finish all of its tasks while the server that owns its keys is killed, and again while that server is paused. Its
 # worker must survive both, and must return the tasks that it holds when it shuts down.
 #
+# With --failover, the server that the applications are connected to fails instead. This script then only installs the
+# programs, and tools/failover runs the trials.
+#
 # Each application has a driver in scripts/applications, which connects to $REDIS_URL and has two roles:
 #
 #   send  submits each line of its input as a task. At the end of the input it checks the results, if there are any.
 #   work  runs tasks until SIGTERM, and appends each finished task to the file $DONE. If $HELD is set, the worker holds
 #         the tasks whose names begin with "held", and appends them to that file. The file $STOPPING is created after
 #         SIGTERM has been sent.
+#
+# The drivers of --failover run with $FAILOVER set, and print each task once it has been submitted. If $SENTINEL is set,
+# it names a directory with the settings of docs/client-settings.md, which they use instead of $REDIS_URL.
 set -euo pipefail
 
 all=(celery rq bullmq laravel sidekiq symfony django asynq)
@@ -16,28 +22,39 @@ all=(celery rq bullmq laravel sidekiq symfony django asynq)
 usage() {
   cat <<USAGE
 usage: scripts/applications.sh [--tasks N] [--port P] [--dir DIR] [NAME ...]
+       scripts/applications.sh [--dir DIR] --failover [SYSTEM ...] [FAULT ...]
 
   --tasks N    tasks per application and kind of failure (default 90)
   --port P     first of the 30 ports to use (default 7700)
   --dir DIR    keep the applications and the logs in DIR (default: a temporary directory)
   NAME         one of: ${all[*]} (default: all)
+  --failover   fail the server that Celery, BullMQ, Sidekiq and go-redis are connected to, and compare Chord with Redis
+               Sentinel. This takes about five minutes, and needs root, ip, nft, curl, redis-server and redis-cli.
+  SYSTEM       one of: chord-sentinel chord-haproxy redis redis-tuned (default: all)
+  FAULT        one of: kill cut stall power (default: all)
 
 The script needs Debian 12, Go and npm. It unpacks missing applications into its directory, from Debian's packages, npm
-and the Go module proxy, and does not need root. It fails if an application cannot be installed.
+and the Go module proxy, and needs root only for --failover. It fails if an application cannot be installed.
+To test other versions of Celery, RQ or Django, set APPLICATIONS_PYTHON to a Python interpreter that has them.
 USAGE
 }
 
-tasks=90 port=7700 dir='' names=()
+tasks=90 port=7700 dir='' names=() failover='' trials=()
 while [ $# -gt 0 ]; do
   case $1 in
     --tasks | --port)
       if ! [[ ${2-} =~ ^[1-9][0-9]*$ ]]; then echo "$1 needs a positive number" >&2; exit 2; fi
       printf -v "${1#--}" %s "$2"; shift 2 ;;
     --dir) dir=${2:?--dir needs a directory}; shift 2 ;;
+    --failover) failover=yes trials=("${@:2}"); break ;;
     -h | --help) usage; exit 0 ;;
     *) if [[ " ${all[*]} " != *" $1 "* ]]; then usage >&2; exit 2; fi; names+=("$1"); shift ;;
   esac
 done
+if [ -n "$failover" ]; then
+  if [ ${#names[@]} -gt 0 ]; then usage >&2; exit 2; fi
+  names=(celery bullmq sidekiq goredis haproxy)
+fi
 if [ ${#names[@]} -eq 0 ]; then names=("${all[@]}"); fi
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -100,9 +117,6 @@ reap() {
 }
 
 # The ring. Server I uses the ten ports from $port + 10 * I on.
-
-# With a long command timeout, the result does not depend on how long a failover takes on a busy machine.
-export CHORDD_RESP_TIMEOUT=${CHORDD_RESP_TIMEOUT:-30s}
 
 chord() { "$dir/chord" --server "127.0.0.1:$((port + 10 * $1))" "${@:2}"; }
 
@@ -223,6 +237,11 @@ try() {
   echo "$name: $sent tasks done, $(($(wc -l <"$DONE") - sent)) twice, $returned returned at shutdown, in $((SECONDS - begin)) s"
 }
 
+if [ -n "$failover" ]; then
+  go build -C "$root/tools" -o "$dir/" ./failover
+  "$dir/failover" -check "${trials[@]}"
+  run setup.go install_goredis
+fi
 run setup.debian install_debian "${names[@]}"
 if [[ " ${names[*]} " == *" bullmq "* ]]; then run setup.npm install_bullmq; fi
 if [[ " ${names[*]} " == *" asynq "* ]]; then run setup.go install_asynq; fi
@@ -231,6 +250,10 @@ for installer in "${!pid[@]}"; do
   wait "${pid[$installer]}" || fail "an application could not be installed: $(tail -n 1 "$state/$installer.log")"
   unset "pid[$installer]"
 done
+if [ -n "$failover" ]; then
+  "$dir/failover" -root "$root" -programs "$dir" -state "$state" "${trials[@]}"
+  exit
+fi
 start 0
 start 1 0
 start 2 0

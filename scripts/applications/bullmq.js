@@ -5,14 +5,15 @@ const { createInterface } = require('node:readline')
 const { setTimeout: sleep } = require('node:timers/promises')
 const { Queue, QueueEvents, QueueEventsProducer, WaitingError, Worker } = require('bullmq')
 
-const url = new URL(process.env.REDIS_URL)
-const options = { connection: { host: url.hostname, port: Number(url.port) } }
+const { SENTINEL, REDIS_URL } = process.env
+const options = SENTINEL ? require(`${SENTINEL}/connection.js`) : { connection: { url: REDIS_URL } }
 
 async function send() {
-  const queue = new Queue('tasks', options)
+  const queue = new Queue('tasks', options).on('error', console.error)
   for await (const task of createInterface({ input: process.stdin })) {
     // After an error the task may have been queued, so it may run twice.
     while (!(await queue.add('task', { task }).catch(console.error))) await sleep(100)
+    console.log(task)
   }
   await queue.close()
 }

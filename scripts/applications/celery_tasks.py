@@ -1,4 +1,5 @@
 import os
+import runpy
 import time
 
 from celery import Celery, signals
@@ -7,7 +8,11 @@ from redis import RedisError
 
 import tasks
 
-app = Celery("celery_tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
+app = Celery("celery_tasks")
+if "SENTINEL" in os.environ:
+    app.conf.update(runpy.run_path(os.environ["SENTINEL"] + "/celeryconfig.py"))
+else:
+    app.conf.update(broker_url=os.environ["REDIS_URL"], result_backend=os.environ["REDIS_URL"])
 
 
 @signals.task_received.connect

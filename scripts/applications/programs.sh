@@ -1,4 +1,4 @@
-# Installs and starts the applications of ../applications.sh, which sets $dir and $drivers.
+# Installs and starts the applications of ../applications.sh, which sets $root, $dir and $drivers.
 # shellcheck shell=bash disable=SC2154
 
 debian=$dir/debian
@@ -8,6 +8,7 @@ declare -A packages=(
   [laravel]='php-cli php-redis php-illuminate-bus php-illuminate-events php-illuminate-queue php-illuminate-redis'
   [sidekiq]='ruby-sidekiq'
   [symfony]='php-cli php-redis php-symfony-event-dispatcher php-symfony-messenger php-symfony-redis-messenger'
+  [haproxy]='haproxy'
   [django]='python3-channels-redis python3-django-redis'
 )
 
@@ -53,6 +54,8 @@ install_asynq() {
   go build -o asynq asynq.go
 }
 
+install_goredis() { go build -C "$root/tools/doors" -o "$dir/goredis" "$drivers/goredis.go"; }
+
 # The interpreters. Each prefers unpacked files to those of the system, and replaces the calling shell.
 
 use_debian() {
@@ -61,6 +64,7 @@ use_debian() {
 }
 
 python() {
+  if [ -n "${APPLICATIONS_PYTHON-}" ]; then PYTHONPATH=$drivers exec "$APPLICATIONS_PYTHON" "$@"; fi
   use_debian
   PYTHONPATH=$drivers:$debian/usr/lib/python3/dist-packages exec python3 "$@"
 }
@@ -81,6 +85,11 @@ php() {
   exec "$(first {"$debian",}/usr/bin/php[0-9]*)" "${options[@]}" "$@"
 }
 
+haproxy() {
+  use_debian
+  exec "$(first {"$debian",}/usr/sbin/haproxy)" "$@"
+}
+
 # first PATHS...: prints the first path that exists.
 first() {
   local path
@@ -93,7 +102,8 @@ first() {
 
 celery() {
   if [ "$1" = send ]; then python "$drivers/celery_tasks.py"; fi
-  python -m celery --app celery_tasks worker --concurrency 2 # the default is the number of processors
+  # The default concurrency is the number of processors. docs/client-settings.md explains the other flags.
+  python -m celery --app celery_tasks worker --concurrency 2 ${FAILOVER:+--without-mingle --without-gossip}
 }
 
 rq() {
@@ -111,3 +121,4 @@ laravel() { php "$drivers/laravel.php" "$1"; }
 symfony() { php "$drivers/symfony.php" "$1"; }
 django() { python "$drivers/channel.py" "$1"; }
 asynq() { exec "$dir/asynq/asynq" "$1"; }
+goredis() { exec "$dir/goredis"; }

@@ -1,5 +1,6 @@
 # See ../applications.sh for the protocol.
 require "sidekiq"
+require "#{ENV["SENTINEL"]}/initializer.rb" if ENV["SENTINEL"]
 
 class Task
   include Sidekiq::Worker
@@ -15,8 +16,10 @@ class Task
 end
 
 if ARGV == ["send"]
+  $stdout.sync = true
   $stdin.each_line(chomp: true) do |task|
     Task.perform_async(task)
+    puts task
   rescue => e # the task may have been queued, so it may run twice
     warn e.message
     sleep 0.1

@@ -32,4 +32,5 @@ def submit_all(submit, errors=RedisError):
             except errors as e:  # the task may have been queued, so it may run twice
                 print(e, file=sys.stderr)
                 time.sleep(0.1)
+        print(task, flush=True)
     return submitted
