@@ -79,11 +79,37 @@ type here struct {
 // overhead is what a subscription takes besides the name, roughly, and a message that waits besides its bytes.
 const overhead = 200
 
-// add subscribes a client, and calls told before it can hear anything. It reports false if it had subscribed before.
-func (h *here) add(l Listener, t Topic, told func()) (added bool) {
+// hold subscribes a backlog to those of the topics to which the client has not subscribed yet.
+func (h *here) hold(l Listener, topics []Topic, early *backlog) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer told()
+	for _, t := range topics {
+		if _, has := h.topics[t.Kind][t.Name][l]; !has {
+			h.add(early, t)
+		}
+	}
+}
+
+// confirm replaces the backlog by the client. It calls told for each topic, and then delivers the backlog, before any
+// other message can arrive. It returns the topics to which the client was already subscribed.
+func (h *here) confirm(l Listener, topics []Topic, early *backlog, told func(Topic)) (repeated []Topic) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range topics {
+		if !h.add(l, t) {
+			repeated = append(repeated, t)
+		}
+		h.drop(early, t)
+		told(t)
+	}
+	for _, n := range early.news {
+		l.Hear(n)
+	}
+	return repeated
+}
+
+// add reports false if the client had subscribed before. The caller holds the lock.
+func (h *here) add(l Listener, t Topic) (added bool) {
 	names := h.topics[t.Kind]
 	if names == nil {
 		names = make(map[string]map[Listener]struct{})
@@ -104,6 +130,11 @@ func (h *here) add(l Listener, t Topic, told func()) (added bool) {
 func (h *here) remove(l Listener, t Topic) (removed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.drop(l, t)
+}
+
+// drop is remove for a caller that holds the lock.
+func (h *here) drop(l Listener, t Topic) (removed bool) {
 	clients := h.topics[t.Kind][t.Name]
 	if _, has := clients[l]; !has {
 		return false

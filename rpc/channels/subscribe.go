@@ -11,6 +11,9 @@ var errMany = errors.New("this server has reached its memory limit for subscript
 // Subscribe subscribes the listener l to the given topics. It waits up to one second for all reachable servers to learn
 // of the subscriptions. It calls onSubscribed once per topic, before l receives any message on that topic.
 //
+// Messages that reach this server during that wait are delivered afterward. In Redis a subscription takes effect at
+// once, and clients such as Celery rely on that: they cause a message without reading the confirmation first.
+//
 // Subscribe fails if the total size of this server's subscriptions would exceed 64 MiB.
 func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) error {
 	size := 0
@@ -22,12 +25,13 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) 
 	}
 	ctx, cancel := b.promptly()
 	defer cancel()
+	early := &backlog{full: cancel}
+	b.here.hold(l, topics, early)
+	wanted := b.want(topics)
 	b.enter(ctx)
-	b.want(ctx, topics)
-	for _, t := range topics {
-		if !b.here.add(l, t, func() { onSubscribed(t) }) {
-			b.unwant(t)
-		}
+	b.announce(ctx, wanted)
+	for _, t := range b.here.confirm(l, topics, early, onSubscribed) {
+		b.unwant(t)
 	}
 	return nil
 }
@@ -41,11 +45,10 @@ func (b *Bus) Unsubscribe(l Listener, t Topic) bool {
 	return removed
 }
 
-// want tells all others that topics are wanted here.
-func (b *Bus) want(ctx context.Context, topics []Topic) {
+// want records that topics are wanted here, and returns their numbers. Every later call to a peer reports them.
+func (b *Bus) want(topics []Topic) (wanted []uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var wanted []uint32
 	for _, t := range topics {
 		wanted = append(wanted, t.numbers()...)
 	}
@@ -56,6 +59,13 @@ func (b *Bus) want(ctx context.Context, topics []Topic) {
 		}
 	}
 	b.heed()
+	return wanted
+}
+
+// announce waits until all reachable peers know that the numbers are wanted here.
+func (b *Bus) announce(ctx context.Context, wanted []uint32) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	know := func(p *peer) bool {
 		for _, n := range wanted {
 			if !p.heard(n) {
