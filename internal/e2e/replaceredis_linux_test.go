@@ -134,7 +134,7 @@ type loginShell struct {
 	addr string
 }
 
-// newLoginShell gives the machine a home directory, which scp finds in the shared directory under the machine's address.
+// newLoginShell gives the machine a home directory, which scp finds in the shared directory under its address.
 func newLoginShell(m *machine, addr, shared string) *loginShell {
 	m.t.Helper()
 	out, err := exec.Command("bash", "-euc", `mkdir "$0/lib/home"; touch "$0/lib/home/.exported"; ln -s "$0/lib/home" "$1"
