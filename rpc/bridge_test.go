@@ -52,7 +52,7 @@ func routedServers(t *testing.T, count byte, secured bool) (servers []*routedSer
 		s := &routedServer{Ref: ring.Ref{ID: local.Identity.Node(0), Addr: local.Addr}}
 		s.table = reach.New(reach.Ring{
 			Member:  func(addr string) bool { return slices.Contains(addrs, addr) },
-			Bridges: func(peer string) []string { return reach.Around(s.Addr, peer, nil, addrs) },
+			Bridges: func(peer string) reach.Candidates { return reach.Around(s.Addr, peer, nil, addrs) },
 			Lost:    func(string) { s.lost.Add(1) },
 			Back:    func(string) {},
 		})

@@ -28,6 +28,7 @@ type routes struct {
 // traffic is the state of the connections to one peer.
 type traffic struct {
 	received int64 // responses
+	measured bool  // the table has been told the round trip
 }
 
 var _ reach.Network = (*routes)(nil)
@@ -47,11 +48,20 @@ func (h *Host) routesTo(peer *Host) *routes {
 	if t.peers[peer.number] == nil {
 		t.peers[peer.number] = new(traffic)
 		if h.Ready() { // a real server has measured the round trip in earlier calls
-			n, a, b := &h.w.net, int(h.number), int(peer.number)
-			t.table.Answered(peer.addr, n.latency.OneWay(a, b, &n.probes)+n.latency.OneWay(b, a, &n.probes))
+			t.measure(peer)
 		}
 	}
 	return t
+}
+
+// measure tells the table the round trip to a peer, unless it has done so before.
+func (t *routes) measure(peer *Host) {
+	if t.peers[peer.number].measured {
+		return
+	}
+	t.peers[peer.number].measured = true
+	n, a, b := &t.h.w.net, int(t.h.number), int(peer.number)
+	t.table.Answered(peer.addr, n.latency.OneWay(a, b, &n.probes)+n.latency.OneWay(b, a, &n.probes))
 }
 
 // knows reports whether the host's server knows a peer as a member, or has called it recently.
@@ -70,7 +80,7 @@ func (t *routes) member(addr string) bool {
 	return slices.Contains(t.h.process.Known(), addr) || t.h.w.gossip.lists(t.host(addr))
 }
 
-func (t *routes) bridges(peer string) []string {
+func (t *routes) bridges(peer string) reach.Candidates {
 	recent := slices.Clone(t.h.process.Known())
 	slices.Reverse(recent)
 	return reach.Around(t.h.addr, peer, t.h.w.gossip.nodesAround(t.host(peer)), recent)

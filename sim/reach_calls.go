@@ -143,6 +143,7 @@ func (h *Host) heardFrom(peer *Host) {
 		return
 	}
 	h.routes.peers[peer.number].received++
+	h.routes.measure(peer)
 	h.w.retransmit(h, peer)
 }
 

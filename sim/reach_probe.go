@@ -86,7 +86,9 @@ func (p *probe) answer() {
 // respond sends the probe's answer from the host h back through the bridges via.
 func (p *probe) respond(via []*Host, h *Host, a reach.Answer) {
 	w := h.w
-	w.stats.Answers[MethodHello].add(headerBytes, 0)
+	if h == p.to { // a bridge's refusal is the response to the request for the bridge, which has been counted
+		w.stats.Answers[MethodHello].add(headerBytes, 0)
+	}
 	if at, ok := w.net.transmitVia(p.from, via, h, headerBytes, false); ok {
 		p.deliver(at-w.now, a)
 	}

@@ -18,7 +18,7 @@ func (p *process) newReach() *reach.Table {
 		Member: func(addr string) bool {
 			return slices.Contains(m.core.Known(), addr) || addr != m.local.Addr && view.lists(addr)
 		},
-		Bridges: func(peer string) []string {
+		Bridges: func(peer string) reach.Candidates {
 			recent := slices.Clone(m.core.Known())
 			slices.Reverse(recent)
 			return reach.Around(m.local.Addr, peer, view.positions(), recent)

@@ -19,7 +19,21 @@ const fewBridges = 3
 // A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects
 // thus reach each other. Otherwise a server could reach the replicas of a key but not its owner, and would neither
 // serve the key nor leave it to that owner.
-func (t *Table) bridges(p *peer) []string {
+func (t *Table) bridges(p *peer) []string { return t.usable(t.ring.Bridges(p.addr), p) }
+
+// searchBridges returns the servers that a search asks for a bridge to p. Most silent peers have simply stopped, so a
+// search asks only one server if all are unlikely to know p. The others are asked later, if p is still needed.
+func (t *Table) searchBridges(p *peer) []string {
+	candidates := t.ring.Bridges(p.addr)
+	found := t.usable(candidates, p)
+	if candidates.Arbitrary && len(found) > 1 {
+		return found[:1]
+	}
+	return found
+}
+
+// usable returns the candidates that can be asked for a bridge to p.
+func (t *Table) usable(candidates Candidates, p *peer) []string {
 	if neverBridge.on() {
 		return nil
 	}
@@ -28,7 +42,7 @@ func (t *Table) bridges(p *peer) []string {
 		limit = fewBridges
 	}
 	var found []string
-	for _, addr := range t.ring.Bridges(p.addr) {
+	for _, addr := range candidates.Addrs {
 		if len(found) == limit {
 			break
 		}
@@ -64,12 +78,18 @@ func (t *Table) reset(p *peer, how Ending) {
 	t.net.Reset(p.addr, how)
 }
 
+// Candidates are servers that may reach a peer.
+type Candidates struct {
+	Addrs     []string // the best first
+	Arbitrary bool     // they are a few of many servers, and the peer's position is unknown, as it is without gossip
+}
+
 // Around returns the servers whose virtual nodes are next to the peer's among the given nodes, followed by the servers
 // in others, or by the first few of them if they are many. It leaves out the server self, and sorts nodes.
 //
 // A peer's neighbors are its best bridges. They certainly know that it is a member, and if the peer has failed, they
 // are the servers that must find out, because they take over its keys.
-func Around(self, peer string, nodes []ring.Ref, others []string) []string {
+func Around(self, peer string, nodes []ring.Ref, others []string) Candidates {
 	slices.SortFunc(nodes, func(a, b ring.Ref) int { return a.ID.Compare(b.ID) })
 	var around []string
 	for i, n := range nodes {
@@ -79,8 +99,9 @@ func Around(self, peer string, nodes []ring.Ref, others []string) []string {
 	}
 	useless := func(addr string) bool { return addr == self || addr == peer }
 	others = slices.DeleteFunc(slices.Clone(others), useless)
-	if len(others) > maxBridges {
-		others = others[:fewBridges]
+	around = slices.DeleteFunc(around, useless)
+	if len(others) <= maxBridges {
+		return Candidates{Addrs: append(around, others...)}
 	}
-	return append(slices.DeleteFunc(around, useless), others...)
+	return Candidates{Addrs: append(around, others[:fewBridges]...), Arbitrary: len(around) == 0}
 }

@@ -53,8 +53,8 @@ const DrainTime = time.Second
 type Ring struct {
 	// Member reports whether an address belongs to a server of the ring.
 	Member func(addr string) bool
-	// Bridges returns other servers that may reach the peer, the best first; see Around.
-	Bridges func(peer string) []string
+	// Bridges returns other servers that may reach the peer; see Around.
+	Bridges func(peer string) Candidates
 	// Lost is called when calls to the peer begin to fail at once.
 	Lost func(peer string)
 	// Back is called when the peer can be called again, or by another route.

@@ -17,6 +17,7 @@ type network struct {
 	timers    []timer
 	roundTrip time.Duration
 	bridges   []string
+	arbitrary bool
 
 	silent   map[path]bool // paths that drop everything
 	rejected map[path]bool // paths on which connections fail at once
@@ -45,7 +46,7 @@ func newNetwork(t *testing.T, roundTrip time.Duration) *network {
 	}
 	n.Table = reach.New(reach.Ring{
 		Member:  func(addr string) bool { return slices.Contains(members, addr) },
-		Bridges: func(string) []string { return n.bridges },
+		Bridges: func(string) reach.Candidates { return reach.Candidates{Addrs: n.bridges, Arbitrary: n.arbitrary} },
 		Lost:    func(peer string) { n.lost = append(n.lost, peer) },
 		Back:    func(peer string) { n.back = append(n.back, peer) },
 	})

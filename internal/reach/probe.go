@@ -10,6 +10,12 @@ const (
 	// The pause between two rounds of probes is at least minPauseSteps, and grows to maxPause as an outage lasts.
 	minPauseSteps = 4
 	maxPause      = 500 * time.Millisecond
+	// The pause is also at least a multiple of the time for which nobody has needed the peer. A peer that nobody has
+	// needed since the verdict has most likely left the ring.
+	idleBackoff   = 2
+	unusedBackoff = 6
+	// neededFor is how long the rounds stay frequent after a call.
+	neededFor = time.Second
 	// forgetAfter is how long an outage is tracked after this server last tried to call the peer, or the peer called.
 	// A later call to the peer is sent as usual, and leads to a new verdict.
 	forgetAfter = 30 * time.Second
@@ -32,6 +38,9 @@ type outage struct {
 	bridgesDue bool // see tryBridgesSoon
 	inbound
 }
+
+// neededSinceVerdict reports whether there has been a call in either direction since the outage began.
+func (p *peer) neededSinceVerdict() bool { return p.outage.needed > p.since }
 
 // lose makes calls to p fail at once, and starts to probe it.
 func (t *Table) lose(p *peer, route Route, silent bool) {
@@ -79,9 +88,16 @@ func (t *Table) tryBridgesSoon(p *peer) {
 // left the ring.
 func (t *Table) nextRound(p *peer) {
 	now := t.net.Now()
-	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), 2*(now-p.outage.needed))
+	idle := now - p.outage.needed
+	backoff := unusedBackoff * idle
+	if p.neededSinceVerdict() {
+		// An isolated server calls its peers only for elections, which are a second or more apart.
+		backoff = idleBackoff * (idle - neededFor)
+	}
+	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), backoff)
+	pause = min(pause, p.outage.needed+forgetAfter-now)
 	t.after(p, pause, func() {
-		if t.net.Now()-p.outage.needed > forgetAfter {
+		if t.net.Now()-p.outage.needed >= forgetAfter {
 			t.setRoute(p, Route{})
 			return
 		}
@@ -118,7 +134,7 @@ func (t *Table) probeNow(p *peer) {
 // probeRound probes a peer that is down or refuses calls. Every probe opens a new connection, because TCP retransmits
 // ever more rarely on an old one.
 func (t *Table) probeRound(p *peer) {
-	needed := p.outage.needed >= p.outage.probed
+	needed := p.neededSinceVerdict() && p.outage.needed >= p.outage.probed
 	p.outage.probed = t.net.Now()
 	p.outage.rounds++
 	if p.route.State == Refused {

@@ -165,7 +165,7 @@ func (t *Table) startSearch(p *peer) {
 	s := &search{since: p.silence.since}
 	p.silence.search = s
 	s.broken = !t.canBridge(p.route.Via, p)
-	routes := append([]string{""}, t.bridges(p)...)
+	routes := append([]string{""}, t.searchBridges(p)...)
 	if !s.broken && !slices.Contains(routes, p.route.Via) { // the choice of bridges changes in a large ring
 		routes = append(routes, p.route.Via)
 	}

@@ -185,18 +185,22 @@ func TestPeerThatIsDownReturnsThroughABridge(t *testing.T) {
 	n := newNetwork(t, ms)
 	lose(n)
 	n.silent[path{"a", "c"}] = false
+	n.run(ms)
+	n.call("a") // bridges are tried only for a peer that is needed
 	n.until("a", via("c"))
 	if !slices.Equal(n.back, []string{"a"}) {
 		t.Errorf("back: %v, want a", n.back)
 	}
 }
 
+// Under churn, most calls to a silent peer are never repeated, and every message about that peer is wasted.
 func TestPeerThatNobodyNeedsIsForgotten(t *testing.T) {
 	n := newNetwork(t, ms)
+	n.arbitrary = true
 	lose(n)
 	n.run(time.Minute)
-	if links := n.Links(); len(links) > 0 || len(n.timers) > 0 || n.sent > 25 {
-		t.Errorf("links %v, %d timers and %d probes, want nothing left and at most 25 probes", links, len(n.timers), n.sent)
+	if links := n.Links(); len(links) > 0 || len(n.timers) > 0 || n.sent > 6 {
+		t.Errorf("links %v, %d timers and %d probes, want nothing left and at most 6 probes", links, len(n.timers), n.sent)
 	}
 }
 
@@ -292,7 +296,7 @@ func TestAroundPutsNeighborsFirst(t *testing.T) {
 		nodes = append(nodes, ring.Ref{ID: ring.ID{byte(i)}, Addr: addr})
 	}
 	slices.Reverse(nodes)
-	got := reach.Around("self", "peer", nodes, []string{"far", "peer"})
+	got := reach.Around("self", "peer", nodes, []string{"far", "peer"}).Addrs
 	if want := []string{"next", "last", "after", "far"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -362,4 +366,15 @@ func TestSearchProbesThePresentBridge(t *testing.T) {
 	if got := n.until("a", via("c")); got > ms {
 		t.Errorf("the next bridge took %v, want one round trip", got)
 	}
+}
+
+func TestNeededPeerGetsTheOtherArbitraryBridges(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.arbitrary = true
+	n.silent[path{"a", ""}], n.silent[path{"a", "b"}] = true, true
+	n.call("a")
+	n.until("a", down)
+	n.run(ms)
+	n.call("a")
+	n.until("a", via("c"))
 }
