@@ -29,7 +29,7 @@ usage: scripts/applications.sh [--tasks N] [--port P] [--dir DIR] [NAME ...]
   --dir DIR    keep the applications and the logs in DIR (default: a temporary directory)
   NAME         one of: ${all[*]} (default: all)
   --failover   fail the server that Celery, BullMQ, Sidekiq and go-redis are connected to, and compare Chord with Redis
-               Sentinel. This takes about five minutes, and needs root, ip, nft, curl, redis-server and redis-cli.
+               Sentinel. This takes about six minutes, and needs root, ip, nft, curl, redis-server and redis-cli.
   SYSTEM       one of: chord-sentinel chord-haproxy redis redis-tuned (default: all)
   FAULT        one of: kill cut stall power (default: all)
 

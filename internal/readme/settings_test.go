@@ -7,31 +7,31 @@ import (
 	"testing"
 )
 
-var codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+var codeBlock = regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$")
 
 // TestClientSettingsAreTested checks that docs/client-settings.md shows exactly the settings with which
 // "scripts/applications.sh --failover" runs the applications.
 func TestClientSettingsAreTested(t *testing.T) {
 	driver := func(name string) string { return readText(t, filepath.Join(root, "scripts", "applications", name)) }
-	tested := map[string]string{
-		"python": driver("sentinel/celeryconfig.py"),
-		"js":     driver("sentinel/connection.js"),
-		"ruby":   driver("sentinel/initializer.rb"),
-		"go":     regexp.MustCompile(`(?ms)^func newClient\(.*?^}\n`).FindString(driver("goredis.go")),
+	tested := []string{ // in the order of the page
+		driver("sentinel/celeryconfig.py"),
+		driver("sentinel/celeryping.py"),
+		driver("sentinel/connection.js"),
+		driver("sentinel/initializer.rb"),
+		regexp.MustCompile(`(?ms)^func newClient\(.*?^}\n`).FindString(driver("goredis.go")),
 	}
 	page := readText(t, filepath.Join(root, "docs", "client-settings.md"))
 	flags := regexp.MustCompile(`\$\{FAILOVER:\+(.*)\}`).FindStringSubmatch(driver("programs.sh"))
 	if flags == nil || !strings.Contains(page, " worker "+flags[1]+"\n") {
 		t.Errorf("the page does not show the flags of Celery's worker in programs.sh: %q", flags)
 	}
-	for _, m := range codeBlock.FindAllStringSubmatch(page, -1) {
-		language, shown := m[1], m[2]
-		if shown != tested[language] {
-			t.Errorf("the page shows these %s settings:\n%s\nbut the script uses:\n%s", language, shown, tested[language])
-		}
-		delete(tested, language)
+	blocks := codeBlock.FindAllStringSubmatch(page, -1)
+	if len(blocks) != len(tested) {
+		t.Fatalf("the page has %d code blocks, want %d", len(blocks), len(tested))
 	}
-	for language := range tested {
-		t.Errorf("the page does not show the %s settings", language)
+	for i, m := range blocks {
+		if m[1] != tested[i] {
+			t.Errorf("the page shows these settings:\n%s\nbut the script uses:\n%s", m[1], tested[i])
+		}
 	}
 }

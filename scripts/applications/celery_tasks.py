@@ -1,5 +1,5 @@
 import os
-import runpy
+import sys
 import time
 
 from celery import Celery, signals
@@ -10,7 +10,11 @@ import tasks
 
 app = Celery("celery_tasks")
 if "SENTINEL" in os.environ:
-    app.conf.update(runpy.run_path(os.environ["SENTINEL"] + "/celeryconfig.py"))
+    sys.path.insert(0, os.environ["SENTINEL"])
+    from celeryping import Ping
+
+    app.config_from_object("celeryconfig")
+    app.steps["consumer"].add(Ping)
 else:
     app.conf.update(broker_url=os.environ["REDIS_URL"], result_backend=os.environ["REDIS_URL"])
 

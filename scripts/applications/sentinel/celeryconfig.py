@@ -8,7 +8,7 @@ discovery = {
 }
 
 broker_url = ";".join(f"sentinel://:{password}@{host}:26379/0" for host in hosts)
-broker_transport_options = {**discovery, "socket_timeout": 2, "socket_connect_timeout": 1, "health_check_interval": 5}
+broker_transport_options = {**discovery, "socket_timeout": 2, "socket_connect_timeout": 1}
 
 result_backend = broker_url
 result_backend_transport_options = discovery
