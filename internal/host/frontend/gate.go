@@ -61,6 +61,7 @@ type Gate struct {
 	running atomic.Int64  // the last heartbeat
 	trouble atomic.Int64  // the last failed check, or the end of the last pause
 	clients atomic.Int64
+	dropped atomic.Bool // a session has closed its connection instead of failing a command, since the last check
 
 	checked atomic.Pointer[chan struct{}] // closed after the next check that begins
 
@@ -112,6 +113,7 @@ func (g *Gate) Run(ctx context.Context) {
 		if unready == 0 {
 			began = time.Now()
 		}
+		dropped := g.dropped.Swap(false)
 		problem := g.check(ctx)
 		if ctx.Err() != nil {
 			return
@@ -121,7 +123,9 @@ func (g *Gate) Run(ctx context.Context) {
 		} else { // a pause of this server must not use up the grace period
 			unready += min(max(time.Since(began), time.Nanosecond), shortPause)
 		}
-		if unready >= unreadyGrace {
+		// A client that was dropped reconnects at once, and would be dropped again and again until the grace period ends.
+		// Celery's worker gives up after a few such rounds, but it keeps retrying a port that refuses it.
+		if unready >= unreadyGrace || unready > 0 && dropped {
 			g.close(problem)
 		}
 		g.cfg.Advertise(unready < withdrawAfter && !g.closed())
@@ -214,6 +218,12 @@ func (g *Gate) atFault() bool {
 	case <-g.stopped:
 		return true
 	}
+}
+
+// noteDropped reports that a session has closed its connection because the server was at fault.
+func (g *Gate) noteDropped() {
+	g.dropped.Store(true)
+	g.requestCheck()
 }
 
 // troubled reports whether the server was unready or paused within the timeout of a command.

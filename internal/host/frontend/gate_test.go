@@ -182,6 +182,20 @@ func TestStandalonePortDisconnectsInsteadOfFailing(t *testing.T) {
 	})
 }
 
+func TestDroppedClientIsRefusedWithoutGrace(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		g := startGated(t, RespSingle)
+		c := g.dial()
+		g.unready.Store(true)
+		io.WriteString(c, "-UNAVAILABLE no quorum\r\n")
+		g.wantEnd(c, "")
+		time.Sleep(recheckInterval)
+		if !g.Closed() {
+			t.Error("the Gate is open, so the client would be accepted and dropped again")
+		}
+	})
+}
+
 func TestCommandsFromALongPauseAreDiscarded(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := startGated(t, Resp)

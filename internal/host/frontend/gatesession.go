@@ -57,6 +57,7 @@ func (s *gatedSession) Serve(ctx context.Context, in []byte, r *door.Run) (taken
 	}
 	if at := firstUnavailable(r.Out); at >= 0 && s.gate.atFault() {
 		r.Out, r.Close, r.Wait = r.Out[:at], true, nil
+		s.gate.noteDropped()
 	}
 	if r.Wait != nil {
 		s.wait, r.Wait = r.Wait, s.boundFinish
@@ -72,6 +73,7 @@ func (s *gatedSession) finishWait(ctx context.Context) []byte {
 		return reply
 	}
 	s.withheld = true
+	s.gate.noteDropped()
 	_ = s.conn.Close() // on purpose
 	return nil
 }
