@@ -21,6 +21,9 @@ const (
 	// uninstallWait limits the wait when the StatefulSet or the permission to read it is gone. That usually means that
 	// the ring is being uninstalled, so the other servers will not return.
 	uninstallWait = 30 * time.Second
+	// apiWait is how long a failing API server is retried before the pod assumes that it will return. Pods that scaling
+	// down removes stop together, so a quorum can be lost if they wrongly assume that.
+	apiWait = 30 * time.Second
 )
 
 // Servers sends administrative requests to the servers of a ring.
@@ -99,6 +102,8 @@ func (p *PreStop) try(ctx context.Context, own *chordv1.StatusResponse, waited t
 		return nil
 	case !own.GetReady(): // a server outside the ring is missing already
 		return nil
+	case err != nil && waited < apiWait:
+		return err
 	case err != nil:
 		replicas = int(own.GetReplicas())
 	}

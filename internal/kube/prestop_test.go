@@ -94,7 +94,11 @@ func TestPreStop(t *testing.T) {
 			r.leaveErr = errors.New("no quorum")
 			r.round = func(n int) { r.replicas = min(n, 3) }
 		}, after: endpointDelay + 2*retryInterval},
-		{name: "no API server", size: 3, setup: func(r *fakeRing) { r.replicas, r.apiErr = 0, errors.New("timeout") }, after: endpointDelay},
+		{name: "no API server", size: 3, setup: func(r *fakeRing) { r.replicas, r.apiErr = 0, errors.New("timeout") }, after: apiWait},
+		{name: "scaled down while the API server fails briefly", size: 3, setup: func(r *fakeRing) {
+			r.replicas = 2
+			r.round = func(n int) { r.apiErr = map[bool]error{true: errors.New("timeout")}[n < 3] }
+		}, after: endpointDelay + 2*retryInterval, left: true},
 		{name: "no API server, and a server is down", size: 3, setup: func(r *fakeRing) { bIsDown(r); r.replicas, r.apiErr = 0, errors.New("timeout") }, after: limit, err: "b does not respond"},
 		{name: "uninstalled", size: 3, setup: func(r *fakeRing) { bIsDown(r); r.apiErr = &statusError{code: http.StatusUnauthorized} }, after: uninstallWait},
 	} {
