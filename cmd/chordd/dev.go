@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/rpc/access"
@@ -42,7 +43,7 @@ func runDev(ctx context.Context, s *settings, env environment) error {
 	}
 	stdout := cli.NewSpool(env.stdout)
 	defer stdout.Flush()
-	printBanner(cli.Page{Writer: stdout, Width: env.columns}, d.Ring, s.cfg)
+	printBanner(cli.Page{Writer: stdout, Width: env.columns}, d.Ring, s.cfg, env.hasServerConfig())
 	return runInterruptibly(now, func() error { return d.Run(stop, now) })
 }
 
@@ -112,7 +113,7 @@ func (c Config) devDoor(usual int) string {
 }
 
 // printBanner lists the addresses of the ring, and suggests commands to try.
-func printBanner(w io.Writer, d host.Ring, cfg Config) {
+func printBanner(w io.Writer, d host.Ring, cfg Config, installed bool) {
 	var b strings.Builder
 	each := " each"
 	if len(d) == 1 {
@@ -167,8 +168,8 @@ func printBanner(w io.Writer, d host.Ring, cfg Config) {
 		fmt.Fprintf(&b, "\nDashboard (%s): http://%s/\n", what, admin)
 	}
 	server := ""
-	used, err := access.UserContexts().InUse() // without --server, chord would call the ring of that
-	if p := d[0].Addr(); p != DefaultConfig().Listen || used != nil || err != nil {
+	used, err := access.UserContexts().InUse() // without --server, chord would call that ring, or the installed one
+	if p := d[0].Addr(); p != DefaultConfig().Listen || installed || used != nil || err != nil {
 		server = " --server " + p
 	}
 	program, _ := os.Executable() // "" finds no neighbor
@@ -215,4 +216,19 @@ func clientCommand(program string) string {
 		}
 	}
 	return beside
+}
+
+// hasServerConfig reports whether chord may find the configuration of another server on this machine.
+func (env environment) hasServerConfig() bool {
+	file := env.installed
+	for _, entry := range env.environ {
+		if named, ok := strings.CutPrefix(entry, connect.ConfigVariable+"="); ok && named != "" {
+			file = named
+		}
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return os.IsPermission(err)
+	}
+	return info.Mode().IsRegular()
 }

@@ -88,7 +88,7 @@ func TestDevWelcome(t *testing.T) {
 	defer other.Close()
 	d := startDevForTest(t, "--resp", other.Addr().String())
 	var b bytes.Buffer
-	printBanner(&b, d, DefaultConfig())
+	printBanner(&b, d, DefaultConfig(), false)
 	server := " --server " + d[0].Addr()
 	for _, want := range []string{
 		"5 servers with 8 virtual nodes each.", "memcached      " + d[0].Doors()[2].Addr, "already in use, so skipped: " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",
@@ -103,7 +103,7 @@ func TestDevWelcome(t *testing.T) {
 
 func TestBannerOfOneServer(t *testing.T) {
 	var b bytes.Buffer
-	printBanner(&b, startDevForTest(t, "--dev-servers", "1", "--vnodes", "1"), Config{Config: host.Config{VNodes: 1}})
+	printBanner(&b, startDevForTest(t, "--dev-servers", "1", "--vnodes", "1"), Config{Config: host.Config{VNodes: 1}}, false)
 	if want := "Started a Chord ring of 1 server with 1 virtual node.\n"; !strings.HasPrefix(b.String(), want) {
 		t.Errorf("got %q, want it to begin with %q", b.String(), want)
 	}
@@ -219,5 +219,20 @@ func TestDevAddresses(t *testing.T) {
 		if got := DefaultConfig().forDev(i); got.Listen != want.listen || got.GossipAddr() != want.gossip || got.Admin != want.admin {
 			t.Errorf("process %d: got %s, %s and %s, want %+v", i, got.Listen, got.GossipAddr(), got.Admin, want)
 		}
+	}
+}
+
+// The commands of the banner must name the development ring if chord would otherwise write to the machine's real one.
+func TestBannerNoticesAnInstalledServer(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "chordd.yaml")
+	installed, named := environment{installed: config}, environment{environ: []string{"CHORDD_CONFIG=" + config}}
+	if installed.hasServerConfig() || named.hasServerConfig() {
+		t.Error("a missing file counts as a configuration")
+	}
+	if err := os.WriteFile(config, []byte("listen: 10.0.0.1:7400\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if !installed.hasServerConfig() || !named.hasServerConfig() {
+		t.Error("the configuration was not noticed")
 	}
 }

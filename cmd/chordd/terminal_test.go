@@ -29,6 +29,6 @@ func TestTerminal(t *testing.T) {
 		clitest.Fits(t, args, out)
 	}
 	var b bytes.Buffer
-	printBanner(cli.Page{Writer: &b, Width: clitest.Columns}, startDevForTest(t), DefaultConfig())
+	printBanner(cli.Page{Writer: &b, Width: clitest.Columns}, startDevForTest(t), DefaultConfig(), false)
 	clitest.Fits(t, []string{"--dev"}, b.String())
 }
