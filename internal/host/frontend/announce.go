@@ -47,7 +47,9 @@ func CheckAdvertised(advertise string) error {
 	host, port := SplitAdvertised(advertise)
 	ip, _ := netip.ParseAddr(host)
 	n, err := strconv.ParseUint(cmp.Or(port, "1"), 10, 16)
-	if most := gossip.MaxDoorBytes - len("[]:65535"); advertise != "" && (host == "" || ip.IsUnspecified() || err != nil || n == 0 || len(host) > most) {
+	most := gossip.MaxDoorBytes - len("[]:65535")
+	badHost := host == "" || ip.IsUnspecified() || len(host) > most || strings.ContainsAny(host, " \t\r\n")
+	if advertise != "" && (badHost || err != nil || n == 0) {
 		return fmt.Errorf("%q must be an address that clients can connect to, in the form HOST or HOST:PORT, with a host name of at most %d bytes", advertise, most)
 	}
 	return nil

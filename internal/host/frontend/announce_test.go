@@ -25,7 +25,8 @@ func TestAnnounced(t *testing.T) {
 
 func TestCheckAdvertised(t *testing.T) {
 	for advertise, good := range map[string]bool{
-		"": true, "one.example": true, "one.example:7001": true, "fd00::1": true, "[fd00::1]:7001": true,
+		"a b": false,
+		"":    true, "one.example": true, "one.example:7001": true, "fd00::1": true, "[fd00::1]:7001": true,
 		":7001": false, "one.example:0": false, "one.example:x": false, "0.0.0.0": false, strings.Repeat("a", 100): false,
 	} {
 		if err := CheckAdvertised(advertise); (err == nil) != good {
