@@ -99,10 +99,19 @@ func (x *exam) mayRecover(p *Process) bool {
 	}
 	return !slices.ContainsFunc(missed, func(addr string) bool {
 		if x.net.running[addr] {
-			return x.net.reporters[addr] == nil // a reporter that p reaches, and still misses, has lost its data
+			// A reporter that p reaches, and still misses, has lost its data.
+			return x.net.reporters[addr] == nil || x.justFailed(p, addr)
 		}
 		other := x.server(addr)
 		return other.Hangs || !other.Absent && other.State != Stopped && other.State != Left
+	})
+}
+
+// justFailed reports whether a call from p to addr has failed so recently that p's last election may have missed that
+// server for the same reason. Unlike failedToReach, it also counts the calls to a server that has only just started.
+func (x *exam) justFailed(p *Process, addr string) bool {
+	return slices.ContainsFunc(p.Troubles, func(t Trouble) bool {
+		return t.Kind == "unreachable" && t.Addr == addr && x.At.Sub(t.Last) <= grace
 	})
 }
 

@@ -321,6 +321,10 @@ func TestRecoverAdvice(t *testing.T) {
 			v.get('B').Started = ago(20 * time.Second)
 			failedAt(v, ago(19*time.Second))
 		}, true, false},
+		{"unreachable until this moment, soon after its start", func(v *View) {
+			v.get('B').Started = ago(9 * time.Second)
+			failedAt(v, ago(time.Second))
+		}, false, false},
 		{"silent", func(v *View) { v.silence("B") }, false, false},
 		{"paused", func(v *View) { v.silence("B"); v.get('B').Hangs = true }, false, false},
 		{"reached by the collector", func(v *View) { v.report("A", "B", Link{State: Down}) }, false, true},
