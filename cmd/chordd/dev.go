@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,13 +220,8 @@ func clientCommand(program string) string {
 }
 
 // hasServerConfig reports whether chord may find the configuration of another server on this machine.
-func (env environment) hasServerConfig() bool {
-	file := env.installed
-	for _, entry := range env.environ {
-		if named, ok := strings.CutPrefix(entry, connect.ConfigVariable+"="); ok && named != "" {
-			file = named
-		}
-	}
+func (s environment) hasServerConfig() bool {
+	file := cmp.Or(s.variable(connect.ConfigVariable), s.installed)
 	info, err := os.Stat(file)
 	if err != nil {
 		return os.IsPermission(err)
