@@ -34,7 +34,7 @@ type pod struct {
 func (p *pod) container() *corev1.Container { return &p.Spec.Containers[0] }
 func (p *pod) ip() string                   { return fmt.Sprint("10.77.1.", p.number) }
 func (p *pod) network() string              { return fmt.Sprint("pod", p.number) }
-func (p *pod) url() string { return "/api/v1/namespaces/" + p.Namespace + "/pods/" + p.Name }
+func (p *pod) url() string                  { return "/api/v1/namespaces/" + p.Namespace + "/pods/" + p.Name }
 
 func (p *pod) logFile() string {
 	return p.kubelet.api.path("logs", fmt.Sprint(p.Namespace, "-", p.Name, "-", p.number))
