@@ -107,7 +107,7 @@ func TestDoorsCloseInTime(t *testing.T) {
 	}
 	began := make(chan struct{})
 	d := &Door{Addr: l.Addr().String(), server: door.NewServer(door.Config{Open: func(net.Conn) door.Session { return endless{p, began} }})}
-	p.doors.all = append(p.doors.all, d)
+	open := &doors{all: []*Door{d}, client: p.doors.client} // the server's background tasks read its own list
 	go d.server.Serve(l)
 	if _, err := io.WriteString(visit(t, d), "go"); err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestDoorsCloseInTime(t *testing.T) {
 	<-began
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	p.doors.stop(ctx)
+	open.stop(ctx)
 }
 
 // A door whose address is in use keeps a process from starting, unless that can do without.
