@@ -13,9 +13,9 @@
 // or bootstraps a new ring with other servers.
 //
 // This package contains the server's life cycle and API. The packages under node/internal do the work: docs/design.md
-// describes each of them, and docs/put.md follows a write through them. Package kv defines and documents the shared
-// types, which this package re-exports. Some methods and fields still use the former names Deed for [Promise] and Title
-// for [Ballot].
+// describes each of them, and docs/internals/request-path.md follows a write through them. Package kv defines and
+// documents the shared types, which this package re-exports. Some methods and fields still use the former names Deed
+// for [Promise] and Title for [Ballot].
 //
 // The code follows the ten rules in docs/design.md, most of which internal/lint checks. In short, the code uses
 // goroutines, clocks and randomness only through Runtime, and uses no channels. It never holds a lock while it calls
