@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -72,3 +73,18 @@ func Stale(Contact, []Contact, time.Duration) bool { return false }
 // Deprecated: these counts do not affect which writes a server accepts. A key is writable whenever a majority of its
 // replicas is available.
 type Standing = kv.Standing
+
+// Way is the former name of Joiner.
+type Way = Joiner
+
+// OpSeveral is the former name of OpTxn.
+const OpSeveral = OpTxn
+
+// Several is the former name of Txn.
+func Several(parts []Op) (Op, error) { return Txn(parts) }
+
+// MostTogether is the former name of MaxTxnBytes.
+func MostTogether(maxValueBytes int) int { return MaxTxnBytes(maxValueBytes) }
+
+// DoTogether is the former name of DoBatch.
+func (p *Process) DoTogether(ctx context.Context, ops []Op) []Answer { return p.DoBatch(ctx, ops) }

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The methods in this file receive gossip, which a server treats only as a hint. See overlay/hearsay.go.
+// The methods in this file receive gossip, which a server treats only as a hint. Package overlay implements them.
 
 // HearDead handles a gossip report that a peer has failed. The argument nodes lists the peer's virtual nodes. HearDead
 // removes the peer from the server's routing table; see HearAlive.
