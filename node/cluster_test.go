@@ -513,7 +513,7 @@ func (w *wire) Confirm(ctx context.Context, to node.Member, ranges []node.OwnedR
 	return p.Confirm(ctx, to, ranges)
 }
 
-// elder is a network of processes that do not confirm owners, as those of earlier versions do not.
+// elder is a network on which every confirmation of an owner fails, so that all reads are gathered from the replicas.
 type elder struct{ *wire }
 
 func (elder) Confirm(context.Context, node.Member, []node.OwnedRange) ([]bool, error) {
