@@ -205,54 +205,6 @@ func (w *write) decide(latest kv.Record) error {
 	return nil
 }
 
-// tookEffect reports whether the request has taken effect already, and finds the answer that it got. The error is
-// ErrUnknown if the request may have taken effect, and no member knows.
-func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
-	if w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
-		return false, nil
-	}
-	if w.answer, known = latest.History.Find(w.Request); known {
-		return true, nil
-	}
-	v, seen := w.server.replica.Requests().Find(w.Request)
-	given := w.oldestGiven(v)
-	if lost := latest.History.Lost(); w.traced == notTraced && (lost && w.Retry || !given.IsZero() && (lost || w.Conditional())) {
-		w.traced = w.trace(&latest, given)
-	}
-	switch {
-	case w.traced == tracedDone:
-		w.answer = *w.original
-		return true, nil
-	case seen && v.IsZero() && !mutant.HistoryForgotten.On(): // the client was told that the request did not take effect
-		return false, w.refusedBefore(&latest)
-	case !w.Conditional():
-		if v, seen, err = w.earlierVersion(latest); err != nil {
-			return false, err
-		}
-		seen = seen && !v.Newer(latest.Version) // else no record has that version
-		if seen && (latest.History == "" || latest.History.Follows(v)) {
-			w.answer = kv.Outcome{Version: v, Existed: latest.Exists()} // another plain write has overwritten it
-			return true, nil
-		}
-	case w.traced == tracedNone && w.discarded(v, given):
-		w.server.replica.Requests().Forget(w.Request, v)
-		return false, nil
-	case !seen, v.Newer(latest.Version): // no record has that version
-		seen = w.elsewhere(latest)
-	}
-	// The request has a version that is not in this chain: it was in another one, which this one has replaced.
-	if (seen || w.Retry && w.traced == tracedGap) && !mutant.HistoryForgotten.On() {
-		return false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
-	}
-	return false, nil
-}
-
-// refuse notes that the condition of the request did not hold. It reports false if an earlier message of the request
-// was given a version, of which nobody knows what has become.
-func (w *write) refuse() bool {
-	return w.Request == (kv.RequestID{}) || w.server.replica.Requests().Refuse(w.Request) || mutant.RetryAnew.On()
-}
-
 // answerUnchanged answers a write that changes nothing, because its condition does not hold or its request has taken
 // effect before. Like a read, that answer shows a record: so many members must have it that no later read can miss it,
 // and the owner must not be about to take it back. If a newer version comes to light, answerUnchanged answers nothing

@@ -7,7 +7,6 @@ import (
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
-	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/internal/replica"
@@ -187,62 +186,6 @@ func (w *write) make(latest kv.Record) error {
 		w.server.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	}
 	return nil
-}
-
-// earlierVersion returns the version by which the request of a plain write has taken effect before. If an earlier owner
-// gave the request a version, and this owner has written the key since, that version will do: the write is overwritten,
-// whether it took effect or not. The two versions are not compared, as those of different owners do not tell which
-// write came first. The error is ErrUnknown if the request may have taken effect, and no member knows.
-func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err error) {
-	if w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
-		return kv.Version{}, false, nil
-	}
-	if latest.Request == w.Request {
-		return latest.Version, true, nil
-	}
-	v, known = w.server.replica.Requests().Find(w.Request)
-	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
-		return kv.Version{}, false, w.refusedBefore(&latest)
-	}
-	if known && w.e.Gave(v) {
-		return v, true, nil
-	}
-	switch {
-	case !w.elsewhere(latest):
-		return kv.Version{}, false, nil
-	case w.Retry && w.e.Gave(latest.Version) && !w.past.given.IsZero():
-		return w.past.given, true, nil
-	}
-	return kv.Version{}, false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
-}
-
-// elsewhere reports whether the request may have taken effect at another owner. It has not if that owner gave it a
-// version newer than that of the latest record: no record has such a version, or ever will.
-func (w *write) elsewhere(latest kv.Record) bool {
-	if w.past == nil {
-		return false
-	}
-	accounted := latest.Version // the caller has looked for the request in all writes from this one on
-	if latest.History.Len() > 0 {
-		accounted = latest.History.At(0).Version
-	}
-	return w.doubtful && !w.predatedBy(accounted) || !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
-}
-
-// predatedBy reports whether a version of the key was certainly assigned before the request's first attempt, however
-// long this attempt has been in flight, provided that all clocks are within MaxClockAhead. The zero version counts only
-// if an applied request would still have left a record: replicas keep even a tombstone for TombstoneGrace.
-func (w *write) predatedBy(v kv.Version) bool {
-	cfg, now := w.server.Config, w.server.replica.Clock.Wall()
-	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)
-	if !ok {
-		since := hlc.SpanOf(w.Age + replica.RequestMemory + 2*cfg.MaxClockAhead)
-		if w.Age <= 0 || since > now {
-			return false
-		}
-		floor.Time = now - since
-	}
-	return v.Time < floor.Time && (cfg.TombstoneGrace == 0 || floor.Time+hlc.SpanOf(cfg.TombstoneGrace) > now)
 }
 
 // latest returns the key's record in the local store, which has every acknowledged write. Its version is zero if there

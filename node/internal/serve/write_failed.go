@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -63,13 +62,4 @@ func (w *write) takeBack() bool {
 	}
 	done, err := s.replica.ReplaceBy(w.e.Ballot, []kv.Record{w.was}, []kv.Version{w.record.Version})
 	return err == nil && done[0] && s.replica.Compares.Load() == compares
-}
-
-// refusedBefore returns the error of a request whose client was told that it is not applied: another message of it must
-// not undo what has been written since.
-func (w *write) refusedBefore(latest *kv.Record) error {
-	if !w.server.replica.Requests().RefusedAsFull(w.Request) {
-		return kv.Unmet(kv.Earlier, latest)
-	}
-	return errlike.New(kv.ErrStoreFull, "the first attempt of this request was rejected because no space was left in the store; retry with a new request ID")
 }
