@@ -9,7 +9,7 @@ import (
 // The finger table of [ToN] section IV-C has 160 entries, entry k the successor of self + 2^k; in a ring of N nodes
 // only some log2 N of them differ, and the successor list already knows the nearest. So the state keeps just the
 // distinct fingers beyond the reach of its successor list, clockwise, and a pass of fix_fingers asks only for those: it
-// starts at Reach, looks up NextFinger, stores the answer with SetFinger, goes on behind that answer, and has come
+// canFill at Reach, looks up NextFinger, stores the answer with SetFinger, goes on behind that answer, and has come
 // round when either reports false.
 //
 // A finger need not be the first node of its interval [self + 2^k, self + 2^(k+1)): any node of it halves the distance
@@ -92,7 +92,7 @@ func (s *State) Candidates(first View, n int) []Ref {
 // the refresh continues.
 func (s *State) SetFinger(pos ID, f Ref) bool {
 	target, ok := s.NextFinger(pos)
-	if !ok || !s.starts(target, f) {
+	if !ok || !s.canFill(target, f) {
 		s.dropFingers(pos, s.self.ID)
 		return false
 	}
@@ -108,9 +108,9 @@ func (s *State) SetFinger(pos ID, f Ref) bool {
 	return true
 }
 
-// starts reports whether f can be the finger of the interval that begins at target: f lies at target, or between target
+// canFill reports whether f can be the finger of the interval that begins at target: f lies at target, or between target
 // and self.
-func (s *State) starts(target ID, f Ref) bool {
+func (s *State) canFill(target ID, f Ref) bool {
 	return (f.ID == target || Between(target, f.ID, s.self.ID)) && f.ID != s.self.ID
 }
 

@@ -47,7 +47,7 @@ func successorIn(members []Ref) func(ID) Ref {
 	}
 }
 
-// starts are where the finger intervals of a base begin, for a node at self: at self + d*base^k.
+// canFill are where the finger intervals of a base begin, for a node at self: at self + d*base^k.
 func starts(self ID, base int) (list []ID) {
 	for power := big.NewInt(1); power.BitLen() <= Bits; power = new(big.Int).Mul(power, big.NewInt(int64(base))) {
 		for d := 1; d < base; d++ {

@@ -42,13 +42,13 @@ func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 		return Step{Covered: true, Nodes: appendLive(append(make([]Ref, 0, 1+len(s.succs)), s.self), s.succs, avoid)}
 	}
 	if len(s.succs) > 0 && (Arc{After: s.self.ID, Through: s.Reach()}).Contains(x) {
-		if nodes := live(s.from(x), avoid); len(nodes) > 0 {
+		if nodes := live(s.successorsFrom(x), avoid); len(nodes) > 0 {
 			return Step{Covered: true, Nodes: nodes}
 		}
 	}
 	var nodes []Ref
 	if toll == nil {
-		nodes = s.preceding(x, avoid, maxAlternatives)
+		nodes = s.closestPrecedingNodes(x, avoid, maxAlternatives)
 	} else {
 		nodes = s.cheapest(x, avoid, toll)
 	}
@@ -63,15 +63,15 @@ func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 // RouteToPredecessor is like Route, but names the owner only if this node knows no node between itself and x, as
 // find_successor does in [ToN] Fig. 5. Route already names the owner if any entry of the successor list covers x.
 func (s *State) RouteToPredecessor(x ID, avoid func(ID) bool) Step {
-	if nodes := s.preceding(x, avoid, maxAlternatives); len(nodes) > 0 {
+	if nodes := s.closestPrecedingNodes(x, avoid, maxAlternatives); len(nodes) > 0 {
 		return Step{Nodes: nodes}
 	}
 	return s.Route(x, avoid)
 }
 
-// from returns the part of the successor list that begins with the first node at or behind x. There must be one in the
+// successorsFrom returns the part of the successor list that begins with the first node at or behind x. There must be one in the
 // list.
-func (s *State) from(x ID) []Ref {
+func (s *State) successorsFrom(x ID) []Ref {
 	i := 0
 	for Between(s.self.ID, s.succs[i].ID, x) {
 		i++
@@ -79,8 +79,8 @@ func (s *State) from(x ID) []Ref {
 	return s.succs[i:]
 }
 
-// preceding returns up to limit nodes strictly between self and x, the closest to x first.
-func (s *State) preceding(x ID, avoid func(ID) bool, limit int) []Ref {
+// closestPrecedingNodes returns up to limit nodes strictly between self and x, the closest to x first.
+func (s *State) closestPrecedingNodes(x ID, avoid func(ID) bool, limit int) []Ref {
 	nodes := make([]Ref, 0, limit)
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
 		for i := len(table) - 1; i >= 0 && len(nodes) < limit; i-- {

@@ -49,5 +49,5 @@ func (r *Rules) NextHops(self Ref, x ID, candidates []Ref) []Ref {
 // Preceding returns all fingers and successors that lie strictly between this node and x, the closest to x first. The
 // second argument is an optional filter, as for [State.Route].
 func (s *State) Preceding(x ID, avoid func(ID) bool) []Ref {
-	return s.preceding(x, avoid, len(s.fingers)+len(s.succs))
+	return s.closestPrecedingNodes(x, avoid, len(s.fingers)+len(s.succs))
 }

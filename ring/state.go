@@ -95,7 +95,7 @@ func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
 		}
 		j, _ := slices.BinarySearchFunc(members, target, func(m Ref, id ID) int { return m.ID.Compare(id) })
 		f := choose(j % len(members))
-		if !s.starts(target, f) {
+		if !s.canFill(target, f) {
 			break
 		}
 		fingers = append(fingers, f)

@@ -2,5 +2,5 @@
 // lookups, latency estimates and the gossip-fed routing table.
 //
 // It knows nothing about records or ballots. Start with Overlay and Node. Node.Join and Node.stabilize maintain the
-// ring, and Walk.find performs a lookup.
+// ring, and Walk.findSuccessor performs a lookup.
 package overlay

@@ -25,7 +25,7 @@ func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 			}
 		}
 		var before ring.View
-		if before, err = n.preceding(ctx, seed); errors.Is(err, kv.ErrTaken) {
+		if before, err = n.findPredecessor(ctx, seed); errors.Is(err, kv.ErrTaken) {
 			return err
 		}
 		if err != nil {
@@ -56,7 +56,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		if len(succs) == 0 {
 			return errlike.New(kv.ErrNoRoute, "the joining virtual node has no live successor")
 		}
-		if v, err := n.overlay.CallNeighbors(ctx, succs[0]); err == nil && v.Pred == n.Self && n.follows(ctx) {
+		if v, err := n.overlay.CallNeighbors(ctx, succs[0]); err == nil && v.Pred == n.Self && n.linkedFromPredecessor(ctx) {
 			return nil
 		}
 		if err := n.overlay.Runtime.Sleep(ctx, wait); err != nil {
@@ -67,10 +67,10 @@ func (n *Node) Accepted(ctx context.Context) error {
 	return errlike.New(kv.ErrNoRoute, "the joining virtual node has not been accepted by its neighbors %v", n.Snap.Load().View)
 }
 
-// follows reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined
+// linkedFromPredecessor reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined
 // meanwhile, n adopts that one as the predecessor to ask next. If it lies beyond n, the predecessor is told to
 // stabilize.
-func (n *Node) follows(ctx context.Context) bool {
+func (n *Node) linkedFromPredecessor(ctx context.Context) bool {
 	pred := n.Snap.Load().View.Pred
 	v, err := n.overlay.CallNeighbors(ctx, pred)
 	if err != nil || len(v.Succs) == 0 {
@@ -90,12 +90,12 @@ func (n *Node) follows(ctx context.Context) bool {
 	return false
 }
 
-// preceding returns the view of the live node after which n belongs. Dead nodes before n are left out of its
+// findPredecessor returns the view of the live node after which n belongs. Dead nodes before n are left out of its
 // successor list: that node is about to drop them itself.
-func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) {
+func (n *Node) findPredecessor(ctx context.Context, seed ring.Ref) (ring.View, error) {
 	w := Walk{overlay: n.overlay, ID: n.Self.ID}
 	w.start(seed)
-	owner, err := w.find(ctx)
+	owner, err := w.findSuccessor(ctx)
 	switch {
 	case err != nil:
 		return ring.View{}, err
@@ -116,7 +116,7 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 		if err != nil {
 			return ring.View{}, err
 		}
-		next, ok := n.nearer(ctx, &v)
+		next, ok := n.lastLiveBefore(ctx, &v)
 		if !ok || mutant.JoinFar.On() {
 			return v, nil
 		}
@@ -125,9 +125,9 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 	return ring.View{}, errlike.New(kv.ErrNoRoute, "the join needed more than %d hops", n.overlay.Config.MaxHops)
 }
 
-// nearer returns the last live node of v's successor list that lies before n. If there is none, it cuts those before
+// lastLiveBefore returns the last live node of v's successor list that lies before n. If there is none, it cuts those before
 // n, which do not answer, from the list.
-func (n *Node) nearer(ctx context.Context, v *ring.View) (ring.Ref, bool) {
+func (n *Node) lastLiveBefore(ctx context.Context, v *ring.View) (ring.Ref, bool) {
 	before := 0
 	for before < len(v.Succs) && ring.Between(v.Self.ID, v.Succs[before].ID, n.Self.ID) {
 		before++

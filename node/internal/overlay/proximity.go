@@ -16,8 +16,8 @@ import (
 // finger, and which of the nodes before an identifier is the next hop. With Config.FingerCandidates of more than 1,
 // round trips decide. A wrong round trip in the table makes a lookup slower, never wrong.
 
-// near reports whether round trips decide on fingers and hops.
-func (o *Overlay) near() bool { return o.Config.FingerCandidates > 1 }
+// usesProximity reports whether round trips decide on fingers and hops.
+func (o *Overlay) usesProximity() bool { return o.Config.FingerCandidates > 1 }
 
 // toll is the ring.Toll of a node by the round trip to it, 0 if that is unknown.
 func (o *Overlay) toll(to ring.Ref) float64 {
@@ -28,39 +28,39 @@ func (o *Overlay) toll(to ring.Ref) float64 {
 	return float64(max(known.Mean(), peertable.TripUnit))
 }
 
-// maxSounded bounds to how many strangers a step of fix_fingers measures the round trip. A newcomer knows those to
+// maxMeasured bounds to how many strangers a step of fix_fingers measures the round trip. A newcomer knows those to
 // most of its candidates after a few passes, and a node in a ring at rest knows all.
-const maxSounded = 4
+const maxMeasured = 4
 
-// soundStrangers measures the round trips to the first maxSounded of the nodes to which none is known.
-func (n *Node) soundStrangers(ctx context.Context, nodes []ring.Ref) {
-	sounded := 0
+// measureUnknown measures the round trips to the first maxMeasured of the nodes to which none is known.
+func (n *Node) measureUnknown(ctx context.Context, nodes []ring.Ref) {
+	measured := 0
 	for _, r := range nodes {
 		if n.overlay.RoundTrips.Of(r.Addr) != 0 || r.Addr == n.overlay.Address || n.overlay.Suspected(r) {
 			continue
 		}
-		if _ = n.sound(ctx, r); ctx.Err() != nil { // a node that fails counts as slow from now on, or as suspect
+		if _ = n.measure(ctx, r); ctx.Err() != nil { // a node that fails counts as slow from now on, or as suspect
 			return
 		}
-		if sounded++; sounded == maxSounded {
+		if measured++; measured == maxMeasured {
 			return
 		}
 	}
 }
 
-// sound measures the round trip to a node by calling Changed. That has the smallest answer of all calls, and has no
+// measure measures the round trip to a node by calling Changed. That has the smallest answer of all calls, and has no
 // effect unless n is, or should be, the successor of that node.
-func (n *Node) sound(ctx context.Context, to ring.Ref) error {
+func (n *Node) measure(ctx context.Context, to ring.Ref) error {
 	return n.overlay.CallSoon(ctx, to, func(ctx context.Context) error { return n.overlay.Peers.Changed(ctx, to, n.Self) })
 }
 
 // chooseFinger returns the candidate for a finger with the shortest known round trip. The first candidate has just
 // answered. The others are from its successor list, so they may be dead, and one is chosen only if it answers, too.
 func (n *Node) chooseFinger(ctx context.Context, candidates []ring.Ref) ring.Ref {
-	n.soundStrangers(ctx, candidates)
-	for range maxSounded {
-		best := n.soonest(candidates)
-		if best == candidates[0] || n.sound(ctx, best) == nil {
+	n.measureUnknown(ctx, candidates)
+	for range maxMeasured {
+		best := n.fastest(candidates)
+		if best == candidates[0] || n.measure(ctx, best) == nil {
 			return best
 		}
 		candidates = slices.DeleteFunc(candidates, func(r ring.Ref) bool { return r == best })
@@ -68,10 +68,10 @@ func (n *Node) chooseFinger(ctx context.Context, candidates []ring.Ref) ring.Ref
 	return candidates[0]
 }
 
-// soonest returns the candidate with the shortest known round trip, the first if none is known. One that is a finger
+// fastest returns the candidate with the shortest known round trip, the first if none is known. One that is a finger
 // already is kept unless another takes less than three quarters of its time. Own nodes are left out: lookups consult
 // what they know anyway.
-func (n *Node) soonest(candidates []ring.Ref) ring.Ref {
+func (n *Node) fastest(candidates []ring.Ref) ring.Ref {
 	best, shortest := candidates[0], time.Duration(0)
 	present := n.Fingers()
 	for _, c := range candidates {
@@ -88,13 +88,6 @@ func (n *Node) soonest(candidates []ring.Ref) ring.Ref {
 		}
 	}
 	return best
-}
-
-// comeRound ends a pass of fix_fingers by measuring the round trips to successors: routes may lead over them, too.
-func (n *Node) comeRound(ctx context.Context) {
-	if n.overlay.near() {
-		n.soundStrangers(ctx, n.Snap.Load().View.Succs)
-	}
 }
 
 // Acquaint is Process.Acquaint.
@@ -132,7 +125,7 @@ func (o *Overlay) Nearest(replicas []ring.Ref) []ring.Ref {
 func (o *Overlay) Distance(r ring.Ref) int {
 	d := o.RoundTrips.Of(r.Addr).Mean()
 	if d == 0 {
-		d = o.guess(r.Addr)
+		d = o.estimateRoundTrip(r.Addr)
 	}
 	if d == 0 {
 		return math.MaxInt

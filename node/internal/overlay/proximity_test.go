@@ -80,8 +80,8 @@ func TestFingerOfTheNearest(t *testing.T) {
 			return sum
 		}
 		passes(n, 1, candidates)
-		if got := total(); got > maxSounded+1 {
-			t.Errorf("the first pass made %d calls, want %d and one at most", got, maxSounded)
+		if got := total(); got > maxMeasured+1 {
+			t.Errorf("the first pass made %d calls, want %d and one at most", got, maxMeasured)
 		}
 		if got, want := passes(n, 3, candidates), candidates[9]; got != want {
 			t.Errorf("got %v, want %v", got, want)

@@ -23,8 +23,8 @@ const (
 	clusterWeight, rangeWeight = 3, 1.0 / 16
 )
 
-// choice is the search for one server's ID. The server is the last one in the layout, and has no tokens yet.
-type choice struct {
+// idSearch is the search for one server's ID. The server is the last one in the layout, and has no tokens yet.
+type idSearch struct {
 	*Layout
 	seed     ServerID
 	own      []token // the nodes of the candidate that is being rated
@@ -52,8 +52,8 @@ type rating struct {
 	cost   float64
 }
 
-func newChoice(l *Layout, s Server) *choice {
-	c := &choice{Layout: l, seed: s.ID, own: slices.Repeat([]token{l.enroll(s)}, s.VNodes), best: rating{1, math.Inf(1)}}
+func newIDSearch(l *Layout, s Server) *idSearch {
+	c := &idSearch{Layout: l, seed: s.ID, own: slices.Repeat([]token{l.enroll(s)}, s.VNodes), best: rating{1, math.Inf(1)}}
 	c.lost, c.fair = make([]int64, len(l.servers)), make([]fairLoad, len(l.servers))
 	// While every server stores everything, a smaller replica set shows how well the servers' nodes are interleaved.
 	c.replicas = max(1, min(l.replicas, len(l.servers)-1))
@@ -95,7 +95,7 @@ func (l *Layout) storedPerNode(replicas int) []float64 {
 }
 
 // round rates further candidates, and stops early when the layout's work reaches limit.
-func (c *choice) round(limit int) {
+func (c *idSearch) round(limit int) {
 	c.ratings = c.ratings[:0]
 	for half := (c.work + limit) / 2; len(c.ratings) < roundSize && c.work <= half; {
 		c.drawn++
@@ -120,7 +120,7 @@ func (c *choice) round(limit int) {
 
 // ownedCost rates the key ranges that c.own would take over. It leaves out the cost that all candidates have in common,
 // so that its time does not depend on the number of servers.
-func (c *choice) ownedCost() (cost float64) {
+func (c *idSearch) ownedCost() (cost float64) {
 	var owned int64
 	var gaps, ranges float64 // sums of squares, which are smallest if the parts are equal
 	c.losers = c.losers[:0]
@@ -151,7 +151,7 @@ func (c *choice) ownedCost() (cost float64) {
 }
 
 // storedCost rates the data that all servers would store with c.own in the ring, and reports whether that ring is even.
-func (c *choice) storedCost() (cost float64, even bool) {
+func (c *idSearch) storedCost() (cost float64, even bool) {
 	c.trial = append(c.trial[:0], c.loads...)
 	c.merged = c.insert(c.trial, c.merged, c.own, c.replicas)
 	even = true

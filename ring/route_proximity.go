@@ -11,9 +11,9 @@ import "math"
 // unit. It returns 0 if the cost is unknown.
 type Toll func(Ref) float64
 
-// patience is the factor by which hops after the first count more than the usual toll. With less than 1.25, lookups
+// laterHopWeight is the factor by which hops after the first count more than the usual toll. With less than 1.25, lookups
 // make more calls, and take hardly less time.
-const patience = 1.25
+const laterHopWeight = 1.25
 
 // candidate is a next hop, and the estimated cost of the whole way to the identifier that begins with it.
 type candidate struct {
@@ -25,7 +25,7 @@ type candidate struct {
 // begins with a hop to them. Of nodes with the same cost, the closest to x comes first.
 func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 	var inline [maxAlternatives]candidate
-	best, usual, hops := inline[:0], s.usualToll(toll), s.hopsOver()
+	best, usual, hops := inline[:0], s.usualToll(toll), s.hopEstimator()
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
 		for i := len(table) - 1; i >= 0; i-- {
 			n := table[i]
@@ -36,7 +36,7 @@ func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 			if cost == 0 {
 				cost = usual
 			}
-			best = insertCandidate(best, candidate{n, cost + patience*usual*hops(Distance(n.ID, x))})
+			best = insertCandidate(best, candidate{n, cost + laterHopWeight*usual*hops(Distance(n.ID, x))})
 		}
 	}
 	nodes := make([]Ref, len(best))
@@ -80,11 +80,11 @@ func (s *State) usualToll(toll Toll) float64 {
 	return 0
 }
 
-// hopsOver returns a function that estimates how many hops a lookup makes over a distance, the hop to the owner
+// hopEstimator returns a function that estimates how many hops a lookup makes over a distance, the hop to the owner
 // included. It takes all successor lists to reach as far as that of this node. Within this reach a lookup makes one
 // hop, and beyond it (b-1)/b hops for each digit of the distance in base b [ToN, section IV-E; Li et al., INFOCOM
 // 2005].
-func (s *State) hopsOver() func(distance ID) float64 {
+func (s *State) hopEstimator() func(distance ID) float64 {
 	const justBeyond = 1.7 // fitted to greedy routing
 	reach := Distance(s.self.ID, s.Reach()).float()
 	base, digit := float64(int(2)<<s.extra), float64(1+s.extra)

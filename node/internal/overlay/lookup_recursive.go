@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// errCrowded is the error of a process that is forwarding maxForwards queries: alive, but there are other ways.
-var errCrowded = errors.New("too many concurrent lookups")
+// errTooManyForwards is the error of a process that is forwarding maxForwards queries: alive, but there are other ways.
+var errTooManyForwards = errors.New("too many concurrent lookups")
 
 // maxForwards bounds the queries that a process forwards at a time.
 const maxForwards = 1024
@@ -30,9 +30,9 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 	}
 	if o.sending.Add(1) > maxForwards {
 		o.sending.Add(-1)
-		return errCrowded
+		return errTooManyForwards
 	}
-	if o.passed().before(q.Number, node) { // noted only if it is taken, or a copy that comes another way would be lost
+	if o.recentQueries().testAndSet(q.Number, node) { // noted only if it is taken, or a copy that comes another way would be lost
 		o.sending.Add(-1)
 		return nil
 	}
@@ -50,7 +50,7 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 	q.Hops = append(make([]kv.Hop, 0, len(q.Hops)+1), q.Hops...)
 	named := q.Last // the sender named n as the owner; onward sets q.Last for the next node
 	for range o.Config.MaxAttempts {
-		owner, next := o.onward(n, named, &q)
+		owner, next := o.nextRecursiveHop(n, named, &q)
 		if here >= 0 {
 			q.Hops[here].Covered = q.Last
 		}
@@ -69,10 +69,10 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 	o.answer(ctx, kv.Arrival{Number: q.Number, Hops: q.Hops}, q.Asker)
 }
 
-// onward returns the node next to which a query goes on from n. If next is zero, owner is the view of the owner, or
+// nextRecursiveHop returns the node next to which a query goes on from n. If next is zero, owner is the view of the owner, or
 // zero if there is no way on. onward notes in q.Last whether next is the owner, as far as this process knows. If the
 // sender has named n as the owner, but n is not, the query goes on to n's predecessor, as in Walk.confirm.
-func (o *Overlay) onward(n *Node, named bool, q *kv.Query) (owner ring.View, next lead) {
+func (o *Overlay) nextRecursiveHop(n *Node, named bool, q *kv.Query) (owner ring.View, next lead) {
 	avoid := q.Avoid()
 	if named {
 		v := n.Snap.Load().View
@@ -129,9 +129,9 @@ func (o *Overlay) Arrived(a kv.Arrival) error {
 // queries is where RoundTrips has how long the answers to queries take, in the place of an address: no peer has it.
 const queries = ""
 
-// patience returns how long to wait for the answer to a query, by how long earlier answers took. The limit is
+// queryTimeout returns how long to wait for the answer to a query, by how long earlier answers took. The limit is
 // 2*RingTimeout, because a query takes as many messages as a few round trips.
-func (o *Overlay) patience() time.Duration {
+func (o *Overlay) queryTimeout() time.Duration {
 	most := 2 * o.Config.RingTimeout
 	if e := o.RoundTrips.Of(queries); e != 0 {
 		return min(e.Mean()+max(4*e.Dev(), o.Config.MinTimeout), most)
@@ -142,7 +142,7 @@ func (o *Overlay) patience() time.Duration {
 // query looks the owner of id up recursively, and returns its view and the hops. The view is zero if the query was
 // lost on its way, or found no owner; then the hops are those that are known.
 func (o *Overlay) query(ctx context.Context, id ring.ID) (owner ring.View, hops []kv.Hop) {
-	waiting, cancel := o.Runtime.WithTimeout(ctx, o.patience())
+	waiting, cancel := o.Runtime.WithTimeout(ctx, o.queryTimeout())
 	defer cancel()
 	q := kv.Query{Number: o.Runtime.Uint64(), ID: id, Asker: o.Address}
 	defer func() { _ = o.Contacts.arrived(q.Number) }() // forget the query: nobody waits for it any more
@@ -167,23 +167,23 @@ func (o *Overlay) query(ctx context.Context, id ring.ID) (owner ring.View, hops 
 	return a.Owner, a.Hops
 }
 
-// passed returns the memory of forwarded queries, which it makes when the first one comes.
-func (o *Overlay) passed() *passed {
+// recentQueries returns the memory of forwarded queries, which it makes when the first one comes.
+func (o *Overlay) recentQueries() *recentQueries {
 	if m := o.forwarded.Load(); m != nil {
 		return m
 	}
-	o.forwarded.CompareAndSwap(nil, new(passed))
+	o.forwarded.CompareAndSwap(nil, new(recentQueries))
 	return o.forwarded.Load()
 }
 
-// passed remembers the queries that went through this process lately, each until another takes its place. If a node
+// recentQueries remembers the queries that went through this process lately, each until another takes its place. If a node
 // seems not to take a query, the sender sends it to another node as well, so that there may be two copies. Where
 // they meet, one ends. So a process forwards a query at most once for each of its nodes, whatever the number of
 // copies.
-type passed [64]atomic.Uint64
+type recentQueries [64]atomic.Uint64
 
-// before reports whether a query has been at a node already, and remembers that it was there.
-func (m *passed) before(number uint64, node ring.ID) bool {
+// testAndSet reports whether a query has been at a node already, and remembers that it was there.
+func (m *recentQueries) testAndSet(number uint64, node ring.ID) bool {
 	number ^= binary.BigEndian.Uint64(node[:])
 	return m[number%uint64(len(m))].Swap(number) == number
 }

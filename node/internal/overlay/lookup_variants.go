@@ -8,8 +8,8 @@ import (
 
 // This file contains the variants of routing that only the simulator uses: Config.PlainLookups and ring.Rules.
 
-// guess returns the owner that the last node before the identifier names, without asking that owner [ToN, Fig. 5].
-func (w *Walk) guess(ctx context.Context) (ring.View, error) {
+// unconfirmedOwner returns the owner that the last node before the identifier names, without asking that owner [ToN, Fig. 5].
+func (w *Walk) unconfirmedOwner(ctx context.Context) (ring.View, error) {
 	candidates, err := w.Approach(ctx)
 	if err != nil {
 		return ring.View{}, err
@@ -25,9 +25,9 @@ func (w *Walk) guess(ctx context.Context) (ring.View, error) {
 // owner's own view.
 func (w *Walk) resolve(ctx context.Context) (ring.View, error) {
 	if w.overlay.Config.PlainLookups {
-		return w.guess(ctx)
+		return w.unconfirmedOwner(ctx)
 	}
-	return w.find(ctx)
+	return w.findSuccessor(ctx)
 }
 
 // route returns the way to id by the node's state, without the nodes that avoid matches.

@@ -8,7 +8,7 @@ import (
 
 // nearby has the nodes around the own ones, by which many operations that come together find their owners. It is made
 // anew when an own node sees other neighbors. Processes through which no such operations go have none.
-type nearby struct {
+type ownerTable struct {
 	seen  []*Snapshot // of the own nodes
 	nodes []ring.Ref  // by identifier
 	known []bool      // whether nobody is known to be missing between a node and the one before it
@@ -17,10 +17,10 @@ type nearby struct {
 // OwnerNearby returns the first node from id on if the successor list of an own node covers id; else zero. That is
 // where the key at id belongs, unless the ring has just changed.
 func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
-	t := o.nearby.Load()
+	t := o.owners.Load()
 	if t == nil || !t.current(o.Nodes) {
-		t = survey(o.Nodes)
-		o.nearby.Store(t)
+		t = newOwnerTable(o.Nodes)
+		o.owners.Store(t)
 	}
 	i, _ := slices.BinarySearchFunc(t.nodes, id, func(r ring.Ref, id ring.ID) int { return r.ID.Compare(id) })
 	if i %= len(t.nodes); t.known[i] {
@@ -29,7 +29,7 @@ func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
 	return ring.Ref{}
 }
 
-func (t *nearby) current(own []*Node) bool {
+func (t *ownerTable) current(own []*Node) bool {
 	for i, n := range own {
 		if n.Snap.Load() != t.seen[i] {
 			return false
@@ -38,8 +38,8 @@ func (t *nearby) current(own []*Node) bool {
 	return true
 }
 
-func survey(own []*Node) *nearby {
-	t := &nearby{seen: make([]*Snapshot, len(own))}
+func newOwnerTable(own []*Node) *ownerTable {
+	t := &ownerTable{seen: make([]*Snapshot, len(own))}
 	for i, n := range own {
 		s := n.Snap.Load()
 		t.seen[i], t.nodes = s, append(t.nodes, n.Self)

@@ -11,8 +11,8 @@ import (
 // coordinates has a sighting, and so the coordinate, of each of many processes.
 type coordinates struct{ peertable.Table }
 
-// see takes in the sighting that a process has told of itself. It may replace that of another process.
-func (t *coordinates) see(s kv.Sighting) {
+// setReported takes in the sighting that a process has told of itself. It may replace that of another process.
+func (t *coordinates) setReported(s kv.Sighting) {
 	_, place := t.Place(s.Hash())
 	if place == nil {
 		place = t.Taken(s.Hash())
@@ -20,9 +20,9 @@ func (t *coordinates) see(s kv.Sighting) {
 	place.Store(uint64(s))
 }
 
-// hear takes in a sighting that a third process has told, unless the known one is more exact. It replaces no other
+// setRelayed takes in a sighting that a third process has told, unless the known one is more exact. It replaces no other
 // process.
-func (t *coordinates) hear(s kv.Sighting) {
+func (t *coordinates) setRelayed(s kv.Sighting) {
 	word, place := t.Place(s.Hash())
 	if place != nil && (word == 0 || s.At().Error() <= kv.Sighting(word).At().Error()) {
 		place.CompareAndSwap(word, uint64(s)) // if another task was first, its sighting will do
@@ -71,19 +71,19 @@ func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
 func (o *Overlay) HearSightings(sightings []kv.Sighting) {
 	for _, s := range sightings {
 		if s.Hash() != 0 && !s.At().IsZero() {
-			o.coordinates.hear(s)
+			o.coordinates.setRelayed(s)
 		}
 	}
 }
 
-// tolerable is the largest error with which a coordinate is of use. The coordinate of a process that starts has an
+// maxCoordinateError is the largest error with which a coordinate is of use. The coordinate of a process that starts has an
 // error of 1, that of a process at rest among others at rest about 0.15.
-const tolerable = 0.4
+const maxCoordinateError = 0.4
 
-// guess estimates, by coordinates, the round trip to a process to which none was measured; 0 if they do not tell.
-func (o *Overlay) guess(addr string) time.Duration {
+// estimateRoundTrip estimates, by coordinates, the round trip to a process to which none was measured; 0 if they do not tell.
+func (o *Overlay) estimateRoundTrip(addr string) time.Duration {
 	own, at := kv.Coordinate(o.Contacts.coordinate.Load()), o.coordinates.of(addr)
-	if own.IsZero() || at.IsZero() || own.Error() > tolerable || at.Error() > tolerable {
+	if own.IsZero() || at.IsZero() || own.Error() > maxCoordinateError || at.Error() > maxCoordinateError {
 		return 0
 	}
 	return max(own.RoundTrip(at), vivaldi.Unit)

@@ -20,15 +20,15 @@ func (o *Overlay) HearDead(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 {
 		return
 	}
-	held, ok := o.holds(nodes)
+	held, ok := o.firstInUse(nodes)
 	if !ok || held.Addr == o.Address || !o.Ready() {
-		o.Contacts.strike(nodes)
+		o.Contacts.removeFromRoster(nodes)
 		return
 	}
 	if _, err := o.CallNeighbors(ctx, held); !kv.Dead(err) {
 		return
 	}
-	o.Contacts.strike(nodes)
+	o.Contacts.removeFromRoster(nodes)
 	for _, n := range o.Nodes {
 		for _, r := range nodes {
 			n.dropFinger(r)
@@ -52,8 +52,8 @@ func (o *Overlay) HearLost(addr string) {
 	}
 }
 
-// holds returns the first of the given nodes that is a neighbor or finger of an own node.
-func (o *Overlay) holds(nodes []ring.Ref) (ring.Ref, bool) {
+// firstInUse returns the first of the given nodes that is a neighbor or finger of an own node.
+func (o *Overlay) firstInUse(nodes []ring.Ref) (ring.Ref, bool) {
 	for _, n := range o.Nodes {
 		view, fingers := n.Snap.Load().View, n.Fingers()
 		for _, r := range nodes {
@@ -81,8 +81,8 @@ func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 || nodes[0].Addr == o.Address {
 		return
 	}
-	o.Contacts.hear(nodes[0].Addr, o.Address)
-	o.Contacts.enrol(nodes, o.rosterCapacity())
+	o.Contacts.rememberAddr(nodes[0].Addr, o.Address)
+	o.Contacts.addToRoster(nodes, o.rosterCapacity())
 	if !o.Ready() {
 		return // the own nodes have no places yet to compare with
 	}
@@ -105,7 +105,7 @@ func (o *Overlay) HearRoundTrip(addr string, rtt time.Duration, at kv.Coordinate
 	o.RoundTrips.Glimpse(addr, rtt)
 	if !at.IsZero() {
 		o.Contacts.move(rtt, at, peertable.Hash(o.Address)^peertable.Hash(addr))
-		o.coordinates.see(kv.NewSighting(addr, at))
+		o.coordinates.setReported(kv.NewSighting(addr, at))
 	}
 }
 

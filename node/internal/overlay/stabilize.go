@@ -28,9 +28,9 @@ func (n *Node) StabilizeAfter(d time.Duration) {
 	})
 }
 
-// attend makes rounds of stabilization frequent again: a change at one node concerns others, and may be the first of
+// resetBackoff makes rounds of stabilization frequent again: a change at one node concerns others, and may be the first of
 // many. If rounds have become rarer, the next one comes early.
-func (n *Node) attend() {
+func (n *Node) resetBackoff() {
 	if n.rounds.Swap(0) > 1 && n.overlay.Config.StabilizeQuiet > n.overlay.Config.StabilizeInterval {
 		n.StabilizeAfter(n.overlay.Config.StabilizeInterval)
 	}
@@ -153,79 +153,4 @@ func (n *Node) rectify(ctx context.Context) {
 			n.rejected.Store(&c)
 		}
 	}
-}
-
-// FixFinger looks up one finger and returns how long to wait before the next: Config.FixFingersInterval within a
-// pass over the fingers, ten times as long after it unless Config.PlainMaintenance is set.
-func (n *Node) FixFinger(ctx context.Context) time.Duration {
-	idle, plain := 10*n.overlay.Config.FixFingersInterval, n.overlay.Config.PlainMaintenance
-	if plain {
-		idle = n.overlay.Config.FixFingersInterval
-	}
-	s := n.Snap.Load()
-	if len(s.View.Succs) < n.overlay.Config.Successors {
-		return idle // the successor list goes round the whole ring: no finger is needed
-	}
-	target, behind, ok := n.nextFinger()
-	if !ok && plain {
-		target, behind, ok = n.nextFinger() // the first finger of the next pass
-	}
-	if !ok {
-		n.comeRound(ctx)
-		return idle
-	}
-	owner, err := n.fingerOwner(ctx, target)
-	if err != nil {
-		return n.overlay.Config.FixFingersInterval
-	}
-	finger := owner.Self
-	if n.overlay.near() {
-		finger = n.chooseFinger(ctx, n.candidates(owner))
-	}
-	if !n.setFinger(behind, finger) {
-		n.comeRound(ctx)
-		return idle
-	}
-	return n.overlay.Config.FixFingersInterval
-}
-
-// change applies op to n's state and returns what op reported. It tells others if n's neighbors have changed.
-func (n *Node) change(op func(st *ring.State) bool) (done bool) {
-	before, after, done := n.Update(op)
-	if after == before {
-		return done
-	}
-	unsettled := n.rounds.Load() <= 1 // the neighbors have also changed a moment ago
-	n.attend()
-	if err := n.validate(); err != nil {
-		if mutant.Invariants {
-			panic(err)
-		}
-		if n.overlay.Events.Violation != nil {
-			n.overlay.Events.Violation(n.Self, err)
-		}
-	}
-	n.overlay.Contacts.Remember(after.View.Succs, n.overlay.Address)
-	// [ToN] has a node tell its old predecessor about the new one. Here it tells it about every change, so that a
-	// newcomer gets into all r lists that it belongs to by r calls, one after the other, instead of in r intervals. The
-	// call is in vain if the predecessor is dead or has another successor.
-	if pred := before.View.Pred; pred != n.Self {
-		if !n.overlay.Config.PlainMaintenance {
-			n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
-		}
-	} else if len(after.View.Succs) == 0 {
-		n.stabilizeSoon() // n was alone: its new predecessor is its successor, too
-	}
-	// A new predecessor copied n's list before it notified n, and was not told of the changes in between.
-	if pred := after.View.Pred; unsettled && pred != before.View.Pred && pred != n.Self && !n.overlay.Config.PlainMaintenance {
-		n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
-	}
-	if stirred(before.View, after.View) {
-		n.checkSoon()
-	}
-	if after.Epoch == before.Epoch {
-		return done
-	}
-	n.overlay.OnChange(n, before, after)
-	return done
 }

@@ -38,7 +38,7 @@ func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	if err != nil {
 		return err
 	}
-	if from != s.View.Pred && from.ID != n.Self.ID && n.offer(from) {
+	if from != s.View.Pred && from.ID != n.Self.ID && n.offerCandidate(from) {
 		o.Suspects.Drop(from.Addr)
 		o.Runtime.Go(func() { n.rectify(o.Context) })
 	}

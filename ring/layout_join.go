@@ -27,7 +27,7 @@ func (l *Layout) Join(s Server) Server { return l.join(s, maxWork) }
 
 func (l *Layout) join(s Server, work int) Server {
 	limit := l.work + work
-	c, rounds := newChoice(l, s), maxRounds
+	c, rounds := newIDSearch(l, s), maxRounds
 	if len(l.servers) > 2*s.VNodes || s.VNodes <= fewNodes {
 		rounds = largeRingRounds
 	}

@@ -1,0 +1,47 @@
+package overlay
+
+import (
+	"context"
+	"time"
+)
+
+// FixFinger looks up one finger and returns how long to wait before the next: Config.FixFingersInterval within a
+// pass over the fingers, ten times as long after it unless Config.PlainMaintenance is set.
+func (n *Node) FixFinger(ctx context.Context) time.Duration {
+	idle, plain := 10*n.overlay.Config.FixFingersInterval, n.overlay.Config.PlainMaintenance
+	if plain {
+		idle = n.overlay.Config.FixFingersInterval
+	}
+	s := n.Snap.Load()
+	if len(s.View.Succs) < n.overlay.Config.Successors {
+		return idle // the successor list goes round the whole ring: no finger is needed
+	}
+	target, cursor, ok := n.nextFinger()
+	if !ok && plain {
+		target, cursor, ok = n.nextFinger() // the first finger of the next pass
+	}
+	if !ok {
+		n.finishPass(ctx)
+		return idle
+	}
+	owner, err := n.fingerOwner(ctx, target)
+	if err != nil {
+		return n.overlay.Config.FixFingersInterval
+	}
+	finger := owner.Self
+	if n.overlay.usesProximity() {
+		finger = n.chooseFinger(ctx, n.candidates(owner))
+	}
+	if !n.setFinger(cursor, finger) {
+		n.finishPass(ctx)
+		return idle
+	}
+	return n.overlay.Config.FixFingersInterval
+}
+
+// finishPass ends a pass of fix_fingers by measuring the round trips to successors: routes may lead over them, too.
+func (n *Node) finishPass(ctx context.Context) {
+	if n.overlay.usesProximity() {
+		n.measureUnknown(ctx, n.Snap.Load().View.Succs)
+	}
+}
