@@ -79,7 +79,9 @@ func (s *State) successorsFrom(x ID) []Ref {
 	return s.succs[i:]
 }
 
-// closestPrecedingNodes returns up to limit nodes strictly between self and x, the closest to x first.
+// closestPrecedingNodes is closest_preceding_node in [ToN] Fig. 5, extended to search the successor list as well as the
+// finger table. It returns up to limit nodes strictly between this node and x, the closest to x first. The further
+// nodes are fallbacks in case the closest one has failed.
 func (s *State) closestPrecedingNodes(x ID, avoid func(ID) bool, limit int) []Ref {
 	nodes := make([]Ref, 0, limit)
 	for _, table := range [2][]Ref{s.fingers, s.succs} {

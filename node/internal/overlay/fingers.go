@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// FixFinger looks up one finger and returns how long to wait before the next: Config.FixFingersInterval within a
-// pass over the fingers, ten times as long after it unless Config.PlainMaintenance is set.
+// FixFinger is fix_fingers in [ToN] Fig. 6. It refreshes one finger, and returns how long to wait before the next call.
+// A pass refreshes all fingers in clockwise order, one every Config.FixFingersInterval. The pause between two passes is
+// ten times as long, unless Config.PlainMaintenance is set.
 func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	idle, plain := 10*n.overlay.Config.FixFingersInterval, n.overlay.Config.PlainMaintenance
 	if plain {

@@ -13,9 +13,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Join makes n a member of the ring of the process seed. It finds the node before n, takes over that node's
-// successor list [Zave, Join], and waits until both neighbors have accepted n: from then on no other node answers
-// for n's arc.
+// Join is join in [ToN] Fig. 6, as corrected in [Zave]. It adds n to the ring that the server seed belongs to. Join
+// finds the node that precedes n, copies that node's successor list, and waits until both neighbors have accepted n.
+//
+// The caller lets n serve only after Join returns. Before that, the successor may still claim n's key range, so a key
+// could have two owners (mutant serve-early).
 func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 	var err error
 	for attempt := range n.overlay.Config.MaxAttempts {

@@ -94,7 +94,12 @@ func (w *Walk) start(via ring.Ref) {
 	}
 }
 
-// findSuccessor returns the view of the node that owns the identifier.
+// findSuccessor is find_successor in [ToN] Fig. 5, in its iterative form. It returns the view of the node that owns
+// w.ID.
+//
+// Deviation: the paper returns the successor that the last node names. That successor may have failed, or a new node
+// may have joined before it. findSuccessor therefore asks the presumed owner to confirm, and continues the lookup if it
+// does not.
 func (w *Walk) findSuccessor(ctx context.Context) (ring.View, error) {
 	for range w.overlay.Config.MaxHops {
 		candidates, err := w.Approach(ctx)

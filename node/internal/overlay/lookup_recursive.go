@@ -43,8 +43,9 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 	return nil
 }
 
-// forward sends a query on from the own node n to the first node that takes it. It answers the query instead if an
-// own node owns the identifier, or if there is no way on.
+// forward is one step of find_successor in [ToN] Fig. 5, in its recursive form. It sends a query from the local node n
+// to the first next hop that accepts it. If a local node owns the identifier, or if no next hop is left, forward
+// responds to the originator instead.
 func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 	here := len(q.Hops) - 1 // the hop that brought the query to n
 	q.Hops = append(make([]kv.Hop, 0, len(q.Hops)+1), q.Hops...)

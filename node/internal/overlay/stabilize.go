@@ -70,8 +70,9 @@ func (n *Node) stabilize(ctx context.Context) {
 	}
 }
 
-// stabilizeOnce asks the first successor for its neighbors. It drops successors that are dead, adopts closer ones
-// that answer, each together with its own list, and notifies the first successor that it has in the end.
+// stabilizeOnce is stabilize in [ToN] Fig. 6, as corrected in [Zave]. It asks the first successor for its view, drops
+// the successor if it is dead, and otherwise copies its successor list. If the successor's predecessor is closer to n,
+// n adopts that node and repeats the procedure. Finally, n notifies its first successor.
 func (n *Node) stabilizeOnce(ctx context.Context) {
 	var dropped ring.Ref
 	flapping := false // a successor was dropped, adopted again, and dropped again
@@ -119,8 +120,11 @@ func (n *Node) adoptCloser(ctx context.Context, succ ring.View) bool {
 	return err == nil && n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) })
 }
 
-// notify tells n's first successor, whose view is succ, about n, unless it has n as its predecessor already. If n is
-// alone, it becomes its own predecessor again when the old one is dead.
+// notify is the sending side of notify in [ToN] Fig. 6. It tells n's first successor, whose view is succ, that n may be
+// its predecessor. Overlay.Notify receives the RPC and starts rectify.
+//
+// A node without successors has no node to notify. It checks its predecessor instead, and becomes its own predecessor
+// if that node is dead.
 func (n *Node) notify(ctx context.Context, succ ring.View) {
 	switch {
 	case succ.Pred == n.Self:
@@ -134,9 +138,12 @@ func (n *Node) notify(ctx context.Context, succ ring.View) {
 	}
 }
 
-// rectify makes nodes that notified n its predecessor if they are closer than the present one, or if that is dead.
-// [Zave] adopts a closer node unasked; here it must answer under the identifier that it claims, so that a forged
-// notify changes nothing.
+// rectify is Rectify in [Zave], which replaces both the receiving side of notify and check_predecessor in [ToN] Fig. 6.
+// A node that has notified n becomes n's predecessor if it is closer than the current predecessor, or if the current
+// predecessor is dead.
+//
+// Deviation: [Zave] adopts a closer node without contacting it. Here the node must first respond under the identifier
+// that it claims, so that a forged notification changes nothing.
 func (n *Node) rectify(ctx context.Context) {
 	// Bound: at most one candidate waits, and only another notify makes a new one.
 	for c, ok := n.takeCandidate(); ok; c, ok = n.takeCandidate() {
