@@ -21,7 +21,7 @@ server, run this command as the user who owns DIR, and then start the older buil
 The command reads all records and removes the saved replies that make retries of Redis commands safe. Keys and values
 do not change. If the command is interrupted, run it again. It refuses a directory that holds Redis streams.
 
-Read "Downgrading" in docs/maintenance.md first. The older "chord gc-chunks --yes" deletes the elements of large Redis
+Read "Downgrading" in docs/upgrading.md first. The older "chord gc-chunks --yes" deletes the elements of large Redis
 collections that were renamed, unless you have rewritten them.`,
 		Example: `  sudo -u chord chordd downgrade /var/lib/chord`,
 		Args:    cli.Args(cobra.ExactArgs(1)),

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to install, scale and upgrade a ring.
+# docs/kubernetes.md explains how to install and scale a ring, and docs/upgrading.md how to upgrade it.
 
 # The number of servers: at least 3, or 0 to stop the ring and keep its data. Each key is stored on three of them.
 replicas: 3

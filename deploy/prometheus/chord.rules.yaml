@@ -170,4 +170,4 @@ groups:
         labels: {severity: note}
         annotations:
           summary: 'The ring is running {{ $value }} different versions'
-          description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/maintenance.md#upgrading'
+          description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/upgrading.md'

@@ -236,7 +236,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "cut", Severity: Soon, find: cut,
-			Means:   "Servers are flapping, or a server of an older version cannot reach another.",
+			Means:   "Servers are flapping, or calls from one server to another keep failing.",
 			Do:      "Check the network between the servers, then their CPU and disk load.",
 			Section: "operations.md#alerts",
 			Alerts: []Alert{{
@@ -292,13 +292,13 @@ func Rules() []Rule {
 			ID: "silent", Severity: Note, find: silent,
 			Means:   "A server is alive according to gossip but does not report its status.",
 			Do:      "Upgrade the server, or query it from its own machine.",
-			Section: "maintenance.md#upgrading",
+			Section: "upgrading.md",
 		},
 		{
 			ID: "mixed", Severity: Note, find: mixed,
 			Means:   "Servers have different versions, replication settings, size limits or eviction settings.",
 			Do:      "Restart the servers that differ, one at a time, with the same version and settings.",
-			Section: "maintenance.md#upgrading",
+			Section: "upgrading.md",
 			Alerts: []Alert{{
 				Name: "ChordVersionsDiffer", Expr: "count by (job) (count by (job, version) (chord_build_info)) > 1", For: "1h",
 				Summary: "The ring is running {{ $value }} different versions",

@@ -113,12 +113,20 @@ func TestReleasedAnchors(t *testing.T) {
 		"sizes-and-limits":   "(limits.md)",
 		"starting":           "(deployment.md#starting-a-ring)",
 		"troubleshooting":    "has not joined the ring",
-		"upgrading":          "(maintenance.md#upgrading)",
+		"upgrading":          "(upgrading.md)",
 		"wrong-answers":      "chordsim replay",
 	} {
 		if text := section(page, anchor); !strings.Contains(text, help) {
 			t.Errorf("docs/operations.md#%s does not lead to %q, but to:\n%s", anchor, help, text)
 		}
+	}
+}
+
+// Released programs and alert rules also link to the section on upgrading in docs/maintenance.md.
+func TestReleasedUpgradingAnchor(t *testing.T) {
+	page := readText(t, filepath.Join(root, "docs", "maintenance.md"))
+	if text := section(page, "upgrading"); !strings.Contains(text, "(upgrading.md)") {
+		t.Errorf("docs/maintenance.md#upgrading does not lead to upgrading.md, but to:\n%s", text)
 	}
 }
 
@@ -162,9 +170,13 @@ func TestProgramsLinkToPages(t *testing.T) {
 	}
 }
 
-// TestReadmeListsAllPages checks that no page under docs is missing from the README, and no decision from its index.
+// TestReadmeListsAllPages checks that every page under docs is listed in the README or in its directory's index.
 func TestReadmeListsAllPages(t *testing.T) {
-	for index, pattern := range map[string]string{"README.md": "docs/*.md", "docs/decisions/README.md": "0*.md"} {
+	for index, pattern := range map[string]string{
+		"README.md":                "docs/*.md",
+		"docs/internals/README.md": "[a-z]*.md",
+		"docs/decisions/README.md": "0*.md",
+	} {
 		index = filepath.Join(root, index)
 		text := readText(t, index)
 		pages, err := fs.Glob(os.DirFS(filepath.Dir(index)), pattern)
