@@ -18,25 +18,25 @@ import (
 // This file is the single calls of a client, each to one server and with a deadline of its own. None is repeated here.
 
 // on makes a call to the process at addr and keeps book of whether it works.
-func (c *Client) on(ctx context.Context, addr string, call func(ctx context.Context, s *server) error) error {
-	s := c.servers.learn(addr)
-	if s == nil || !s.acquire() {
-		return wire.Unreachable(addr, "this client has reached its limit of connected servers, and all its connections are in use", false)
+func (c *Client) withServer(ctx context.Context, addr string, call func(ctx context.Context, s *server) error) error {
+	s, err := c.servers.acquire(addr)
+	if err != nil {
+		return err
 	}
 	defer s.release()
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
 	defer cancel()
-	err := call(callCtx, s)
-	c.judgeServer(ctx, s, err)
+	err = call(callCtx, s)
+	c.recordHealth(ctx, s, err)
 	if err != nil && c.ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", wire.ErrClosed, err)
 	}
 	return err
 }
 
-// judgeServer keeps book of what the outcome of a call says about the process that was called: nothing, if the caller's
+// recordHealth keeps book of what the outcome of a call says about the process that was called: nothing, if the caller's
 // ctx ended.
-func (c *Client) judgeServer(ctx context.Context, s *server, err error) {
+func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 	switch {
 	case err == nil || !deadServer(err):
 		s.answered()
@@ -61,7 +61,8 @@ func deadServer(err error) bool {
 // send makes one attempt of an operation at a server. A direct operation is not forwarded by it. deadline is when the
 // attempt ends.
 func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline time.Time) (node.Result, error) {
-	if !s.acquire() {
+	acquired := s.acquire()
+	if !acquired {
 		return node.Result{}, wire.Unreachable(s.addr, "connection closed", false)
 	}
 	defer s.release()
@@ -70,13 +71,13 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, d
 		defer cancel()
 		defer context.AfterFunc(c.ctx, cancel)()
 		result, err := s.here.do(callCtx, op)
-		c.judgeServer(ctx, s, err)
+		c.recordHealth(ctx, s, err)
 		return result, err
 	}
 	left := (time.Until(deadline) + time.Millisecond - 1).Milliseconds()
 	call := &wire.OpCall{Op: op, Direct: direct, LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32))}
 	result, err := s.call(ctx, call, deadline)
-	c.judgeServer(ctx, s, err)
+	c.recordHealth(ctx, s, err)
 	return result, err
 }
 
@@ -104,12 +105,13 @@ func (s *server) call(ctx context.Context, call *wire.OpCall, deadline time.Time
 
 // askHello asks the process at addr who it is.
 func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, err error) {
-	err = c.on(ctx, addr, func(ctx context.Context, s *server) error {
+	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		m, err := link.Greeting(ctx, addr, s.conn)
 		if err != nil {
 			return err
 		}
-		if hello, err = wire.HelloFromProto(addr, m); err == nil {
+		hello, err = wire.HelloFromProto(addr, m)
+		if err == nil {
 			c.servers.cluster.SetFirst(hello.Cluster)
 			c.clock.note(hello.RingTime)
 		}
@@ -121,7 +123,7 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 // ZoneName returns the name of the zone of the server at addr. The name is empty if the server has no zone, or runs a
 // release that does not report the name.
 func (c *Client) ZoneName(ctx context.Context, addr string) (name string, err error) {
-	err = c.on(ctx, addr, func(ctx context.Context, s *server) error {
+	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		m, err := link.Greeting(ctx, addr, s.conn)
 		name = m.GetZoneName()
 		return err
@@ -131,7 +133,7 @@ func (c *Client) ZoneName(ctx context.Context, addr string) (name string, err er
 
 // askNeighbors reads the view of a node.
 func (c *Client) askNeighbors(ctx context.Context, to ring.Ref) (view ring.View, err error) {
-	err = c.on(ctx, to.Addr, func(ctx context.Context, s *server) error {
+	err = c.withServer(ctx, to.Addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.NeighborsRequest{Node: wire.IdToProto(to.ID)}
 		m, err := link.Invoke(ctx, to.Addr, chordv1.NewRingServiceClient(s.conn).Neighbors, request)
 		if err != nil {
@@ -147,7 +149,7 @@ func (c *Client) askNeighbors(ctx context.Context, to ring.Ref) (view ring.View,
 
 // askRoute asks a node for the way to id.
 func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (step ring.Step, err error) {
-	err = c.on(ctx, to.Addr, func(ctx context.Context, s *server) error {
+	err = c.withServer(ctx, to.Addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.RouteRequest{Node: wire.IdToProto(to.ID), Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid), Newest: wire.BallotProtocol}
 		m, err := link.Invoke(ctx, to.Addr, chordv1.NewRingServiceClient(s.conn).Route, request)
 		if err != nil {
@@ -171,7 +173,7 @@ type keyPage struct {
 // askList reads a page of the keys that a server stores in a key range, with the server's election state. If sparse is
 // true, the server may omit tombstones.
 func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse bool) (l keyPage, err error) {
-	err = c.on(ctx, addr, func(ctx context.Context, s *server) error {
+	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
 		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
 		if err != nil {
@@ -189,7 +191,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 				l.Entries[i].Tombstone = tombstone
 			}
 			l.Owned, l.omitted = m.GetOwned(), m.GetOmitted()
-			l.more = len(l.Entries) == limit || m.GetMore() && len(l.Entries) > 0
+			l.more = len(l.Entries) == limit || (m.GetMore() && len(l.Entries) > 0)
 			l.Deed, err = wire.PromiseFromProto("deed", m.GetDeed())
 		}
 		if err != nil {
@@ -203,7 +205,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 // Observe returns the status and recent events of the server at addr. In an encrypted ring it requires an operator
 // token.
 func (c *Client) Observe(ctx context.Context, addr string, request *chordv1.ObserveRequest) (answer *chordv1.ObserveResponse, err error) {
-	err = c.on(ctx, addr, func(ctx context.Context, s *server) (err error) {
+	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) (err error) {
 		answer, err = link.Invoke(ctx, s.addr, chordv1.NewObserveServiceClient(s.conn).Observe, request)
 		return err
 	})

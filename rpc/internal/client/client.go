@@ -123,7 +123,7 @@ func NewRequestID() (id node.RequestID) {
 // itself, so that no attempt begins more than a second after Do has timed out.
 func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	a := attempts{c: c, op: op, start: time.Now(), failures: retry.Attempts{StayUnknown: true}}
-	a.expire(ctx, a.start)
+	a.resetDeadline(ctx, a.start)
 	if err := c.check(ctx, &a); err != nil {
 		return node.Result{}, err
 	}
@@ -205,19 +205,19 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	}
 	start := time.Now()
 	c.mu.Lock()
-	g := c.helloRound
-	if g == nil && c.ctx.Err() == nil {
-		g = &helloRound{done: make(chan struct{})}
-		c.helloRound = g
-		c.tasks.Go(func() { c.greet(g) })
+	round := c.helloRound
+	if round == nil && c.ctx.Err() == nil {
+		round = &helloRound{done: make(chan struct{})}
+		c.helloRound = round
+		c.tasks.Go(func() { c.greet(round) })
 	}
 	c.mu.Unlock()
-	if g == nil {
+	if round == nil {
 		return node.Hello{}, &OpError{Op: "hello", Err: wire.ErrClosed}
 	}
 	select {
-	case <-g.done:
-		return g.hello, g.err
+	case <-round.done:
+		return round.hello, round.err
 	case <-ctx.Done():
 		e := &OpError{Op: "hello", Elapsed: time.Since(start), Retryable: true, Err: fmt.Errorf("no response in time: %w", ctx.Err())}
 		for _, s := range c.servers.some(maxGreeted) {
@@ -227,17 +227,17 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	}
 }
 
-func (c *Client) greet(g *helloRound) {
-	g.hello, g.err = c.enter(c.ctx)
-	if h := g.hello; g.err == nil && h.Placement != ring.Unplaced { // else it belongs to no ring yet
+func (c *Client) greet(round *helloRound) {
+	round.hello, round.err = c.enter(c.ctx)
+	if h := round.hello; round.err == nil && h.Placement != ring.Unplaced { // else it belongs to no ring yet
 		c.hello.Store(&h)
 	}
 	c.mu.Lock()
 	c.helloRound = nil
 	c.mu.Unlock()
-	close(g.done)
-	if g.err == nil {
-		c.discover(c.ctx, g.hello)
+	close(round.done)
+	if round.err == nil {
+		c.discover(c.ctx, round.hello)
 	}
 }
 
@@ -256,8 +256,10 @@ func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 	e := &OpError{Op: "hello"}
 	start := time.Now()
 	for round := range enterRounds {
-		if round > 0 && c.pause(ctx, backoff(c.cfg.BackoffMin, c.cfg.BackoffMax, round)) != nil {
-			break
+		if round > 0 {
+			if err := c.backOff(ctx, round); err != nil {
+				break
+			}
 		}
 		h, err := c.ask(ctx, e)
 		if err == nil {
@@ -288,7 +290,8 @@ func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 		})
 	}
 	for range servers {
-		if i := <-answers; errs[i] == nil {
+		i := <-answers
+		if errs[i] == nil {
 			return hellos[i], nil
 		}
 	}
@@ -307,6 +310,11 @@ func (c *Client) discover(ctx context.Context, h node.Hello) {
 			c.servers.learn(r.Addr)
 		}
 	}
+}
+
+// backOff waits before retry number n, counted from 0. It returns an error if ctx ends or the client is closed first.
+func (c *Client) backOff(ctx context.Context, n int) error {
+	return c.pause(ctx, backoff(c.cfg.BackoffMin, c.cfg.BackoffMax, n))
 }
 
 // pause waits for d, or the end of ctx or of the client.

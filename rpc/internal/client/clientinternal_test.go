@@ -300,7 +300,7 @@ func TestWaitClosed(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), test.context)
 				defer cancel()
 				a := attempts{c: &Client{cfg: cfg}}
-				a.expire(ctx, time.Now())
+				a.resetDeadline(ctx, time.Now())
 				began := time.Now()
 				for a.waitsForQuorum(ctx) && time.Now().Before(a.deadline) {
 					time.Sleep(100 * time.Millisecond)

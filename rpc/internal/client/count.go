@@ -34,7 +34,8 @@ func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, er
 				owner = trace.Owner
 			}
 			p := piece{rest, i}
-			if done = !ring.Between(rest.After, owner.Self.ID, rest.Through); !done {
+			done = !ring.Between(rest.After, owner.Self.ID, rest.Through)
+			if !done {
 				p.Through = owner.Self.ID
 			}
 			byServer[owner.Self.Addr] = append(byServer[owner.Self.Addr], p)
@@ -47,7 +48,7 @@ func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, er
 			for i, p := range pieces {
 				asked[i] = p.Arc
 			}
-			err := c.on(ctx, addr, func(ctx context.Context, s *server) error {
+			err := c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 				m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).Digest, &chordv1.DigestRequest{Arcs: wire.ArcsToProto(asked)})
 				if err != nil {
 					return err

@@ -22,30 +22,32 @@ const maxRedirects = 4
 type attempts struct {
 	c        *Client
 	op       node.Op
-	id       ring.ID // of the key; zero as long as nobody knows the ring
+	id       ring.ID // the key's ring position; zero if the ring's placement is unknown
 	start    time.Time
 	deadline time.Time
 
-	failures  retry.Attempts
-	report    OpError  // of the operation if it fails
-	hint      string   // address of the owner according to the last answer
-	tried     []string // servers that failed in this round through all of them
-	fresh     bool     // the next server was not tried in this round: no reason to wait long
-	heard     bool     // in this round some server answered, or may have seen the operation
-	silent    int      // rounds in a row in which none did
-	redirects int
-	retries   int       // that had to wait
-	closed    time.Time // when the key was found to be closed first
+	failures   retry.Attempts
+	report     OpError   // returned if the operation fails
+	hint       string    // address of the server for the next attempt, usually the owner that a redirect named
+	redirects  int       // redirects followed so far
+	retries    int       // backoffs so far, which determine the length of the next
+	quorumLost time.Time // when an attempt first found the key unavailable
+
+	// A round ends when every known server has failed once.
+	tried           []string // servers that have failed in this round
+	fresh           bool     // the next server has not been tried in this round, so a short backoff is enough
+	reached         bool     // in this round, some server has responded or may have received the operation
+	unreachedRounds int      // consecutive rounds in which no server was reached
 }
 
-// postpones is the key of a context under which an operation does not wait for a closed key: it is carried out later.
-type postpones struct{}
+// postponeKey is the key of a context under which an operation does not wait for a closed key: it is carried out later.
+type postponeKey struct{}
 
 // waitsForQuorum reports whether the operation goes on though its key is closed: see ClientConfig.WaitClosed. One that
 // may have taken effect is not postponed: it would begin anew, as another request.
 func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 	patience := a.c.cfg.WaitClosed
-	if patience >= 0 && !a.op.Retry && ctx.Value(postpones{}) != nil {
+	if patience >= 0 && !a.op.Retry && ctx.Value(postponeKey{}) != nil {
 		a.report.postponed = true
 		return false
 	}
@@ -53,15 +55,15 @@ func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 		return patience == 0
 	}
 	now := time.Now()
-	if a.closed.IsZero() {
-		a.closed = now
+	if a.quorumLost.IsZero() {
+		a.quorumLost = now
 	}
-	a.expire(ctx, now)
-	return now.Sub(a.closed) < patience
+	a.resetDeadline(ctx, now)
+	return now.Sub(a.quorumLost) < patience
 }
 
 // expire gives the operation the time of Timeout from now on.
-func (a *attempts) expire(ctx context.Context, now time.Time) {
+func (a *attempts) resetDeadline(ctx context.Context, now time.Time) {
 	a.deadline = now.Add(a.c.cfg.Timeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(a.deadline) {
 		a.deadline = d
@@ -87,7 +89,10 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		if remedy == tryWithQuorum && entry != nil { // the other servers may have elected another owner
 			a.c.table.forget(entry)
 		}
-		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // a stalled server may resume
+		if !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) { // a stalled server may resume
+			a.reached = true
+		}
+
 		switch {
 		case ctx.Err() != nil:
 			return node.Result{}, a.failed(err, true)
@@ -95,17 +100,28 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			return node.Result{}, a.failed(fmt.Errorf("%w: %w", wire.ErrClosed, err), false)
 		case final || remedy == giveUp || a.c.neverSupported(err):
 			return node.Result{}, a.failed(err, false)
-		case remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWithQuorum && !a.waitsForQuorum(ctx):
+		case remedy == tryLater || !repeatable(a.op, outcome):
 			return node.Result{}, a.failed(err, true)
 		}
-		if remedy == tryHint && a.follow(entry, err) {
-			continue
-		}
-		if remedy == tryWithQuorum {
+
+		switch remedy {
+		case tryHint:
+			redirected := a.follow(entry, err)
+			if redirected {
+				continue
+			}
+		case tryWithQuorum:
+			waits := a.waitsForQuorum(ctx)
+			if !waits {
+				return node.Result{}, a.failed(err, true)
+			}
+
 			a.hint = a.alternativeTo(ctx, s)
-		}
-		if remedy == tryElsewhere && !a.skipServer(s) {
-			return node.Result{}, a.failed(err, true)
+		case tryElsewhere:
+			more := a.skipServer(s)
+			if !more {
+				return node.Result{}, a.failed(err, true)
+			}
 		}
 		if stop := a.wait(ctx, err); stop != nil {
 			return node.Result{}, a.failed(stop, !errors.Is(stop, wire.ErrClosed))
@@ -137,7 +153,8 @@ func (a *attempts) fail(err error, outcome Outcome) (final bool) {
 // named; else the owner, if it is known and works, directly: then entry is not nil; else any server.
 func (a *attempts) target() (s *server, entry *ownedArc) {
 	if here := a.c.cfg.Here; here != nil {
-		if s = a.c.servers.get(here.Addr); a.worthTrying(s) {
+		s = a.c.servers.get(here.Addr)
+		if a.worthTrying(s) {
 			return s, nil
 		}
 	}
@@ -149,8 +166,10 @@ func (a *attempts) target() (s *server, entry *ownedArc) {
 			return s, nil
 		}
 	}
-	if entry = a.c.table.lookup(a.id); entry != nil {
-		if s = a.c.servers.learn(entry.owner.Addr); a.worthTrying(s) {
+	entry = a.c.table.lookup(a.id)
+	if entry != nil {
+		s = a.c.servers.learn(entry.owner.Addr)
+		if a.worthTrying(s) {
 			return s, entry
 		}
 	}
@@ -229,15 +248,18 @@ func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 // reached.
 func (a *attempts) skipServer(s *server) bool {
 	a.tried = append(a.tried, s.addr)
-	if a.fresh = !slices.Contains(a.tried, a.c.servers.pick(a.tried).addr); a.fresh {
+	next := a.c.servers.pick(a.tried)
+	a.fresh = !slices.Contains(a.tried, next.addr)
+	if a.fresh {
 		return true
 	}
-	a.silent++
-	if a.heard {
-		a.silent = 0
+	a.unreachedRounds++
+	if a.reached {
+		a.unreachedRounds = 0
 	}
-	a.tried, a.heard = a.tried[:0], false
-	return a.silent < enterRounds
+	a.tried = a.tried[:0]
+	a.reached = false
+	return a.unreachedRounds < enterRounds
 }
 
 // wait is the pause before a repetition, as long as the back-off says and until the budget allows it. The error says
@@ -246,7 +268,8 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 	for {
 		n := a.retries
 		if a.fresh {
-			n, a.fresh = 0, false
+			n = 0
+			a.fresh = false
 		} else {
 			a.retries++
 		}
@@ -257,7 +280,8 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 		if err := a.c.pause(ctx, d); err != nil {
 			return fmt.Errorf("%w: %w", err, cause)
 		}
-		if a.c.budget.take(time.Now()) {
+		allowed := a.c.budget.take(time.Now())
+		if allowed {
 			return nil
 		}
 		cause = outOfBudget(cause)

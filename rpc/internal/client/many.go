@@ -61,8 +61,8 @@ func (c *Client) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 // the end, so that they do not hold up the others.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	answers := make([]node.Answer, len(ops))
-	closed := doChains(context.WithValue(ctx, postpones{}, true), do, ops, ChainsOf(ops), answers)
-	doChains(ctx, do, ops, closed, answers)
+	postponed := doChains(context.WithValue(ctx, postponeKey{}, true), do, ops, ChainsOf(ops), answers)
+	doChains(ctx, do, ops, postponed, answers)
 	return answers
 }
 
@@ -129,7 +129,8 @@ func DistinctKeys(ops []node.Op) bool {
 		return false
 	}
 	for i := range ops {
-		if hashes[i] = maphash.Bytes(keySeed, ops[i].Key); slices.Contains(hashes[:i], hashes[i]) {
+		hashes[i] = maphash.Bytes(keySeed, ops[i].Key)
+		if slices.Contains(hashes[:i], hashes[i]) {
 			return false
 		}
 	}

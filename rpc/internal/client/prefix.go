@@ -57,8 +57,9 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 	if c.ctx.Err() != nil {
 		return w.failed(wire.ErrClosed, false)
 	}
+	open := c.watches.Add(1)
 	defer c.watches.Add(-1)
-	if c.watches.Add(1) > maxWatches {
+	if open > maxWatches {
 		return w.failed(errManyWatches, true)
 	}
 	hello, err := c.enter(ctx)
@@ -70,10 +71,12 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 	if n, limit := len(prefix), hello.MaxKeyBytes; n > limit {
 		return w.failed(fmt.Errorf("%w: the prefix has %d bytes, but the key size limit is %d", node.ErrInvalid, n, limit), false)
 	}
-	w.ring, w.spare = hello.Cluster, hello.WriteQuorum-1
-	w.told = newDeliveredVersions(cmp.Or(opts.Keys, 1<<20))
-	w.members = members{c: c, prefix: w.prefix, byAddr: make(map[string]*memberStream), news: make(chan memberNews), stored: make(chan memberNews)}
-	w.found, w.entered = make(chan prefixFound, prefixReads), make(chan node.Hello, 1)
+	w.ring = hello.Cluster
+	w.spare = hello.WriteQuorum - 1
+	w.delivered = newDeliveredVersions(cmp.Or(opts.Keys, 1<<20))
+	w.members = members{c: c, prefix: w.prefix, byAddr: make(map[string]*memberStream), status: make(chan memberEvent), stored: make(chan memberEvent)}
+	w.found = make(chan prefixResult, prefixReads)
+	w.entered = make(chan node.Hello, 1)
 	defer w.tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,8 +103,8 @@ type prefixWatch struct {
 	uncovered int             // checks in a row that found too few processes telling
 	backlog   []node.Entry    // heard, not looked at yet
 	reading   map[string]*prefixRead
-	found     chan prefixFound
-	told      *deliveredVersions
+	found     chan prefixResult
+	delivered *deliveredVersions
 	phase     prefixPhase
 	early     int // keys that are being read still of what was there at first
 	tasks     sync.WaitGroup
@@ -122,8 +125,8 @@ type prefixRead struct {
 	again *node.Entry // heard of since the read began
 }
 
-// prefixFound is what a read has found.
-type prefixFound struct {
+// prefixResult is what a read has found.
+type prefixResult struct {
 	key   string
 	began time.Duration // the read, since the watch
 	r     node.Result
@@ -134,24 +137,26 @@ func (w *prefixWatch) run(ctx context.Context) error {
 	check := time.NewTicker(prefixCheck)
 	defer check.Stop()
 	for {
-		var stored chan memberNews
+		var stored chan memberEvent
 		if len(w.backlog) == 0 { // else the processes wait
 			stored = w.members.stored
 		}
 		var err error
 		select {
-		case n := <-w.members.news:
-			err = w.hear(ctx, n)
+		case n := <-w.members.status:
+			err = w.handleEvent(ctx, n)
 		case n := <-stored:
-			err = w.hear(ctx, n)
+			err = w.handleEvent(ctx, n)
 		case f := <-w.found:
-			err = w.tell(ctx, f)
+			err = w.deliver(ctx, f)
 		case addr := <-w.members.greeted:
-			if w.members.greeting--; addr != "" {
+			w.members.greeting--
+			if addr != "" {
 				w.members.follow(ctx, addr, w.tasks.Go)
 			}
 		case h := <-w.entered:
-			if w.entering = false; h.Addr != "" {
+			w.entering = false
+			if h.Addr != "" {
 				w.members.follow(ctx, h.Addr, w.tasks.Go)
 			}
 		case <-check.C:
@@ -166,13 +171,13 @@ func (w *prefixWatch) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		w.lookOn(ctx)
+		w.drainBacklog(ctx)
 		w.advance()
 	}
 }
 
 // hear takes in what a process tells.
-func (w *prefixWatch) hear(ctx context.Context, n memberNews) error {
+func (w *prefixWatch) handleEvent(ctx context.Context, n memberEvent) error {
 	if n.err != nil {
 		w.report.attempt(n.addr)
 		if _, remedy := diagnose(node.OpGet, n.err); remedy == giveUp {
@@ -185,33 +190,37 @@ func (w *prefixWatch) hear(ctx context.Context, n memberNews) error {
 	for _, addr := range w.members.note(n) {
 		w.members.follow(ctx, addr, w.tasks.Go)
 	}
-	w.backlog = append(w.backlog, n.told.Entries...)
+	w.backlog = append(w.backlog, n.stored.Entries...)
 	if err := w.members.full(); err != nil {
 		return w.failed(err, false)
 	}
 	return nil
 }
 
-// lookOn reads the keys that were heard of, so many at a time.
-func (w *prefixWatch) lookOn(ctx context.Context) {
+// drainBacklog reads the keys that were heard of, so many at a time.
+func (w *prefixWatch) drainBacklog(ctx context.Context) {
 	for len(w.backlog) > 0 && len(w.reading) < prefixReads {
 		e := w.backlog[0]
 		w.backlog = w.backlog[1:]
-		if bytes.HasPrefix(e.Key, w.prefix) && !node.IsJournal(e.Key) && !wire.IsReplyKey(e.Key) && (w.opts.Only == nil || w.opts.Only(e.Key)) {
-			w.look(ctx, e)
+		if !bytes.HasPrefix(e.Key, w.prefix) || node.IsJournal(e.Key) || wire.IsReplyKey(e.Key) {
+			continue
+		}
+
+		if w.opts.Only == nil || w.opts.Only(e.Key) {
+			w.readIfStale(ctx, e)
 		}
 	}
 }
 
 // look reads a key if it may have something that was not told.
-func (w *prefixWatch) look(ctx context.Context, e node.Entry) {
+func (w *prefixWatch) readIfStale(ctx context.Context, e node.Entry) {
 	if now := w.reading[string(e.Key)]; now != nil {
 		if now.again == nil || e.Version.Newer(now.again.Version) {
 			now.again = &e
 		}
 		return
 	}
-	if !w.told.stale(ring.Hash(e.Key), e.Version, time.Since(w.start)) {
+	if !w.delivered.stale(ring.Hash(e.Key), e.Version, time.Since(w.start)) {
 		return
 	}
 	read := &prefixRead{early: w.phase == listing}
@@ -229,23 +238,32 @@ func (w *prefixWatch) look(ctx context.Context, e node.Entry) {
 }
 
 // read reads a key, until that works or there is no hope.
-func (w *prefixWatch) read(ctx context.Context, key []byte, bare bool) prefixFound {
+func (w *prefixWatch) read(ctx context.Context, key []byte, bare bool) prefixResult {
 	var tried failureTimer
 	tried.renew(time.Now())
 	for retries := 0; ; retries++ {
-		f := prefixFound{key: string(key), began: time.Since(w.start)}
-		if f.r, f.err = w.c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: bare}); f.err == nil {
+		f := prefixResult{key: string(key), began: time.Since(w.start)}
+		f.r, f.err = w.c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: bare})
+		if f.err == nil {
 			return f
 		}
-		if _, remedy := diagnose(node.OpGet, f.err); remedy == giveUp || tried.over(time.Now()) ||
-			w.c.pause(ctx, backoff(w.c.cfg.BackoffMin, w.c.cfg.BackoffMax, retries)) != nil {
+		if permanent(f.err) {
+			return f
+		}
+
+		exhausted := tried.over(time.Now())
+		if exhausted {
+			return f
+		}
+
+		if err := w.c.backOff(ctx, retries); err != nil {
 			return f
 		}
 	}
 }
 
 // tell tells what a read has found, if that is new.
-func (w *prefixWatch) tell(ctx context.Context, f prefixFound) error {
+func (w *prefixWatch) deliver(ctx context.Context, f prefixResult) error {
 	key, read := []byte(f.key), w.reading[f.key]
 	delete(w.reading, f.key)
 	if read.early {
@@ -255,23 +273,27 @@ func (w *prefixWatch) tell(ctx context.Context, f prefixFound) error {
 		return w.failed(f.err, true)
 	}
 	id := ring.Hash(key)
-	before, known := w.told.get(id)
+	before, known := w.delivered.get(id)
 	now := deliveredVersion{version: f.r.Version, expired: f.r.Expired()}
 	if f.r.Left > 0 {
 		now.expiresAt = f.began + f.r.Left
 	}
-	fresh := now.version.Newer(before.version) || now.version == before.version && now.expired && !before.expired
-	if fresh || now.version == before.version && !before.expired && known {
-		w.told.put(id, now)
+	sameLiveVersion := now.version == before.version && !before.expired
+	fresh := now.version.Newer(before.version) || (sameLiveVersion && now.expired)
+	if fresh || (sameLiveVersion && known) {
+		w.delivered.put(id, now)
 	}
-	silent := read.early && (w.opts.Changes || !known && !f.r.Found)
+	// The initial listing delivers nothing if the caller wants only changes, and never delivers keys that were
+	// deleted before the watch began.
+	alreadyAbsent := !known && !f.r.Found
+	silent := read.early && (w.opts.Changes || alreadyAbsent)
 	if fresh && !silent {
 		if err := w.fn(key, f.r); err != nil {
 			return err
 		}
 	}
 	if read.again != nil {
-		w.look(ctx, *read.again)
+		w.readIfStale(ctx, *read.again)
 	}
 	return nil
 }
@@ -285,7 +307,7 @@ func (w *prefixWatch) advance() {
 	if w.phase == settling && w.early == 0 {
 		w.phase = watching
 		if w.opts.Begun != nil {
-			up, _, _ := w.members.standing()
+			up, _, _ := w.members.counts()
 			w.opts.Begun(up)
 		}
 	}
@@ -294,7 +316,7 @@ func (w *prefixWatch) advance() {
 // check gives up when too few processes have told for too long, and enters the ring anew when none does. It goes by its
 // own calls, not by the time: while the program was stopped, or fn did not return, nobody could be heard.
 func (w *prefixWatch) check(ctx context.Context) error {
-	up, down, why := w.members.standing()
+	up, down, why := w.members.counts()
 	w.uncovered++
 	switch {
 	case up > 0 && down <= min(w.spare, (up+down)/2):
@@ -322,6 +344,7 @@ func (w *prefixWatch) check(ctx context.Context) error {
 }
 
 func (w *prefixWatch) failed(err error, retryable bool) error {
-	w.report.Elapsed, w.report.Retryable, w.report.Err = time.Since(w.start), retryable, err
+	w.report.Elapsed = time.Since(w.start)
+	w.report.Retryable, w.report.Err = retryable, err
 	return &w.report
 }

@@ -107,26 +107,26 @@ func TestPrefixMembers(t *testing.T) {
 	for _, addr := range []string{"a", "b", "c"} {
 		m.byAddr[addr] = &memberStream{stop: func() { stopped[addr] = true }}
 	}
-	if named := m.note(memberNews{addr: "a", told: node.Stored{Around: []string{"a", "b", "c", "d"}}}); fmt.Sprint(named) != "[d]" {
+	if named := m.note(memberEvent{addr: "a", stored: node.Stored{Around: []string{"a", "b", "c", "d"}}}); fmt.Sprint(named) != "[d]" {
 		t.Errorf("named for the first time are %v", named)
 	}
-	m.note(memberNews{addr: "b", err: down})
-	m.note(memberNews{addr: "c", err: down})
+	m.note(memberEvent{addr: "b", err: down})
+	m.note(memberEvent{addr: "c", err: down})
 	if len(stopped) > 0 || m.listed(2) {
 		t.Errorf("given up are %v, though they are named; all is listed: %v", stopped, m.listed(2))
 	}
-	m.note(memberNews{addr: "a", told: node.Stored{Around: []string{"a", "b"}, Listed: true}})
+	m.note(memberEvent{addr: "a", stored: node.Stored{Around: []string{"a", "b"}, Listed: true}})
 	if !stopped["c"] || stopped["b"] || m.byAddr["c"] != nil {
 		t.Errorf("given up are %v, want c", stopped)
 	}
 	if m.listed(0) || !m.listed(1) {
 		t.Error("one process has listed, and one cannot be reached")
 	}
-	m.note(memberNews{addr: "a", err: down})
+	m.note(memberEvent{addr: "a", err: down})
 	if stopped["a"] || stopped["b"] {
 		t.Errorf("given up are %v, though nobody is left to name others", stopped)
 	}
-	if m.note(memberNews{addr: "c", told: node.Stored{Around: []string{"e"}}}) != nil {
+	if m.note(memberEvent{addr: "c", stored: node.Stored{Around: []string{"e"}}}) != nil {
 		t.Error("one that was given up is listened to")
 	}
 }
@@ -144,7 +144,7 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 		for i := range prefixReads { // none of which ends
 			w.reading[fmt.Sprint(i)] = &prefixRead{}
 		}
-		w.members = members{c: c, byAddr: make(map[string]*memberStream), news: make(chan memberNews), stored: make(chan memberNews)}
+		w.members = members{c: c, byAddr: make(map[string]*memberStream), status: make(chan memberEvent), stored: make(chan memberEvent)}
 		for _, addr := range []string{"a", "b", "c"} {
 			w.members.byAddr[addr] = &memberStream{stop: func() {}, up: addr == "a", around: []string{"a", "b", "c"}}
 		}
@@ -154,8 +154,8 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 		go func() { ended <- w.run(ctx) }()
 		time.Sleep(watchTimeout / 2)
 		for _, addr := range []string{"b", "c"} {
-			go w.members.tell(ctx, memberNews{addr: addr, told: node.Stored{Around: []string{"a", "b", "c"}}})
-			go w.members.tell(ctx, memberNews{addr: addr, told: node.Stored{Listed: true}}) // this waits
+			go w.members.publish(ctx, memberEvent{addr: addr, stored: node.Stored{Around: []string{"a", "b", "c"}}})
+			go w.members.publish(ctx, memberEvent{addr: addr, stored: node.Stored{Listed: true}}) // this waits
 		}
 		time.Sleep(2 * watchTimeout)
 		cancel()
@@ -178,15 +178,15 @@ func TestFailureTimer(t *testing.T) {
 		now = now.Add(d)
 		return v.over(now)
 	}
-	if after(time.Hour) || after(watchTurn) || after(watchTurn-time.Second) {
+	if after(time.Hour) || after(maxWatchAttempt) || after(maxWatchAttempt-time.Second) {
 		t.Error("it gives up, though it was stopped nearly all the time")
 	}
 	if !after(2 * time.Second) {
 		t.Error("it does not give up")
 	}
 	v.renew(now)
-	for range int(watchTimeout / watchTurn) {
-		if after(watchTurn) {
+	for range int(watchTimeout / maxWatchAttempt) {
+		if after(maxWatchAttempt) {
 			t.Error("after it has worked, it does not begin anew")
 		}
 	}

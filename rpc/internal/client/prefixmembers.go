@@ -23,8 +23,8 @@ type members struct {
 	c      *Client
 	prefix []byte
 	byAddr map[string]*memberStream
-	news   chan memberNews // who tells and who does not, and whom they name
-	stored chan memberNews // what they have stored, which waits until it is wanted
+	status chan memberEvent // who tells and who does not, and whom they name
+	stored chan memberEvent // what they have stored, which waits until it is wanted
 
 	greeting int         // servers that have yet to respond to greet
 	greeted  chan string // their addresses; empty for a server that has failed to respond
@@ -39,10 +39,10 @@ type memberStream struct {
 	around []string // whom it named last
 }
 
-// memberNews is what has come from a process.
-type memberNews struct {
+// memberEvent is what has come from a process.
+type memberEvent struct {
 	addr    string
-	told    node.Stored
+	stored  node.Stored
 	cluster node.ClusterID // zero: it does not say
 	err     error          // it does not tell any more
 }
@@ -51,7 +51,8 @@ type memberNews struct {
 // server alone is not enough: if it is isolated from the ring, it names no other server, and stores no new write.
 func (m *members) greet(ctx context.Context, spawn func(func())) {
 	servers := m.c.servers.some(maxGreeted)
-	m.greeting, m.greeted = len(servers), make(chan string, len(servers))
+	m.greeting = len(servers)
+	m.greeted = make(chan string, len(servers))
 	for _, s := range servers {
 		spawn(func() {
 			hello, _ := m.c.askHello(ctx, s.addr) // a server that does not respond has an empty address
@@ -74,8 +75,8 @@ func (m *members) follow(ctx context.Context, addr string, spawn func(func())) {
 			if time.Since(began) > m.c.cfg.BackoffMax {
 				retries = 0
 			}
-			m.tell(ctx, memberNews{addr: addr, err: err})
-			_ = m.c.pause(ctx, backoff(m.c.cfg.BackoffMin, m.c.cfg.BackoffMax, retries)) // that it was cut short the loop sees
+			m.publish(ctx, memberEvent{addr: addr, err: err})
+			_ = m.c.backOff(ctx, retries) // the loop condition notices a cancellation
 		}
 	})
 }
@@ -94,18 +95,19 @@ func (m *members) receive(ctx context.Context, addr string, conn *grpc.ClientCon
 		if err != nil {
 			return failed(err)
 		}
-		told, err := wire.StoredFromProto(answer)
+		stored, err := wire.StoredFromProto(answer)
 		cluster, bad := wire.ClusterFromProto("cluster", answer.GetCluster())
 		if err = cmp.Or(err, bad); err != nil {
 			return wire.Malformed(addr, err)
 		}
-		m.tell(ctx, memberNews{addr: addr, told: told, cluster: cluster})
+		m.publish(ctx, memberEvent{addr: addr, stored: stored, cluster: cluster})
 	}
 }
 
-func (m *members) tell(ctx context.Context, n memberNews) {
-	to := m.news
-	if len(n.told.Entries) > 0 || n.told.Listed {
+// publish passes an event to the watch's event loop.
+func (m *members) publish(ctx context.Context, n memberEvent) {
+	to := m.status
+	if len(n.stored.Entries) > 0 || n.stored.Listed {
 		to = m.stored
 	}
 	select {
@@ -115,7 +117,7 @@ func (m *members) tell(ctx context.Context, n memberNews) {
 }
 
 // note takes down what has come of a process itself, and returns those who are named for the first time.
-func (m *members) note(n memberNews) (named []string) {
+func (m *members) note(n memberEvent) (named []string) {
 	s := m.byAddr[n.addr]
 	if s == nil {
 		return nil // it was given up
@@ -126,9 +128,9 @@ func (m *members) note(n memberNews) (named []string) {
 		m.prune()
 	default:
 		s.up, s.failed = true, nil
-		s.listed = s.listed || n.told.Listed
-		if len(n.told.Around) > 0 {
-			s.around = n.told.Around
+		s.listed = s.listed || n.stored.Listed
+		if len(n.stored.Around) > 0 {
+			s.around = n.stored.Around
 			m.prune()
 			return slices.DeleteFunc(slices.Clone(s.around), func(addr string) bool { return m.byAddr[addr] != nil })
 		}
@@ -155,12 +157,17 @@ func (m *members) prune() {
 	}
 }
 
-// standing returns how many processes tell, how many do not, and why one of these does not.
-func (m *members) standing() (up, down int, why error) {
+// counts returns how many processes tell, how many do not, and why one of these does not.
+func (m *members) counts() (up, down int, why error) {
 	for _, addr := range slices.Sorted(maps.Keys(m.byAddr)) {
-		if s := m.byAddr[addr]; s.up {
+		s := m.byAddr[addr]
+		if s.up {
 			up++
-		} else if down++; why == nil {
+			continue
+		}
+
+		down++
+		if why == nil {
 			why = s.failed
 		}
 	}

@@ -45,5 +45,6 @@ func (m *deliveredVersions) put(id ring.ID, t deliveredVersion) {
 // it; the zero version, if its value is gone there because it has expired.
 func (m *deliveredVersions) stale(id ring.ID, stored node.Version, now time.Duration) bool {
 	t, ok := m.get(id)
-	return !ok || stored.Newer(t.version) || t.expiresAt != 0 && !t.expired && now >= t.expiresAt
+	dueToExpire := t.expiresAt != 0 && !t.expired && now >= t.expiresAt
+	return !ok || stored.Newer(t.version) || dueToExpire
 }

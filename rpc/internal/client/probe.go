@@ -43,7 +43,8 @@ func (c *Client) probe(s *server) (responsive context.Context, release func()) {
 	return p.ctx, func() {
 		s.prober.mu.Lock()
 		defer s.prober.mu.Unlock()
-		if p.watches--; p.watches == 0 {
+		p.watches--
+		if p.watches == 0 {
 			p.end(nil)
 		}
 	}
@@ -56,7 +57,8 @@ func (c *Client) probeUntilFailure(p *probing, addr string) {
 			return
 		case <-time.After(probeInterval):
 		}
-		if _, err := c.askHello(p.ctx, addr); err != nil && deadServer(err) {
+		_, err := c.askHello(p.ctx, addr)
+		if err != nil && deadServer(err) {
 			p.end(err)
 		}
 	}

@@ -37,10 +37,16 @@ func (c *Client) DialRedis(ctx context.Context) (net.Conn, error) {
 	for retries := 0; ; {
 		addr := c.servers.pick(tried).addr
 		if slices.Contains(tried, addr) {
-			if errors.Is(report.Err, errNoRedis) || c.pause(ctx, backoff(c.cfg.BackoffMin, c.cfg.BackoffMax, retries)) != nil {
+			if errors.Is(report.Err, errNoRedis) {
 				return nil, report
 			}
-			tried, retries = nil, retries+1
+
+			if err := c.backOff(ctx, retries); err != nil {
+				return nil, report
+			}
+
+			tried = nil
+			retries++
 		}
 		tried = append(tried, addr)
 		report.attempt(addr)
@@ -52,8 +58,10 @@ func (c *Client) DialRedis(ctx context.Context) (net.Conn, error) {
 			err = wire.ErrClosed
 		}
 		_, remedy := diagnose(node.OpGet, err)
-		report.Err, report.Elapsed, report.Retryable = err, time.Since(began), remedy != giveUp
-		if ctx.Err() != nil || remedy == giveUp && !errors.Is(err, errNoRedis) {
+		report.Err, report.Retryable = err, remedy != giveUp
+		report.Elapsed = time.Since(began)
+		hopeless := remedy == giveUp && !errors.Is(err, errNoRedis) // another server may support Redis
+		if ctx.Err() != nil || hopeless {
 			return nil, report
 		}
 	}

@@ -25,18 +25,20 @@ const (
 )
 
 // note records the time that a server has just reported, which is zero if the server does not know it.
-func (k *ringClock) note(agreed time.Time) {
+func (clock *ringClock) note(agreed time.Time) {
 	now := time.Now()
-	if old := k.reading.Load(); agreed.IsZero() && old != nil && !old.Agreed.IsZero() && node.Elapsed(old.Local, now) < refreshTime {
+	old := clock.reading.Load()
+	recent := old != nil && !old.Agreed.IsZero() && node.Elapsed(old.Local, now) < refreshTime
+	if agreed.IsZero() && recent {
 		return
 	}
-	k.reading.Store(&node.RingTime{Agreed: agreed, Local: now})
+	clock.reading.Store(&node.RingTime{Agreed: agreed, Local: now})
 }
 
 // ringTime returns a reading of the ring's time. If it needs a new one, it asks the server s until the deadline.
 func (c *Client) ringTime(ctx context.Context, s *server, now, deadline time.Time) (node.RingTime, error) {
-	k := &c.clock
-	if t := k.reading.Load(); t != nil {
+	clock := &c.clock
+	if t := clock.reading.Load(); t != nil {
 		age, fresh := node.Elapsed(t.Local, now), refreshTime // Elapsed also counts the time for which the machine has slept
 		if t.Agreed.IsZero() {
 			fresh = refreshUnknown
@@ -45,10 +47,11 @@ func (c *Client) ringTime(ctx context.Context, s *server, now, deadline time.Tim
 			return *t, nil
 		}
 		if age < maxReadingAge {
-			if !k.refreshing.CompareAndSwap(false, true) {
+			refresher := clock.refreshing.CompareAndSwap(false, true)
+			if !refresher {
 				return *t, nil
 			}
-			defer k.refreshing.Store(false)
+			defer clock.refreshing.Store(false)
 		}
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)

@@ -66,7 +66,8 @@ func (c *Client) Scan(
 	if err != nil {
 		return s.failed(err)
 	}
-	if s.rule = hello.Placement; s.rule == ring.Unplaced {
+	s.placement = hello.Placement
+	if s.placement == ring.Unplaced {
 		return s.failed(fmt.Errorf("%s: %w", hello.Addr, node.ErrNotReady))
 	}
 	if hello.Protocol < wire.BallotProtocol {
@@ -74,7 +75,7 @@ func (c *Client) Scan(
 	}
 	s.replicas = hello.Replicas
 	if after.Key != nil {
-		id := s.rule.Of(after.Key)
+		id := s.placement.Of(after.Key)
 		if !arc.Contains(id) {
 			return s.failed(fmt.Errorf("%w: the cursor is outside the key range %v", node.ErrInvalid, arc))
 		}
@@ -85,13 +86,13 @@ func (c *Client) Scan(
 
 // scan is a scan under way.
 type scan struct {
-	c        *Client
-	arc      ring.Arc
-	opts     ScanOptions
-	fn       func(r node.Record) error
-	rule     ring.Placement
-	replicas int
-	start    time.Time
+	c         *Client
+	arc       ring.Arc
+	opts      ScanOptions
+	fn        func(r node.Record) error
+	placement ring.Placement
+	replicas  int
+	start     time.Time
 
 	sparse bool    // the next request asks the replicas to omit tombstones
 	dense  int     // how many more requests must not be sparse
@@ -122,7 +123,7 @@ func (s *scan) run(ctx context.Context) error {
 		}
 		// The ring is changing, or somebody died. Look again from here.
 		s.owner = ring.View{}
-		if s.c.pause(ctx, backoff(s.c.cfg.BackoffMin, s.c.cfg.BackoffMax, retries)) != nil {
+		if stop := s.c.backOff(ctx, retries); stop != nil {
 			return s.failed(err)
 		}
 		retries++
@@ -165,7 +166,8 @@ func (s *scan) step(ctx context.Context) error {
 	}
 	s.resize(keys, pages[0].omitted != 0)
 	if complete {
-		s.pos, s.after, s.done = through, nil, through == s.arc.Through
+		s.pos, s.after = through, nil
+		s.done = through == s.arc.Through
 		if through == piece.Through {
 			s.owner = ring.View{}
 		}
@@ -197,8 +199,9 @@ func (s *scan) resize(keys []listed, omitted bool) {
 // piece is the part of the scan's arc from the position to the end of the owner's arc.
 func (s *scan) piece() ring.Arc {
 	through := s.owner.Self.ID
-	// The owner's end is at or behind the next place. It lies behind the end of the scan if that one comes first.
-	if s.offset(s.arc.Through).Compare(s.offset(through)) < 0 || s.offset(through).Compare(s.offset(s.pos.Next())) < 0 {
+	scanEndsFirst := s.offset(s.arc.Through).Less(s.offset(through))
+	wrapsAround := s.offset(through).Less(s.offset(s.pos.Next())) // the owner's range extends past the scan's start
+	if scanEndsFirst || wrapsAround {
 		through = s.arc.Through
 	}
 	return ring.Arc{After: s.pos, Through: through}
@@ -247,9 +250,9 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 	for _, r := range s.owner.Group(s.replicas) {
 		ask(r.Addr)
 	}
-	var heard []keyPage
+	var responses []keyPage
 	var errs []error
-	for len(heard)+len(errs) < len(asked) {
+	for len(responses)+len(errs) < len(asked) {
 		var a answer
 		select {
 		case a = <-answers:
@@ -260,24 +263,26 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 			errs = append(errs, a.err)
 			continue
 		}
-		heard = append(heard, a.keyPage)
-		if same := sameBallot(heard); same != nil {
+		responses = append(responses, a.keyPage)
+		if same := sameBallot(responses); same != nil {
 			return same, nil
 		}
 		for _, m := range a.Deed.Group {
 			ask(m.Addr)
 		}
 	}
-	return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but only %d of %d servers responded: %w", node.ErrConsistency, piece.After.Short(), len(heard), len(asked), errors.Join(errs...))
+	return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but only %d of %d servers responded: %w", node.ErrConsistency, piece.After.Short(), len(responses), len(asked), errors.Join(errs...))
 }
 
 // sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that
 // ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil.
-func sameBallot(heard []keyPage) (same []keyPage) {
-	last, owned := heard[len(heard)-1].Deed, false
-	for _, l := range heard {
+func sameBallot(responses []keyPage) (same []keyPage) {
+	last := responses[len(responses)-1].Deed
+	owned := false
+	for _, l := range responses {
 		if l.Deed.Filled == last.Filled {
-			same, owned = append(same, l), owned || l.Owned
+			same = append(same, l)
+			owned = owned || l.Owned
 		}
 	}
 	if last.Filled.IsZero() || !owned || 2*len(same) <= len(last.Group) {
@@ -312,8 +317,9 @@ func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete 
 		for _, e := range page.Entries {
 			i, ok := index[string(e.Key)]
 			if !ok {
-				i, index[string(e.Key)] = len(union), len(union)
-				union = append(union, listed{id: s.rule.Of(e.Key), key: e.Key, version: e.Version})
+				i = len(union)
+				index[string(e.Key)] = i
+				union = append(union, listed{id: s.placement.Of(e.Key), key: e.Key, version: e.Version})
 			}
 			if k := &union[i]; e.Tombstone && e.Version == k.version {
 				k.tombstones++

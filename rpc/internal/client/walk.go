@@ -56,13 +56,13 @@ func (c *Client) Lookup(ctx context.Context, id ring.ID, visit func(Hop)) (Trace
 
 // walker is one lookup under way.
 type walker struct {
-	c     *Client
-	visit func(Hop)
-	start time.Time
-	trace Trace
-	avoid []ring.ID // nodes that did not answer
-	ways  []lead    // nodes to ask for the way, the best last
-	tried []string  // servers through which the ring was entered
+	c          *Client
+	visit      func(Hop)
+	start      time.Time
+	trace      Trace
+	avoid      []ring.ID // nodes that did not answer
+	candidates []lead    // stack of virtual nodes to ask for the next hop, with the best on top
+	tried      []string  // servers through which the ring was entered
 }
 
 // lead is a node that a lookup may ask, and how the lookup learned of it.
@@ -90,13 +90,14 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 			// All that at knows was tried in vain: back to an alternative.
 		case !step.Covered:
 			slices.Reverse(nodes)
-			w.ways = append(w.ways, nodes...)
+			w.candidates = append(w.candidates, nodes...)
 		default:
-			if owner, ok := w.settle(ctx, nodes); ok {
+			owner, ok := w.confirmOwner(ctx, nodes)
+			if ok {
 				return owner, nil
 			}
 			// None of the nodes answered. Told so, at may know others, or the way round.
-			w.ways = append(w.ways, at)
+			w.candidates = append(w.candidates, at)
 		}
 	}
 	return ring.View{}, fmt.Errorf("%w: %w", node.ErrNoRoute, ctx.Err())
@@ -118,9 +119,9 @@ func (w *walker) leads(at lead, step ring.Step) (leads []lead) {
 
 // next takes the best node to ask; with none left, the ring is entered again through another server.
 func (w *walker) next(ctx context.Context) (lead, bool) {
-	for len(w.ways) > 0 {
-		at := w.ways[len(w.ways)-1]
-		w.ways = w.ways[:len(w.ways)-1]
+	for len(w.candidates) > 0 {
+		at := w.candidates[len(w.candidates)-1]
+		w.candidates = w.candidates[:len(w.candidates)-1]
 		if !w.avoided(at.Ref) {
 			return at, true
 		}
@@ -155,12 +156,13 @@ func (w *walker) route(ctx context.Context, at lead) (ring.Step, error) {
 
 // settle asks the successors of the identifier, in order, which one owns it. A node that answers but has a predecessor
 // between the identifier and itself is not the owner yet if that one lives.
-func (w *walker) settle(ctx context.Context, nodes []lead) (ring.View, bool) {
+func (w *walker) confirmOwner(ctx context.Context, nodes []lead) (ring.View, bool) {
 	for _, n := range nodes {
 		view, err := w.neighbors(ctx, n)
 		for err == nil && !view.Arc().Contains(w.trace.ID) && !w.avoided(view.Pred) && len(w.trace.Hops) < w.c.cfg.MaxHops {
 			var before ring.View
-			if before, err = w.neighbors(ctx, lead{view.Pred, ring.ViaPredecessor}); err == nil {
+			before, err = w.neighbors(ctx, lead{view.Pred, ring.ViaPredecessor})
+			if err == nil {
 				view = before
 			}
 		}

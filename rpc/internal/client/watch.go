@@ -20,10 +20,10 @@ const (
 	watchTimeout = 30 * time.Second
 	// watchProof is how long a process that tells nothing has to be at it, to be taken for one that watches: one that
 	// refuses, or cannot read the key, says so sooner.
-	watchProof = 5 * time.Second
+	watchEstablished = 5 * time.Second
 	// watchTurn is how long an attempt may take, and the wait before the next one. More time than that has passed only if
 	// the program itself stood still, as after Ctrl-Z.
-	watchTurn = 10 * time.Second
+	maxWatchAttempt = 10 * time.Second
 )
 
 // failureTimer measures how long attempts have kept failing. Time during which the program was suspended, as by Ctrl-Z,
@@ -34,13 +34,13 @@ type failureTimer struct {
 }
 
 // renew begins anew: it has worked.
-func (v *failureTimer) renew(now time.Time) { *v = failureTimer{last: now} }
+func (t *failureTimer) renew(now time.Time) { *t = failureTimer{last: now} }
 
 // over adds the time since the last call, of which no more than an attempt counts, and reports whether it is enough.
-func (v *failureTimer) over(now time.Time) bool {
-	v.spent += min(now.Sub(v.last), watchTurn)
-	v.last = now
-	return v.spent > watchTimeout
+func (t *failureTimer) over(now time.Time) bool {
+	t.spent += min(now.Sub(t.last), maxWatchAttempt)
+	t.last = now
+	return t.spent > watchTimeout
 }
 
 // Watch calls fn whenever a key changes. The argument after is the latest version that the caller has seen, or zero if
@@ -57,25 +57,27 @@ func (v *failureTimer) over(now time.Time) bool {
 //
 // A client supports 10,000 concurrent watches. Beyond this limit, Watch fails immediately with node.ErrTooManyWatches.
 func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn func(node.Result) error) error {
-	w := watcher{c: c, key: key, after: after, fn: fn, heard: time.Now()}
+	w := watcher{c: c, key: key, after: after, fn: fn, lastAlive: time.Now()}
 	w.report = OpError{Op: fmt.Sprintf("watch %q", key)}
-	began, retries := w.heard, 0
+	began := w.lastAlive
+	retries := 0
 	var tried failureTimer
 	tried.renew(began)
 	if err := c.check(ctx, &attempts{c: c, op: node.Op{Kind: node.OpGet, Key: key}, start: began, deadline: began.Add(c.cfg.Timeout)}); err != nil {
 		return err
 	}
+	open := c.watches.Add(1)
 	defer c.watches.Add(-1)
-	if c.watches.Add(1) > maxWatches {
+	if open > maxWatches {
 		w.report.Err, w.report.Retryable = errManyWatches, true
 		return &w.report
 	}
 	for {
-		last := w.heard
+		last := w.lastAlive
 		err := w.follow(ctx)
-		if w.heard != last {
+		if w.lastAlive != last {
 			retries = 0
-			tried.renew(w.heard)
+			tried.renew(w.lastAlive)
 		}
 		w.report.Elapsed, w.report.Err = time.Since(began), err
 		_, remedy := diagnose(node.OpGet, err)
@@ -88,11 +90,18 @@ func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn f
 		case c.ctx.Err() != nil:
 			w.report.Err = wire.ErrClosed
 			return &w.report
-		case remedy == giveUp || tried.over(time.Now()):
-			w.report.Retryable = remedy != giveUp
+		case remedy == giveUp:
+			w.report.Retryable = false
 			return &w.report
 		}
-		if c.pause(ctx, backoff(c.cfg.BackoffMin, c.cfg.BackoffMax, retries)) == nil {
+
+		exhausted := tried.over(time.Now())
+		if exhausted {
+			w.report.Retryable = true
+			return &w.report
+		}
+
+		if err := c.backOff(ctx, retries); err == nil {
 			retries++
 		}
 	}
@@ -100,15 +109,15 @@ func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn f
 
 // watcher is a Watch under way.
 type watcher struct {
-	c       *Client
-	key     []byte
-	after   node.Version // told last
-	expired bool         // and that it has expired
-	gone    bool         // and that there is no value
-	fn      func(node.Result) error
-	stopped error     // by fn
-	heard   time.Time // when somebody watched the key last
-	report  OpError
+	c         *Client
+	key       []byte
+	after     node.Version // told last
+	expired   bool         // and that it has expired
+	gone      bool         // and that there is no value
+	fn        func(node.Result) error
+	stopped   error     // by fn
+	lastAlive time.Time // when a stream was last known to be working
+	report    OpError
 }
 
 // follow reports the key's changes until its current owner ends the stream or stops responding.
@@ -144,9 +153,9 @@ func (w *watcher) follow(ctx context.Context) error {
 // listen makes a call to the process at addr that has no deadline but ends with the client, and keeps book of whether
 // the process works.
 func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.Context, conn *grpc.ClientConn) error) error {
-	s := c.servers.learn(addr)
-	if s == nil || !s.acquire() {
-		return wire.Unreachable(addr, "this client has reached its limit of connected servers, and all its connections are in use", false)
+	s, err := c.servers.acquire(addr)
+	if err != nil {
+		return err
 	}
 	defer s.release()
 	conn, err := s.watches.take()
@@ -158,7 +167,7 @@ func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	err = call(callCtx, conn.ClientConn)
-	c.judgeServer(ctx, s, err)
+	c.recordHealth(ctx, s, err)
 	return err
 }
 
@@ -173,8 +182,8 @@ func (w *watcher) receive(ctx context.Context, addr string, conn *grpc.ClientCon
 	began := time.Now()
 	for {
 		m, err := stream.Recv()
-		if err == nil || time.Since(began) > watchProof {
-			w.heard = time.Now()
+		if err == nil || time.Since(began) > watchEstablished {
+			w.lastAlive = time.Now()
 		}
 		if err != nil {
 			return failed(err)
@@ -183,13 +192,16 @@ func (w *watcher) receive(ctx context.Context, addr string, conn *grpc.ClientCon
 		if err != nil {
 			return err
 		}
-		r.Undone = r.Undone && w.after.Newer(r.Version) && !(w.gone && r.Version.IsZero())
-		if !r.Version.Newer(w.after) && (r.Version != w.after || !r.Expired() || w.expired) && !r.Undone {
-			continue // another owner knew less, or did not know what was told
+		stillAbsent := w.gone && r.Version.IsZero()
+		r.Undone = r.Undone && w.after.Newer(r.Version) && !stillAbsent
+		newlyExpired := r.Version == w.after && r.Expired() && !w.expired
+		if !r.Version.Newer(w.after) && !newlyExpired && !r.Undone {
+			continue // a new owner can repeat a state that was already delivered, or report an older one
 		}
 		w.after, w.expired, w.gone = r.Version, r.Expired(), !r.Found
-		if w.stopped = w.fn(r); w.stopped != nil {
-			return nil // the process has nothing to do with it
+		w.stopped = w.fn(r)
+		if w.stopped != nil {
+			return nil // the error of fn must not count against the server
 		}
 	}
 }

@@ -37,7 +37,12 @@ func Hold(ctx context.Context) (release func()) {
 }
 
 func (s *Stream) scheduleHeartbeat() {
-	if s.heartbeats.enabled && s.heartbeats.scheduled.CompareAndSwap(false, true) {
+	if !s.heartbeats.enabled {
+		return
+	}
+
+	first := s.heartbeats.scheduled.CompareAndSwap(false, true)
+	if first {
 		time.AfterFunc(heartbeatInterval, s.heartbeat)
 	}
 }
@@ -46,7 +51,8 @@ func (s *Stream) heartbeat() {
 	if s.ctx.Err() != nil {
 		return
 	}
-	if s.writing.TryLock() { // otherwise a message is being sent, which serves as well
+	locked := s.writing.TryLock()
+	if locked { // otherwise a message is being sent, which also shows that the connection is alive
 		if !s.ended {
 			n, _ := s.conn.Write(make([]byte, headBytes)) // the reader notices a broken connection
 			s.traffic.Sent(n)

@@ -24,15 +24,15 @@ const maxRequest = 16 << 10 // bytes
 
 // Open begins a stream on a new connection, which it takes over. ctx ends the stream. Messages from the other end have
 // up to longest bytes.
-func Open(ctx context.Context, conn net.Conn, auth credentials.AuthInfo, method string, carried metadata.MD, longest int, count Traffic) (*Stream, error) {
-	s := newStream(ctx, conn, bufio.NewReaderSize(conn, inBytes), auth, method, longest, count)
+func Open(ctx context.Context, conn net.Conn, auth credentials.AuthInfo, method string, md metadata.MD, longest int, count Traffic) (*Stream, error) {
+	s := newStream(ctx, conn, bufio.NewReaderSize(conn, readBufferBytes), auth, method, longest, count)
 	context.AfterFunc(s.ctx, s.Close)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://chord"+method, nil)
 	if err != nil {
 		s.Close()
 		return nil, err
 	}
-	for name, values := range carried {
+	for name, values := range md {
 		request.Header[http.CanonicalHeaderKey(name)] = values
 	}
 	request.Header.Set("Connection", "Upgrade")
@@ -64,7 +64,7 @@ func newStream(ctx context.Context, conn net.Conn, in *bufio.Reader, auth creden
 // request's metadata as gRPC would bring them. Whoever wants something else is told what is here.
 func Accept(conn net.Conn, auth credentials.AuthInfo, longest int, count Traffic) (*Stream, error) {
 	limited := &io.LimitedReader{R: conn, N: maxRequest}
-	in := bufio.NewReaderSize(limited, inBytes)
+	in := bufio.NewReaderSize(limited, readBufferBytes)
 	request, err := http.ReadRequest(in)
 	if err != nil {
 		return nil, err
@@ -74,13 +74,13 @@ func Accept(conn net.Conn, auth credentials.AuthInfo, longest int, count Traffic
 			"This chordd port speaks gRPC. The dashboard is on the admin port (--admin).\n")
 		return nil, fmt.Errorf("the HTTP request %s %s does not ask for an upgrade to %s", request.Method, request.URL.Path, Protocol)
 	}
-	carried := make(metadata.MD, len(request.Header))
+	md := make(metadata.MD, len(request.Header))
 	for name, values := range request.Header {
-		carried[strings.ToLower(name)] = values
+		md[strings.ToLower(name)] = values
 	}
 	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+Protocol+"\r\n\r\n"); err != nil {
 		return nil, err
 	}
 	limited.N = 1<<63 - 1
-	return newStream(metadata.NewIncomingContext(context.Background(), carried), conn, in, auth, request.URL.Path, longest, count), nil
+	return newStream(metadata.NewIncomingContext(context.Background(), md), conn, in, auth, request.URL.Path, longest, count), nil
 }

@@ -27,8 +27,8 @@ const (
 )
 
 const (
-	inBytes    = 16 << 10 // that are read at once, at most; larger messages are read directly
-	lingerTime = time.Second
+	readBufferBytes = 16 << 10 // that are read at once, at most; larger messages are read directly
+	lingerTime      = time.Second
 )
 
 // Stream is one end of a stream. One task may send while another receives.
@@ -112,7 +112,7 @@ func (s *Stream) RecvMsg(m any) error {
 func (s *Stream) read(m any) (flags byte, err error) {
 	head, err := s.in.Peek(headBytes)
 	if err != nil {
-		return 0, s.cut(err)
+		return 0, s.readFailed(err)
 	}
 	flags, size := head[0], int(binary.BigEndian.Uint32(head[1:]))
 	_, _ = s.in.Discard(headBytes) // which are there
@@ -131,7 +131,8 @@ func (s *Stream) read(m any) (flags byte, err error) {
 	}
 	s.traffic.Received(headBytes + size)
 	if end != nil {
-		if err = status.ErrorProto(end); err == nil {
+		err = status.ErrorProto(end)
+		if err == nil {
 			err = io.EOF
 		}
 	}
@@ -143,7 +144,7 @@ func (s *Stream) decode(size int, m any) error {
 	if size <= s.in.Size() {
 		b, err := s.in.Peek(size)
 		if err != nil {
-			return s.cut(err)
+			return s.readFailed(err)
 		}
 		defer s.in.Discard(size)
 		return wire.Decode(b, m)
@@ -154,13 +155,13 @@ func (s *Stream) decode(size int, m any) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		return s.cut(err)
+		return s.readFailed(err)
 	}
 	return wire.Decode(b, m)
 }
 
 // cut ends the context, because nothing more can be read, and returns why.
-func (s *Stream) cut(err error) error {
+func (s *Stream) readFailed(err error) error {
 	defer s.cancel(nil)
 	return s.broken(err)
 }
@@ -187,8 +188,8 @@ func (s *Stream) End(err error) {
 	}
 	s.ended = true
 	defer time.AfterFunc(lingerTime, s.Close).Stop() // gRPC takes deadlines away when it has handed over the connection
-	if s.write(isStatus, status.Convert(err).Proto()) == nil {
-		_, _ = io.Copy(io.Discard, s.conn) // and not s.in, from which another task may still receive
+	if err := s.write(isStatus, status.Convert(err).Proto()); err == nil {
+		_, _ = io.Copy(io.Discard, s.conn) // not s.in, which another goroutine may still be reading
 	}
 }
 

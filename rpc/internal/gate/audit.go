@@ -51,7 +51,8 @@ func (a *auditor) refused(ctx context.Context, by *access.Token, method string, 
 		return
 	}
 	skipped := a.skipped
-	a.next, a.skipped = now.Add(refusalPause), 0
+	a.next = now.Add(refusalPause)
+	a.skipped = 0
 	a.mu.Unlock()
 	a.line(ctx, by, method, err).Int("others", skipped).Msg("request denied")
 }

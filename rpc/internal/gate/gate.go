@@ -122,7 +122,7 @@ func (g *Gate) Close() {
 
 // TokenOf returns what the caller has shown to an encrypted ring; nil if there is none.
 func TokenOf(ctx context.Context) *access.Token {
-	t, _ := ctx.Value(tokenOfCall{}).(*access.Token)
+	t, _ := ctx.Value(tokenKey{}).(*access.Token)
 	return t
 }
 

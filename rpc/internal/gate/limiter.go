@@ -37,7 +37,7 @@ func isPeer(ctx context.Context) bool {
 // over the limit is refused unless an idle client can be evicted, which reconnects on its next call.
 type connLimiter struct {
 	credentials.TransportCredentials         // used in a plaintext ring
-	most                             int     // maximum number of clients
+	maxClients                       int     // maximum number of clients
 	framed                           *framed // nil if only HTTP/2 is accepted
 
 	mu      sync.Mutex
@@ -55,8 +55,8 @@ type clientConn struct {
 	lastActive atomic.Int64 // start of the latest RPC, in Unix nanoseconds
 }
 
-func newConnLimiter(most int) *connLimiter {
-	return &connLimiter{TransportCredentials: insecure.NewCredentials(), most: most, open: make(map[*clientConn]struct{})}
+func newConnLimiter(maxClients int) *connLimiter {
+	return &connLimiter{TransportCredentials: insecure.NewCredentials(), maxClients: maxClients, open: make(map[*clientConn]struct{})}
 }
 
 var errTooManyConns = errors.New("too many connections")
@@ -76,25 +76,25 @@ func (c *connLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	if c.framed == nil {
 		return cc, cc, nil
 	}
-	begun := &begunConn{Conn: cc, begin: make([]byte, len(frames.Begin))}
-	if _, err := io.ReadFull(cc, begun.begin); err != nil {
+	replay := &replayConn{Conn: cc, begin: make([]byte, len(frames.Begin))}
+	if _, err := io.ReadFull(cc, replay.begin); err != nil {
 		_ = cc.Close()
 		return nil, nil, err
 	}
-	if string(begun.begin) == frames.Begin {
-		return c.framed.accept(raw, begun, cc)
+	if string(replay.begin) == frames.Begin {
+		return c.framed.accept(raw, replay, cc)
 	}
-	return begun, cc, nil
+	return replay, cc, nil
 }
 
-// begunConn replays the bytes that were read from a connection to detect its protocol.
-type begunConn struct {
+// replayConn replays the bytes that were read from a connection to detect its protocol.
+type replayConn struct {
 	net.Conn
 	begin []byte
 }
 
 // Read implements net.Conn.
-func (c *begunConn) Read(b []byte) (int, error) {
+func (c *replayConn) Read(b []byte) (int, error) {
 	if len(c.begin) == 0 {
 		return c.Conn.Read(b)
 	}
@@ -110,9 +110,10 @@ func (c *connLimiter) enter(conn net.Conn) (*clientConn, error) {
 	cc.Touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.open) >= c.most {
-		full := len(c.open) >= c.most+max(c.most/4, 8)
-		if !c.evict(func(cc *clientConn, silent bool) bool { return !cc.client.Load() && (silent || full) }) && full {
+	if len(c.open) >= c.maxClients {
+		full := len(c.open) >= c.maxClients+max(c.maxClients/4, 8)
+		evicted := c.evict(func(cc *clientConn, silent bool) bool { return !cc.client.Load() && (silent || full) })
+		if full && !evicted {
 			return nil, errTooManyConns
 		}
 	}
@@ -124,11 +125,12 @@ func (c *connLimiter) enter(conn net.Conn) (*clientConn, error) {
 // learns whether the connection has been inactive for idleAfter. evict reports whether it found a connection. The
 // caller holds the lock.
 func (c *connLimiter) evict(mayClose func(cc *clientConn, silent bool) bool) bool {
-	long := time.Now().Add(-idleAfter).UnixNano()
+	cutoff := time.Now().Add(-idleAfter).UnixNano()
 	var found *clientConn
 	for cc := range c.open {
 		lastActive := cc.lastActive.Load()
-		if cc.calls.Load() == 0 && (found == nil || lastActive < found.lastActive.Load()) && mayClose(cc, lastActive <= long) {
+		older := found == nil || lastActive < found.lastActive.Load()
+		if cc.calls.Load() == 0 && older && mayClose(cc, lastActive <= cutoff) {
 			found = cc
 		}
 	}
@@ -164,8 +166,11 @@ func (c *connLimiter) admitClient(cc *clientConn) bool {
 	if _, open := c.open[cc]; !open || cc.client.Load() {
 		return true
 	}
-	if c.clients >= c.most && !c.evict(func(cc *clientConn, silent bool) bool { return silent && cc.client.Load() }) {
-		return false
+	if c.clients >= c.maxClients {
+		evicted := c.evict(func(cc *clientConn, silent bool) bool { return silent && cc.client.Load() })
+		if !evicted {
+			return false
+		}
 	}
 	cc.client.Store(true)
 	c.clients++
@@ -200,10 +205,13 @@ func (cc *clientConn) begin(ctx context.Context, method string) (end func(), err
 		return func() {}, nil
 	}
 	cc.Touch()
-	if sessionOf(ctx) == nil && isPeer(ctx) { // an encrypted ring knows processes by their certificates
+	if sessionOf(ctx) == nil && isPeer(ctx) { // an encrypted ring identifies servers by certificate instead
 		cc.limiter.leave(cc)
-	} else if !cc.client.Load() && strings.Contains(method, ".KVService/") && !cc.limiter.admitClient(cc) {
-		return nil, &access.Refusal{Text: fmt.Sprintf("this server has reached its limit of %d clients", cc.limiter.most), Err: access.ErrCrowded}
+	} else if !cc.client.Load() && strings.Contains(method, ".KVService/") {
+		admitted := cc.limiter.admitClient(cc)
+		if !admitted {
+			return nil, &access.Refusal{Text: fmt.Sprintf("this server has reached its limit of %d clients", cc.limiter.maxClients), Err: access.ErrCrowded}
+		}
 	}
 	if strings.HasSuffix(method, "/Batch") {
 		return func() {}, nil

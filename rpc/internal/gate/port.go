@@ -46,10 +46,10 @@ var (
 	errTooManyHandshakes = fmt.Errorf("the client's address already has %d handshakes in progress, which is the limit", maxHandshakes)
 )
 
-func newPort(addr string, guard *access.Guard, most int, log zerolog.Logger) *port {
+func newPort(addr string, guard *access.Guard, maxClients int, log zerolog.Logger) *port {
 	return &port{
 		TransportCredentials: credentials.NewTLS(guard.Certificates().Server(frames.Protocol, "h2")),
-		addr:                 addr, guard: guard, limiter: newConnLimiter(most), audit: &auditor{log: log}, handshakes: make(map[string]map[net.Conn]struct{}),
+		addr:                 addr, guard: guard, limiter: newConnLimiter(maxClients), audit: &auditor{log: log}, handshakes: make(map[string]map[net.Conn]struct{}),
 	}
 }
 
@@ -75,26 +75,27 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		return nil, nil, err
 	}
 	state := info.(credentials.TLSInfo).State
-	g := &session{port: p, conn: raw}
+	s := &session{port: p, conn: raw}
 	if process, ok := access.ProcessOf(&state); ok {
-		g.hosted = &link.Hosted{Process: process}
+		s.hosted = &link.Hosted{Process: process}
 	}
-	if g.hosted == nil {
-		if g.client, err = p.limiter.enter(raw); err != nil {
+	if s.hosted == nil {
+		s.client, err = p.limiter.enter(raw)
+		if err != nil {
 			_ = secure.Close()
 			return nil, nil, err
 		}
 	}
-	g.mu.Lock() // the timer reads itself
-	g.idle = time.AfterFunc(firstCall, func() {
+	s.mu.Lock() // the timer reads itself
+	s.idle = time.AfterFunc(firstCallTimeout, func() {
 		_ = raw.Close()
-		g.leave() // gRPC may have given up the connection without closing it as it was given
+		s.leave() // gRPC may have given up the connection without closing it as it was given
 	})
-	g.mu.Unlock()
+	s.mu.Unlock()
 	if p.framed != nil && state.NegotiatedProtocol == frames.Protocol {
-		return p.framed.accept(raw, sessionConn{secure, g}, g)
+		return p.framed.accept(raw, sessionConn{secure, s}, s)
 	}
-	return sessionConn{secure, g}, g, nil
+	return sessionConn{secure, s}, s, nil
 }
 
 func (p *port) beginHandshake(conn net.Conn) error {
@@ -117,7 +118,8 @@ func (p *port) endHandshake(conn net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	host := hostOf(conn)
-	if delete(p.handshakes[host], conn); len(p.handshakes[host]) == 0 {
+	delete(p.handshakes[host], conn)
+	if len(p.handshakes[host]) == 0 {
 		delete(p.handshakes, host)
 	}
 }

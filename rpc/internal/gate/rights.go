@@ -90,8 +90,8 @@ var rights = map[string]roles{
 	reflectionv1alpha.ServerReflection_ServerReflectionInfo_FullMethodName: operators,
 }
 
-// holder returns what somebody with a token is.
-func holder(g *access.Grant) roles {
+// roleOf returns what somebody with a token is.
+func roleOf(g *access.Grant) roles {
 	switch {
 	case g.Role == access.Process:
 		return joiners

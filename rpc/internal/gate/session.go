@@ -35,9 +35,9 @@ type session struct {
 
 const (
 	// firstCall is how long after the handshake a call must have been accepted.
-	firstCall = 10 * time.Second
+	firstCallTimeout = 10 * time.Second
 	// maxShownTokens bounds the tokens on a connection. One client has one, but a proxy may bring several.
-	maxShownTokens = 16
+	maxTokensPerConn = 16
 	// maxRefused bounds the refused calls on a connection, of each of which gRPC may remember something until it ends.
 	maxRefused = 10_000
 )
@@ -48,8 +48,8 @@ func (*session) AuthType() string { return "tls" }
 // sessionOf returns the session of an RPC, or nil in a plaintext ring.
 func sessionOf(ctx context.Context) *session {
 	if p, ok := peer.FromContext(ctx); ok {
-		g, _ := p.AuthInfo.(*session)
-		return g
+		s, _ := p.AuthInfo.(*session)
+		return s
 	}
 	return nil
 }
@@ -66,24 +66,24 @@ func (c sessionConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (g *session) leave() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.idle.Stop()
-	if g.left {
+func (s *session) leave() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle.Stop()
+	if s.left {
 		return
 	}
-	for _, v := range g.visits {
-		g.port.guard.Leave(v)
+	for _, v := range s.visits {
+		s.port.guard.Leave(v)
 	}
-	g.visits, g.left = nil, true
-	if g.client != nil {
-		g.port.limiter.leave(g.client)
+	s.visits, s.left = nil, true
+	if s.client != nil {
+		s.port.limiter.leave(s.client)
 	}
 }
 
-// tokenOfCall is where the context of an accepted call has what its caller has shown.
-type tokenOfCall struct{}
+// tokenKey is where the context of an accepted call has what its caller has shown.
+type tokenKey struct{}
 
 // byCertificate stands for the token of a process, which needs none.
 var byCertificate = access.Token{Grant: access.Grant{Role: access.Process}}
@@ -91,60 +91,61 @@ var byCertificate = access.Token{Grant: access.Grant{Role: access.Process}}
 // tap accepts or refuses a call when no more than its headers have come: an interceptor would run after the whole
 // message was read. It must not block.
 func (p *port) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
-	g := sessionOf(ctx)
-	by, who, err := g.identify(call.Header[link.TokenKey])
+	s := sessionOf(ctx)
+	by, who, err := s.identify(call.Header[link.TokenKey])
 	if err == nil {
 		err = allowed(call.FullMethodName, who, &by.Grant)
 	}
 	if err != nil {
 		p.audit.refused(ctx, by, call.FullMethodName, err)
-		if g.refused++; g.refused > maxRefused {
-			_ = g.conn.Close()
+		s.refused++
+		if s.refused > maxRefused {
+			_ = s.conn.Close()
 		}
 		return ctx, wire.ErrorToStatus(err)
 	}
-	g.idle.Stop()
-	return context.WithValue(ctx, tokenOfCall{}, by), nil
+	s.idle.Stop()
+	return context.WithValue(ctx, tokenKey{}, by), nil
 }
 
 // identify returns who makes a call, by the metadata that it has brought. With an error, it may still say whose token
 // was shown.
-func (g *session) identify(shown []string) (*access.Token, roles, error) {
-	if g.hosted != nil {
+func (s *session) identify(shown []string) (*access.Token, roles, error) {
+	if s.hosted != nil {
 		return &byCertificate, processes, nil
 	}
 	if len(shown) == 0 {
 		return &access.Token{}, nobody, &access.Refusal{
-			Text: g.port.addr + ` requires a token. Create one with "chordd token" on a server, then run "chord login ` + g.port.addr + `".`,
+			Text: s.port.addr + ` requires a token. Create one with "chordd token" on a server, then run "chord login ` + s.port.addr + `".`,
 			Err:  access.ErrLogin,
 		}
 	}
-	t, err := g.show(link.TokenOf(shown))
+	t, err := s.verify(link.TokenOf(shown))
 	var revoked *access.RevokedError
 	if errors.As(err, &revoked) {
-		err = &access.Refusal{Text: g.port.addr + " refuses " + err.Error(), Err: access.ErrLogin}
+		err = &access.Refusal{Text: s.port.addr + " refuses " + err.Error(), Err: access.ErrLogin}
 	}
-	return t, holder(&t.Grant), err
+	return t, roleOf(&t.Grant), err
 }
 
 // introduces returns an access.ErrDenied unless the caller is the server that it claims to be.
-func (g *session) introduces(by *access.Grant, self *chordv1.Process) error {
-	if g.hosted == nil {
+func (s *session) introduces(by *access.Grant, self *chordv1.Process) error {
+	if s.hosted == nil {
 		return &access.Refusal{Text: by.Who() + " is not a server of the ring", Err: access.ErrDenied}
 	}
 	said, _, err := wire.IdentityFromProto("self", self)
 	if err != nil {
 		return wire.Invalid(err)
 	}
-	return g.hosted.Is(said)
+	return s.hosted.Is(said)
 }
 
 // show returns what a token says, also if it does not count. A token is read once a connection, and noted as a visit.
-func (g *session) show(token string) (*access.Token, error) {
-	guard := g.port.guard
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, v := range g.visits {
+func (s *session) verify(token string) (*access.Token, error) {
+	guard := s.port.guard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range s.visits {
 		if v.Token.Text() == token {
 			return &v.Token, guard.Check(&v.Token)
 		}
@@ -153,20 +154,20 @@ func (g *session) show(token string) (*access.Token, error) {
 	if err != nil {
 		return &t, err
 	}
-	if g.left || len(g.visits) == maxShownTokens {
-		return &t, &access.Refusal{Text: fmt.Sprintf("this connection has already presented %d tokens, which is the limit", maxShownTokens), Err: access.ErrCrowded}
+	if s.left || len(s.visits) == maxTokensPerConn {
+		return &t, &access.Refusal{Text: fmt.Sprintf("this connection has already presented %d tokens, which is the limit", maxTokensPerConn), Err: access.ErrCrowded}
 	}
-	v, err := guard.Enter(t, g.conn.RemoteAddr().String(), func() { _ = g.conn.Close() })
+	v, err := guard.Enter(t, s.conn.RemoteAddr().String(), func() { _ = s.conn.Close() })
 	if err == nil {
-		g.visits = append(g.visits, v)
+		s.visits = append(s.visits, v)
 	}
 	return &t, err
 }
 
 // SpeaksFor returns an access.ErrDenied unless the caller hosts the node.
 func SpeaksFor(ctx context.Context, id ring.ID) error {
-	g := sessionOf(ctx)
-	if g == nil || g.hosted != nil && g.hosted.Has(id) {
+	s := sessionOf(ctx)
+	if s == nil || (s.hosted != nil && s.hosted.Has(id)) {
 		return nil
 	}
 	return &access.Refusal{Text: fmt.Sprintf("virtual node %v does not belong to the caller", id), Err: access.ErrDenied}

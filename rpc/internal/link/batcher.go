@@ -117,43 +117,47 @@ func newBatcher[C batchCall, R batchReply](
 
 // Call sends c, which stands for about so many bytes, and waits for its reply. If ctx ends first, c may still be read
 // afterwards: its slices must never be written to again.
-func (g *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
-	return g.CallUntil(ctx, time.Time{}, c, bytes)
+func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
+	return b.CallUntil(ctx, time.Time{}, c, bytes)
 }
 
 // CallUntil is Call with a deadline that needs no timer of its own.
-func (g *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
+func (b *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
 	if ctx.Err() != nil {
-		return reply, wire.Late(ctx, g.addr, false)
+		return reply, wire.Late(ctx, b.addr, false)
 	}
-	w := g.waiters.Get().(*waiter[C, R])
+	w := b.waiters.Get().(*waiter[C, R])
 	w.call, w.bytes, w.until, w.state = c, bytes, until, queued
-	if err := g.enqueue(ctx, bytes, w); err != nil {
+	if err := b.enqueue(ctx, bytes, w); err != nil {
 		return reply, err
 	}
-	return g.await(ctx, w)
+	return b.await(ctx, w)
 }
 
 // await returns the reply to a call in the queue.
-func (g *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, err error) {
+func (b *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, err error) {
 	select {
 	case <-w.done:
 	case <-ctx.Done():
-		if was, ok := g.abandon(w); ok {
-			return reply, wire.Late(ctx, g.addr, was == sent)
+		was, ok := b.abandon(w)
+		if ok {
+			return reply, wire.Late(ctx, b.addr, was == sent)
 		}
 		<-w.done // the reply came at the same moment
 	}
 	reply, err = w.reply, w.err
 	*w = waiter[C, R]{done: w.done}
-	g.waiters.Put(w)
+	b.waiters.Put(w)
 	return reply, err
 }
 
 // CallAll is Call for several at once, which go in one message if that has room. It tells answer of each as soon as
 // that has come, or ctx has ended.
-func (g *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, answer func(i int, reply R, err error)) {
-	group, backing, all, sum := make(callGroup, 1), make([]waiter[C, R], len(calls)), make([]*waiter[C, R], len(calls)), 0
+func (b *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, answer func(i int, reply R, err error)) {
+	group := make(callGroup, 1)
+	backing := make([]waiter[C, R], len(calls))
+	all := make([]*waiter[C, R], len(calls))
+	sum := 0
 	for i := range calls {
 		backing[i] = waiter[C, R]{call: calls[i], bytes: bytes[i], all: group}
 		all[i] = &backing[i]
@@ -162,7 +166,7 @@ func (g *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 	if len(calls) == 0 {
 		return
 	}
-	if err := g.enqueue(ctx, sum, all...); err != nil {
+	if err := b.enqueue(ctx, sum, all...); err != nil {
 		for i := range calls {
 			answer(i, backing[i].reply, err)
 		}
@@ -175,7 +179,12 @@ func (g *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 		}
 		late := ctx.Err() != nil
 		for i, w := range all {
-			if w != nil && g.ended(ctx, w, late) {
+			if w == nil {
+				continue // already delivered
+			}
+
+			done := b.finished(ctx, w, late)
+			if done {
 				all[i] = nil
 				left--
 				answer(i, w.reply, w.err)
@@ -184,35 +193,37 @@ func (g *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 	}
 }
 
-// ended reports whether a call is answered. If it is late, it ends here.
-func (g *batcher[C, R]) ended(ctx context.Context, w *waiter[C, R], late bool) bool {
+// finished reports whether a call is answered. If it is late, it ends here.
+func (b *batcher[C, R]) finished(ctx context.Context, w *waiter[C, R], late bool) bool {
 	if late {
-		if was, ok := g.abandon(w); ok {
-			w.err = wire.Late(ctx, g.addr, was == sent)
+		was, ok := b.abandon(w)
+		if ok {
+			w.err = wire.Late(ctx, b.addr, was == sent)
 		}
 		return true
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	return w.state == answered
 }
 
 // enqueue waits for room in the queue and puts calls of so many bytes there.
-func (g *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
+func (b *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
 	for {
-		g.mu.Lock()
-		if g.closed {
-			g.mu.Unlock()
-			return wire.Interrupted(g.addr, false)
+		b.mu.Lock()
+		if b.closed {
+			b.mu.Unlock()
+			return wire.Interrupted(b.addr, false)
 		}
-		if len(g.queue) < maxQueuedCalls && (g.bytes == 0 || g.bytes+bytes <= wire.MaxQueuedBytes) {
-			break
+		fits := b.bytes == 0 || b.bytes+bytes <= wire.MaxQueuedBytes
+		if len(b.queue) < maxQueuedCalls && fits {
+			break // with the lock held
 		}
-		if g.dequeued == nil {
-			g.dequeued = make(chan struct{})
+		if b.dequeued == nil {
+			b.dequeued = make(chan struct{})
 		}
-		dequeued := g.dequeued
-		g.mu.Unlock()
+		dequeued := b.dequeued
+		b.mu.Unlock()
 		if until := calls[0].until; !until.IsZero() {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithDeadline(ctx, until)
@@ -221,58 +232,59 @@ func (g *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter
 		select {
 		case <-dequeued:
 		case <-ctx.Done():
-			return wire.Late(ctx, g.addr, false)
+			return wire.Late(ctx, b.addr, false)
 		}
 	}
-	look := len(g.queue) == 0
-	g.queue = append(g.queue, calls...)
-	g.bytes += bytes
-	if !g.watched {
-		g.watched = true
-		g.watch()
+	wasEmpty := len(b.queue) == 0
+	b.queue = append(b.queue, calls...)
+	b.bytes += bytes
+	if !b.watched {
+		b.watched = true
+		b.watch()
 	}
-	if !g.timed && !calls[0].until.IsZero() {
-		g.timed = true
-		time.AfterFunc(lateAfter, g.endLate)
+	if !b.timed && !calls[0].until.IsZero() {
+		b.timed = true
+		time.AfterFunc(expiryInterval, b.expireCalls)
 	}
-	look, start := look || g.due(), !g.running
+	wake := wasEmpty || b.due() // the first call in the queue starts the sender's maxHold timer
+	start := !b.running
 	if start {
-		g.running = true
-		g.tasks.Add(1)
+		b.running = true
+		b.tasks.Add(1)
 	}
-	g.mu.Unlock()
+	b.mu.Unlock()
 	if start {
-		go g.run()
+		go b.run()
 	}
-	if look {
-		g.wakeSender()
+	if wake {
+		b.wakeSender()
 	}
 	return nil
 }
 
 // due reports whether what is in the queue should be sent now. The caller holds mu.
-func (g *batcher[C, R]) due() bool {
-	return len(g.queue) > 0 && (len(g.sent) < promptCalls || len(g.queue) >= len(g.sent))
+func (b *batcher[C, R]) due() bool {
+	return len(b.queue) > 0 && (len(b.sent) < promptCalls || len(b.queue) >= len(b.sent))
 }
 
 // wakeSender makes the sender check the queue.
-func (g *batcher[C, R]) wakeSender() {
+func (b *batcher[C, R]) wakeSender() {
 	select {
-	case g.wake <- struct{}{}:
+	case b.wake <- struct{}{}:
 	default:
 	}
 }
 
 // abandon forgets a call whose caller does not wait any more. It reports false if the result is there already.
-func (g *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	was = w.state
 	if was == answered {
 		return was, false
 	}
 	if was == sent {
-		delete(g.sent, w.seq)
+		delete(b.sent, w.seq)
 	}
 	// In the queue it keeps its place until the sender comes by: a queue that does not move fills up, and new calls wait
 	// for room.
@@ -282,43 +294,44 @@ func (g *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 
 // take moves the first calls of the queue, as many as fit into a message, to those that were sent. held means that it
 // left them there to wait for more, which it does not if they have waited long enough.
-func (g *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !late && !g.due() {
-		return calls, len(g.queue) > 0
+func (b *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !late && !b.due() {
+		return calls, len(b.queue) > 0
 	}
 	n, bytes := 0, 0
-	for ; n < len(g.queue); n++ {
-		w := g.queue[n]
+	for ; n < len(b.queue); n++ {
+		w := b.queue[n]
 		if w.state != abandoned {
-			if len(calls) == wire.MaxBatchCalls || len(calls) > 0 && bytes+w.bytes > wire.MaxBatchBytes {
+			tooLarge := len(calls) > 0 && bytes+w.bytes > wire.MaxBatchBytes
+			if len(calls) == wire.MaxBatchCalls || tooLarge {
 				break
 			}
 			bytes += w.bytes
-			g.lastSeq++
-			w.seq, w.state = g.lastSeq, sent
+			b.lastSeq++
+			w.seq, w.state = b.lastSeq, sent
 			w.call.SetSeq(w.seq)
-			g.sent[w.seq] = w
+			b.sent[w.seq] = w
 			calls = append(calls, w.call)
 		}
-		g.bytes -= w.bytes
+		b.bytes -= w.bytes
 	}
-	rest := copy(g.queue, g.queue[n:])
-	clear(g.queue[rest:])
-	g.queue = g.queue[:rest]
-	if g.dequeued != nil && n > 0 {
-		close(g.dequeued)
-		g.dequeued = nil
+	rest := copy(b.queue, b.queue[n:])
+	clear(b.queue[rest:])
+	b.queue = b.queue[:rest]
+	if b.dequeued != nil && n > 0 {
+		close(b.dequeued)
+		b.dequeued = nil
 	}
 	return calls, false
 }
 
 // Close ends the stream and every call that waits, and returns when no goroutine is left.
-func (g *batcher[C, R]) Close() {
-	g.mu.Lock()
-	g.closed = true
-	g.mu.Unlock()
-	g.cancel()
-	g.tasks.Wait()
+func (b *batcher[C, R]) Close() {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	b.cancel()
+	b.tasks.Wait()
 }

@@ -270,7 +270,7 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 			for i := range calls {
 				go func() {
 					call := new(wire.OpCall)
-					reply, err := g.CallUntil(t.Context(), began.Add(time.Duration(i%2+1)*lateAfter), call, 1)
+					reply, err := g.CallUntil(t.Context(), began.Add(time.Duration(i%2+1)*expiryInterval), call, 1)
 					switch {
 					case err != nil && (!errors.Is(err, node.ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded)):
 						t.Errorf("late: got %v", err)
@@ -287,14 +287,14 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 			for len(seqs) < calls {
 				seqs = append(seqs, <-s.out...)
 			}
-			time.Sleep(time.Until(began.Add(lateAfter)))
+			time.Sleep(time.Until(began.Add(expiryInterval)))
 			s.answer(seqs...)
 			for range calls {
 				if <-results == nil {
 					answered++
 				}
 			}
-			if took := time.Since(began); took != lateAfter {
+			if took := time.Since(began); took != expiryInterval {
 				t.Fatalf("answered after %v", took)
 			}
 			time.Sleep(time.Second)
@@ -306,7 +306,7 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 		stuck := g.start(t.Context(), 1, 1) // which the peer does not read
 		began := time.Now()
 		_, err := g.CallUntil(t.Context(), began.Add(time.Second), new(wire.OpCall), 1)
-		if took := time.Since(began); !errors.Is(err, wire.ErrNotSent) || !errors.Is(err, context.DeadlineExceeded) || took > time.Second+lateAfter {
+		if took := time.Since(began); !errors.Is(err, wire.ErrNotSent) || !errors.Is(err, context.DeadlineExceeded) || took > time.Second+expiryInterval {
 			t.Errorf("not sent: got %v after %v", err, took)
 		}
 		s.answer(<-s.out...)

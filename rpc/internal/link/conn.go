@@ -99,7 +99,8 @@ func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 			if a.err == nil {
 				return a.conn, nil
 			}
-			if failed++; first == nil {
+			failed++
+			if first == nil {
 				first = a.err
 			}
 		case <-next.C:

@@ -27,9 +27,9 @@ func Enter(ctx context.Context, addr string, token access.Token) (secrets []acce
 		return nil, "", fmt.Errorf("%s: %w", addr, err)
 	}
 	defer conn.Close()
-	var there peer.Peer
+	var server peer.Peer
 	enter := func(ctx context.Context, m *chordv1.EnterRequest, opts ...grpc.CallOption) (*chordv1.EnterResponse, error) {
-		return chordv1.NewAccessServiceClient(conn).Enter(ctx, m, append(opts, grpc.Peer(&there))...)
+		return chordv1.NewAccessServiceClient(conn).Enter(ctx, m, append(opts, grpc.Peer(&server))...)
 	}
 	m, err := Invoke(ctx, addr, enter, &chordv1.EnterRequest{})
 	if err != nil {
@@ -44,7 +44,7 @@ func Enter(ctx context.Context, addr string, token access.Token) (secrets []acce
 	if !slices.ContainsFunc(secrets, func(s access.Secret) bool { return s.Fingerprint() == token.Ring }) {
 		return nil, "", fmt.Errorf("%s: the secrets that the server sent do not belong to the ring that issued the join token", addr)
 	}
-	if info, ok := there.AuthInfo.(credentials.TLSInfo); ok {
+	if info, ok := server.AuthInfo.(credentials.TLSInfo); ok {
 		ring = access.RingOf(info.State.PeerCertificates[0])
 	}
 	return secrets, ring, nil

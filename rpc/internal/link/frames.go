@@ -79,17 +79,17 @@ type framesStream struct {
 
 // open opens a frames stream.
 func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
-	begun, cancel := context.WithTimeout(ctx, connectTimeout)
+	setup, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	raw, err := l.liveness.connectFor(begun, l.addr, MaxBackpressure)
+	raw, err := l.liveness.connectFor(setup, l.addr, MaxBackpressure)
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(begun, func() { _ = raw.Close() })
+	stop := context.AfterFunc(setup, func() { _ = raw.Close() })
 	// The authority is the name to verify. Every server has the ring name in its certificate, but not every address.
-	conn, auth, err := l.frames.Credentials.ClientHandshake(begun, access.RingName, raw)
+	conn, auth, err := l.frames.Credentials.ClientHandshake(setup, access.RingName, raw)
 	if err != nil {
-		return nil, joinClose(err, raw)
+		return nil, closeAfterError(err, raw)
 	}
 	carried := metadata.MD{}
 	if l.frames.Carry != nil {
@@ -105,12 +105,12 @@ func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 	}
 	if !inTime {
 		stream.Close()
-		return nil, begun.Err()
+		return nil, setup.Err()
 	}
 	return &framesStream{stream, raw}, nil
 }
 
-func joinClose(err error, conn net.Conn) error {
+func closeAfterError(err error, conn net.Conn) error {
 	_ = conn.Close() // that it was closed before says nothing
 	return err
 }

@@ -91,8 +91,8 @@ func (c alertedConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
 		_ = c.SetReadDeadline(time.Now().Add(time.Second))
-		if _, why := c.Read(make([]byte, 1)); why != nil && strings.HasPrefix(why.Error(), "remote error: ") {
-			err = why
+		if _, alert := c.Read(make([]byte, 1)); alert != nil && strings.HasPrefix(alert.Error(), "remote error: ") {
+			err = alert
 		}
 	}
 	return n, err
@@ -105,8 +105,8 @@ func (c peerCreds) Clone() credentials.TransportCredentials {
 
 // destination is the node that a call is meant for. It is in the context of the call.
 type destination struct {
-	node   ring.ID
-	missed bool // somebody else is at its address
+	node        ring.ID
+	misdirected bool // somebody else is at its address
 }
 
 type destinationKey struct{}
@@ -121,8 +121,8 @@ var errElsewhere = errors.New("a different server now has this address")
 func (destinationCheck) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
 	to, _ := ctx.Value(destinationKey{}).(*destination)
 	call, _ := credentials.RequestInfoFromContext(ctx)
-	if there, ok := call.AuthInfo.(*Hosted); ok && to != nil && !there.Has(to.node) {
-		to.missed = true
+	if server, ok := call.AuthInfo.(*Hosted); ok && to != nil && !server.Has(to.node) {
+		to.misdirected = true
 		return nil, errElsewhere
 	}
 	return nil, nil
@@ -136,32 +136,32 @@ func (destinationCheck) RequireTransportSecurity() bool { return true }
 func InvokeOn[Q, A any](
 	ctx context.Context, to ring.Ref, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (answer A, err error) {
-	meant := destination{node: to.ID}
+	dest := destination{node: to.ID}
 	if !to.ID.IsZero() {
-		ctx = context.WithValue(ctx, destinationKey{}, &meant)
+		ctx = context.WithValue(ctx, destinationKey{}, &dest)
 	}
 	answer, err = Invoke(ctx, to.Addr, method, request)
-	if meant.missed {
-		err = missedError(to.Addr)
+	if dest.misdirected {
+		err = misdirectedError(to.Addr)
 	}
 	return answer, err
 }
 
-// missedError is that of a call that was held back.
-func missedError(addr string) error {
+// misdirectedError is that of a call that was held back.
+func misdirectedError(addr string) error {
 	return fmt.Errorf("%s: %w: %w: %w", addr, wire.ErrNotSent, node.ErrNoNode, errElsewhere)
 }
 
 // streamTo is where a stream goes; its process stays the same.
-type streamTo struct{ there *Hosted }
+type streamTo struct{ server *Hosted }
 
 func newStreamTo(ctx context.Context) streamTo {
 	if p, ok := peer.FromContext(ctx); ok {
-		there, _ := p.AuthInfo.(*Hosted)
-		return streamTo{there}
+		server, _ := p.AuthInfo.(*Hosted)
+		return streamTo{server}
 	}
 	return streamTo{}
 }
 
 // reaches reports whether a node is there. Zero stands for whoever is.
-func (s streamTo) reaches(id ring.ID) bool { return s.there == nil || id.IsZero() || s.there.Has(id) }
+func (s streamTo) reaches(id ring.ID) bool { return s.server == nil || id.IsZero() || s.server.Has(id) }

@@ -53,15 +53,15 @@ func batcherFor[C, R any, CP interface {
 	wire.Item[C]
 	batchCall
 }, RP wire.Item[R]](l *Link, method string, observe func(calls int)) *batcher[CP, RP] {
-	g := newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
+	b := newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
 		stream, err := l.stream(ctx, method)
 		if err != nil {
 			return nil, err
 		}
 		return &messages[C, R, CP, RP]{streamTo: newStreamTo(stream.Context()), ClientStream: stream, observe: observe}, nil
 	})
-	g.emptyCall = func() CP { return new(C) }
-	return g
+	b.emptyCall = func() CP { return new(C) }
+	return b
 }
 
 type (

@@ -29,8 +29,8 @@ func newPassCreds(cfg *tls.Config) passCreds {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (g passCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := g.TransportCredentials.ClientHandshake(ctx, authority, raw)
+func (c passCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	var found *wire.WrongRingError
 	var forged *tls.CertificateVerificationError
 	switch {
@@ -41,35 +41,35 @@ func (g passCreds) ClientHandshake(ctx context.Context, authority string, raw ne
 	case errors.Is(err, access.ErrStranger):
 		found = &wire.WrongRingError{Err: err}
 	}
-	g.wrongRing.Store(found)
+	c.wrongRing.Store(found)
 	return conn, info, err
 }
 
 // Clone implements credentials.TransportCredentials.
-func (g passCreds) Clone() credentials.TransportCredentials {
-	return passCreds{g.TransportCredentials.Clone(), g.wrongRing}
+func (c passCreds) Clone() credentials.TransportCredentials {
+	return passCreds{c.TransportCredentials.Clone(), c.wrongRing}
 }
 
-func (g passCreds) options() []grpc.DialOption {
+func (c passCreds) options() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(g),
+		grpc.WithTransportCredentials(c),
 		grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {
-			return g.why(call(ctx, method, req, reply, conn, opts...))
+			return c.explain(call(ctx, method, req, reply, conn, opts...))
 		}),
 		grpc.WithChainStreamInterceptor(func(
 			ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 		) (grpc.ClientStream, error) {
 			stream, err := open(ctx, desc, conn, method, opts...)
-			return stream, g.why(err)
+			return stream, c.explain(err)
 		}),
 	}
 }
 
-// why replaces gRPC's Unavailable error with the cause of the failed handshake, if that is known.
-func (g passCreds) why(err error) error {
-	if found := g.wrongRing.Load(); found != nil && status.Code(err) == codes.Unavailable {
+// explain replaces gRPC's Unavailable error with the cause of the failed handshake, if that is known.
+func (c passCreds) explain(err error) error {
+	if found := c.wrongRing.Load(); found != nil && status.Code(err) == codes.Unavailable {
 		return found
 	}
 	return err

@@ -42,7 +42,8 @@ func (l *Link) RunLarge(ctx context.Context, call *wire.OpCall) (node.Result, er
 	if err := wire.CheckProgramSize(len(call.Op.Value)); err != nil {
 		return node.Result{}, err
 	}
-	if !l.programs.enter(ctx) {
+	entered := l.programs.enter(ctx)
+	if !entered {
 		return node.Result{}, wire.Late(ctx, l.addr, false)
 	}
 	m, err := InvokeOn(ctx, ring.Ref{ID: call.Node, Addr: l.addr}, l.sendProgram, call)
@@ -64,7 +65,7 @@ func (l *Link) sendProgram(ctx context.Context, call *wire.OpCall, opts ...grpc.
 	}
 	part := call.FirstPart()
 	for part.Data = range slices.Chunk(call.Op.Value, wire.PartBytes) {
-		if stream.Send(part) != nil {
+		if err := stream.Send(part); err != nil {
 			break // CloseAndRecv returns the reason
 		}
 		part.Change, part.TimeoutMs, part.Size = nil, 0, 0
@@ -82,14 +83,16 @@ func (l *Link) sendProgram(ctx context.Context, call *wire.OpCall, opts ...grpc.
 // The program has already run, so an error matches node.ErrUnknown and nothing else: the cause could be mistaken for
 // proof that the program was not sent.
 func (l *Link) Claim(ctx context.Context, r node.Result, ticket uint64) (_ node.Result, err error) {
-	if r.Value, err = l.receiveReply(ctx, ticket); err != nil {
+	r.Value, err = l.receiveReply(ctx, ticket)
+	if err != nil {
 		return node.Result{}, fmt.Errorf("%s: %w: the program has run, but its reply was lost: %s", l.addr, node.ErrUnknown, status.Convert(err).Message())
 	}
 	return r, nil
 }
 
 func (l *Link) receiveReply(ctx context.Context, ticket uint64) ([]byte, error) {
-	if !l.replies.enter(ctx) {
+	entered := l.replies.enter(ctx)
+	if !entered {
 		return nil, ctx.Err()
 	}
 	defer l.replies.leave()

@@ -17,19 +17,19 @@ import (
 )
 
 // connectVia opens a connection to the server at addr through the server via.
-func (t *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, error) {
-	r, err := t.peers.acquire(via)
+func (rs *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, error) {
+	r, err := rs.peers.acquire(via)
 	if err != nil {
 		return nil, err
 	}
 	defer r.release()
-	life, end := context.WithCancel(t.life) // the stream outlives ctx, which limits only the attempt to connect
+	life, end := context.WithCancel(rs.life) // the stream outlives ctx, which limits only the attempt to connect
 	stop := context.AfterFunc(ctx, end)
 	stream, err := openBridge(life, r.conn, addr)
 	stop()
 	if err != nil {
 		end()
-		return nil, fmt.Errorf("through %s: %w", via, t.peers.explain(r, wire.ErrorFromStatus(ctx, via, err, false)))
+		return nil, fmt.Errorf("through %s: %w", via, rs.peers.explain(r, wire.ErrorFromStatus(ctx, via, err, false)))
 	}
 	conn, carrier := tunnel.New(addr)
 	r.pins.Add(1)
@@ -66,13 +66,13 @@ func openBridge(ctx context.Context, conn *link.Link, addr string) (chordv1.Brid
 }
 
 // Bridge implements self.Links. The destination may be this server itself; see Peers.open.
-func (t *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
-	if addr != t.peers.local.Addr {
-		if err := t.checkDestination(ctx, addr); err != nil {
+func (rs *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
+	if addr != rs.peers.local.Addr {
+		if err := rs.checkDestination(ctx, addr); err != nil {
 			return nil, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.peers.local.Config.RingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rs.peers.local.Config.RingTimeout)
 	defer cancel()
 	conn, err := link.Connect(ctx, addr)
 	if err != nil {
@@ -83,12 +83,12 @@ func (t *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 
 // checkDestination pings the destination of a bridge. If it has failed, this server then finds out almost as soon as
 // the one that asks, and a server that hangs is not flooded with connections.
-func (t *routes) checkDestination(ctx context.Context, addr string) error {
-	if !t.table.Bridges(addr) {
+func (rs *routes) checkDestination(ctx context.Context, addr string) error {
+	if !rs.table.Bridges(addr) {
 		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
 	}
-	t.table.Suspect(addr)
-	if _, err := t.peers.Hello(ctx, addr); err != nil {
+	rs.table.Suspect(addr)
+	if _, err := rs.peers.Hello(ctx, addr); err != nil {
 		return fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // unwrapped, or it would seem to be about this server
 	}
 	return nil

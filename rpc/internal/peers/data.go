@@ -21,11 +21,11 @@ func (p *Peers) callReplica(ctx context.Context, addr string, call *wire.Replica
 	if err != nil {
 		return nil, p.explain(r, err)
 	}
-	return reply, refused(addr, reply)
+	return reply, replyError(addr, reply)
 }
 
-// refused returns the error with which the process at addr has replied, nil if there is none.
-func refused(addr string, reply *wire.ReplicaReply) error {
+// replyError returns the error with which the process at addr has replied, nil if there is none.
+func replyError(addr string, reply *wire.ReplicaReply) error {
 	switch {
 	case reply.Error != nil:
 		return wire.ItemErrorFromProto(addr, reply.Error)
@@ -72,9 +72,10 @@ func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr
 func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
-	versions, called := make([]node.Version, 0, len(records)), wire.Terms{To: to, By: by}
+	versions := make([]node.Version, 0, len(records))
+	terms := wire.Terms{To: to, By: by}
 	for len(records) > 0 {
-		call, n, bytes := applyCall(called, records)
+		call, n, bytes := applyCall(terms, records)
 		if replaces != nil {
 			call.Replaces, replaces = replaces[:n], replaces[n:]
 		}
@@ -93,7 +94,7 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 }
 
 // applyCall returns a call that stores the first of some records, how many, and its size.
-func applyCall(called wire.Terms, records []node.Record) (call *wire.ReplicaCall, n, bytes int) {
+func applyCall(terms wire.Terms, records []node.Record) (call *wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(records) && n < wire.MaxItems {
 		size := records[n].Size()
@@ -103,7 +104,7 @@ func applyCall(called wire.Terms, records []node.Record) (call *wire.ReplicaCall
 		bytes += size
 		n++
 	}
-	return &wire.ReplicaCall{Records: records[:n], Terms: called}, n, bytes
+	return &wire.ReplicaCall{Records: records[:n], Terms: terms}, n, bytes
 }
 
 // versionsIn reads the reply to a call that has stored n records.
@@ -131,13 +132,13 @@ func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants
 }
 
 // fetchCall returns a call that reads the first of some wants, how many, and its size.
-func fetchCall(called wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n, bytes int) {
+func fetchCall(terms wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(wants) && n < wire.MaxItems && (n == 0 || bytes < wire.MaxBatchBytes/2) {
 		bytes += len(wants[n].Key) + wire.ItemOverhead
 		n++
 	}
-	return &wire.ReplicaCall{Wants: wants[:n], Terms: called}, n, bytes
+	return &wire.ReplicaCall{Wants: wants[:n], Terms: terms}, n, bytes
 }
 
 // foundIn reads the reply to a call with n wants.
@@ -177,13 +178,16 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 		return answers
 	}
 	defer r.release()
-	calls, asked, bytes := make([]*wire.ReplicaCall, len(parts)), make([]int, len(parts)), make([]int, len(parts))
+	calls := make([]*wire.ReplicaCall, len(parts))
+	asked := make([]int, len(parts)) // the number of records or keys in each call
+	bytes := make([]int, len(parts))
 	for i := range parts {
-		part, called := &parts[i], wire.Terms{To: to, By: parts[i].By}
+		part := &parts[i]
+		terms := wire.Terms{To: to, By: part.By}
 		if len(part.Wants) > 0 {
-			calls[i], asked[i], bytes[i] = fetchCall(called, part.Wants)
+			calls[i], asked[i], bytes[i] = fetchCall(terms, part.Wants)
 		} else {
-			calls[i], asked[i], bytes[i] = applyCall(called, part.Records)
+			calls[i], asked[i], bytes[i] = applyCall(terms, part.Records)
 		}
 	}
 	r.replica.CallAll(ctx, calls, bytes, func(i int, reply *wire.ReplicaReply, err error) {
@@ -191,7 +195,7 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 		if err != nil {
 			err = p.explain(r, err)
 		} else {
-			err = refused(to.Addr, reply)
+			err = replyError(to.Addr, reply)
 		}
 		switch {
 		case err != nil:

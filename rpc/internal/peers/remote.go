@@ -62,7 +62,8 @@ func (r *remote) watch(lost func(addr string)) {
 	for was := connectivity.Idle; was != connectivity.Shutdown; {
 		r.conn.WaitForStateChange(context.Background(), was) // close ends the wait
 		is := r.conn.GetState()
-		if was == connectivity.Ready && is != connectivity.Ready && is != connectivity.Shutdown && r.ending.Load() == nil {
+		broke := was == connectivity.Ready && is != connectivity.Ready && is != connectivity.Shutdown
+		if broke && r.ending.Load() == nil {
 			lost(r.addr)
 		}
 		was = is

@@ -40,51 +40,51 @@ var (
 // other servers, and refuses those that cannot be called back.
 func WithReach(table *reach.Table) PeersOption {
 	return func(p *Peers) {
-		t := &routes{peers: p, table: table, began: time.Now()}
-		t.life, t.end = context.WithCancel(context.Background())
-		p.routes = t
-		table.Attach(t)
-		self.SetLinks(p.local, t)
+		rs := &routes{peers: p, table: table, began: time.Now()}
+		rs.life, rs.end = context.WithCancel(context.Background())
+		p.routes = rs
+		table.Attach(rs)
+		self.SetLinks(p.local, rs)
 	}
 }
 
 // start runs f in the background, unless the Peers is closed.
-func (t *routes) start(f func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.life.Err() == nil {
-		t.tasks.Go(f)
+func (rs *routes) start(f func()) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.life.Err() == nil {
+		rs.tasks.Go(f)
 	}
 }
 
 // close ends the background tasks and waits for them.
-func (t *routes) close() {
-	t.mu.Lock()
-	t.end()
-	t.mu.Unlock()
-	t.tasks.Wait()
+func (rs *routes) close() {
+	rs.mu.Lock()
+	rs.end()
+	rs.mu.Unlock()
+	rs.tasks.Wait()
 }
 
 // Now implements reach.Network.
-func (t *routes) Now() time.Duration { return time.Since(t.began) }
+func (rs *routes) Now() time.Duration { return time.Since(rs.began) }
 
 // After implements reach.Network.
 //
 // Go runs a timer's goroutine ahead of those that the network has woken. In an overloaded program, timers would thus be
 // on time while responses lie unread for seconds. Gosched puts f in the same queue as the readers, so that the table
 // sees how late this server really is.
-func (t *routes) After(d time.Duration, f func()) {
+func (rs *routes) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() {
 		runtime.Gosched()
-		if t.life.Err() == nil {
+		if rs.life.Err() == nil {
 			f()
 		}
 	})
 }
 
 // Traffic implements reach.Network.
-func (t *routes) Traffic(addr string) (received int64, waiting bool) {
-	r := t.peers.find(addr)
+func (rs *routes) Traffic(addr string) (received int64, waiting bool) {
+	r := rs.peers.find(addr)
 	if r == nil {
 		return 0, false
 	}
@@ -92,17 +92,17 @@ func (t *routes) Traffic(addr string) (received int64, waiting bool) {
 }
 
 // Ping implements reach.Network.
-func (t *routes) Ping(addr string) {
-	t.start(func() { _, _ = t.peers.Hello(t.life, addr) }) // any response counts, also an error
+func (rs *routes) Ping(addr string) {
+	rs.start(func() { _, _ = rs.peers.Hello(rs.life, addr) }) // any response counts, also an error
 }
 
 // Probe implements reach.Network.
-func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
-	t.start(func() {
-		ctx, cancel := context.WithTimeout(t.life, timeout)
+func (rs *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	rs.start(func() {
+		ctx, cancel := context.WithTimeout(rs.life, timeout)
 		defer cancel()
-		answer := t.probe(ctx, addr, via)
-		if t.life.Err() == nil {
+		answer := rs.probe(ctx, addr, via)
+		if rs.life.Err() == nil {
 			done(answer)
 		}
 	})
@@ -110,15 +110,15 @@ func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.
 
 // probe sends a Hello on a new connection. Opening the connection is not enough, because the kernel accepts connections
 // for a process that hangs.
-func (t *routes) probe(ctx context.Context, addr, via string) reach.Answer {
-	conn, err := link.Dial(addr, link.AnswerTime, nil, nil, t.peers.dial...)
+func (rs *routes) probe(ctx context.Context, addr, via string) reach.Answer {
+	conn, err := link.Dial(addr, link.AnswerTime, nil, nil, rs.peers.dial...)
 	if err != nil {
 		return reach.NoAnswer
 	}
 	defer conn.Close()
-	conn.DialWith(t.dialer(via))
-	ctx = metadata.AppendToOutgoingContext(ctx, self.FromKey, t.peers.local.Addr, self.ProbeKey, "1")
-	_, err = link.Invoke(ctx, addr, chordv1.NewRingServiceClient(conn).Hello, self.HelloRequest(t.peers.local))
+	conn.DialWith(rs.dialer(via))
+	ctx = metadata.AppendToOutgoingContext(ctx, self.FromKey, rs.peers.local.Addr, self.ProbeKey, "1")
+	_, err = link.Invoke(ctx, addr, chordv1.NewRingServiceClient(conn).Hello, self.HelloRequest(rs.peers.local))
 	switch {
 	case errors.Is(err, wire.ErrNoWayBack):
 		return reach.Refuses
@@ -131,9 +131,9 @@ func (t *routes) probe(ctx context.Context, addr, via string) reach.Answer {
 }
 
 // Reset implements reach.Network.
-func (t *routes) Reset(addr string, how reach.Ending) {
-	if r := t.peers.find(addr); r != nil {
-		t.replace(r, how)
+func (rs *routes) Reset(addr string, how reach.Ending) {
+	if r := rs.peers.find(addr); r != nil {
+		rs.replace(r, how)
 	}
 }
 
@@ -141,8 +141,8 @@ func (t *routes) Reset(addr string, how reach.Ending) {
 const drainPoll = 10 * time.Millisecond
 
 // replace takes r out of use, so that the next call connects by the present route.
-func (t *routes) replace(r *remote, how reach.Ending) {
-	p := t.peers
+func (rs *routes) replace(r *remote, how reach.Ending) {
+	p := rs.peers
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.byAddr[r.addr] != r {
@@ -150,9 +150,9 @@ func (t *routes) replace(r *remote, how reach.Ending) {
 	}
 	delete(p.byAddr, r.addr)
 	r.ending.Store(&how)
-	t.start(func() {
+	rs.start(func() {
 		end := time.Now().Add(reach.DrainTime)
-		for how == reach.Drain && r.calls.Load() > 0 && t.life.Err() == nil && time.Now().Before(end) {
+		for how == reach.Drain && r.calls.Load() > 0 && rs.life.Err() == nil && time.Now().Before(end) {
 			time.Sleep(drainPoll)
 		}
 		r.conn.Discard()
@@ -161,11 +161,11 @@ func (t *routes) replace(r *remote, how reach.Ending) {
 }
 
 // dialer returns a function that opens connections through the server via, or directly if via is empty.
-func (t *routes) dialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+func (rs *routes) dialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
 	if via == "" {
 		return link.Connect
 	}
-	return func(ctx context.Context, addr string) (net.Conn, error) { return t.connectVia(ctx, via, addr) }
+	return func(ctx context.Context, addr string) (net.Conn, error) { return rs.connectVia(ctx, via, addr) }
 }
 
 // slowConnect is the time after which an attempt to connect is reported as failed, although it continues. TCP
@@ -173,14 +173,14 @@ func (t *routes) dialer(via string) func(ctx context.Context, addr string) (net.
 const slowConnect = 900 * time.Millisecond
 
 // reportingDialer is dialer for the connections that calls use. It reports failures to the table.
-func (t *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
-	dial := t.dialer(via)
+func (rs *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+	dial := rs.dialer(via)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		slow := time.AfterFunc(slowConnect, func() { t.table.Failed(addr, via) })
+		slow := time.AfterFunc(slowConnect, func() { rs.table.Failed(addr, via) })
 		conn, err := dial(ctx, addr)
 		slow.Stop()
 		if err != nil && ctx.Err() == nil {
-			t.table.Failed(addr, via)
+			rs.table.Failed(addr, via)
 		}
 		return conn, err
 	}
@@ -190,18 +190,18 @@ func (t *routes) reportingDialer(via string) func(ctx context.Context, addr stri
 var ringMethods = "/" + chordv1.RingService_ServiceDesc.ServiceName + "/"
 
 // dialOptions name this server in every call to addr, and measure round trips. t may be nil.
-func (t *routes) dialOptions(addr string) []grpc.DialOption {
-	if t == nil {
+func (rs *routes) dialOptions(addr string) []grpc.DialOption {
+	if rs == nil {
 		return nil
 	}
 	named := func(ctx context.Context) context.Context {
-		return metadata.AppendToOutgoingContext(ctx, self.FromKey, t.peers.local.Addr)
+		return metadata.AppendToOutgoingContext(ctx, self.FromKey, rs.peers.local.Addr)
 	}
 	unary := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		began := time.Now()
 		err := call(named(ctx), method, req, reply, conn, opts...)
 		if err == nil && strings.HasPrefix(method, ringMethods) {
-			t.table.Answered(addr, time.Since(began))
+			rs.table.Answered(addr, time.Since(began))
 		}
 		return err
 	}
@@ -214,9 +214,9 @@ func (t *routes) dialOptions(addr string) []grpc.DialOption {
 }
 
 // Admit implements self.Links.
-func (t *routes) Admit(ctx context.Context, from string) error {
+func (rs *routes) Admit(ctx context.Context, from string) error {
 	for {
-		admitted, wait := t.table.Admit(from)
+		admitted, wait := rs.table.Admit(from)
 		if admitted {
 			return nil
 		}
@@ -228,8 +228,8 @@ func (t *routes) Admit(ctx context.Context, from string) error {
 }
 
 // AdmitProbe implements self.Links.
-func (t *routes) AdmitProbe(from string) error {
-	if t.table.AdmitProbe(from) == reach.Refuses {
+func (rs *routes) AdmitProbe(from string) error {
+	if rs.table.AdmitProbe(from) == reach.Refuses {
 		return wire.ErrNoWayBack
 	}
 	return nil

@@ -46,7 +46,8 @@ func Wrap(c net.Conn) net.Conn {
 	}
 	w.out.attempt = func(fd uintptr) bool {
 		n, err := Write(fd, w.out.bytes[w.out.done:])
-		w.out.done, w.out.err = w.out.done+n, err
+		w.out.done += n
+		w.out.err = err
 		return err != syscall.EAGAIN
 	}
 	return w

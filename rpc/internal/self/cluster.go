@@ -61,7 +61,7 @@ func (m *Mark) Carried() metadata.MD {
 }
 
 // on adds the cluster's id, if there is one yet, to what an outgoing call carries.
-func (m *Mark) on(ctx context.Context) context.Context {
+func (m *Mark) attach(ctx context.Context) context.Context {
 	carried := m.Carried()
 	if carried == nil {
 		return ctx
@@ -78,12 +78,12 @@ func (m *Mark) DialOptions() []grpc.DialOption {
 		grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {
-			return invoker(m.on(ctx), method, req, reply, conn, opts...)
+			return invoker(m.attach(ctx), method, req, reply, conn, opts...)
 		}),
 		grpc.WithChainStreamInterceptor(func(
 			ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, streamer grpc.Streamer, opts ...grpc.CallOption,
 		) (grpc.ClientStream, error) {
-			return streamer(m.on(ctx), desc, conn, method, opts...)
+			return streamer(m.attach(ctx), desc, conn, method, opts...)
 		}),
 	}
 }

@@ -25,7 +25,8 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 	var h node.Hello
 	l.assembly.Load().Tell(&h)
 	if member {
-		if h.Expect = 0; !newcomer {
+		h.Expect = 0
+		if !newcomer {
 			h.Gathered = nil
 		}
 	}

@@ -65,7 +65,8 @@ func (a *accounts) open(by *access.Grant, kind streamKind) (b *budget, close fun
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		c.of[kind]--
-		if c.streams--; c.streams == 0 {
+		c.streams--
+		if c.streams == 0 {
 			delete(a.byName, id)
 		}
 	}, nil

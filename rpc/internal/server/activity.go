@@ -17,7 +17,8 @@ import (
 // track reports a finished operation to chord top, unless it is counted elsewhere. An operation from another server
 // was counted there, and a client sends an operation again if it has reached the wrong owner.
 func (s *Server) track(ctx context.Context, by *access.Grant, op *node.Op, start, end time.Time, err error) {
-	if !gate.IsClient(by) || start.IsZero() || err != nil && errors.Is(err, node.ErrNotOwner) {
+	redirected := err != nil && errors.Is(err, node.ErrNotOwner)
+	if !gate.IsClient(by) || start.IsZero() || redirected {
 		return
 	}
 	batch := s.opts.Activity.Finished(activity.GRPC, activity.One(op.Kind != node.OpGet, err != nil), end.Sub(start), end)

@@ -59,7 +59,7 @@ type AdminOptions struct {
 // RegisterAdmin registers AdminService on another gRPC server, such as a separate admin listener. To serve it on the
 // Server's own listener, set ServerOptions.Admin.
 func (s *Server) RegisterAdmin(reg grpc.ServiceRegistrar, opts AdminOptions) {
-	reg.RegisterService(refusing(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
+	reg.RegisterService(withCheck(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
 }
 
 // adminService implements AdminService. Its errors are made statuses here, because the gRPC server that it runs on need
@@ -363,12 +363,12 @@ func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest
 	if a.opts.Dashboard == nil {
 		return nil, status.Error(codes.FailedPrecondition, "this server has no dashboard: start it with --admin 127.0.0.1:7402")
 	}
-	still := func() error { return nil }
+	checkAccess := func() error { return nil }
 	if by := gate.TokenOf(ctx); by != nil {
 		token := *by
-		still = func() error { return a.s.opts.Access.Check(&token) }
+		checkAccess = func() error { return a.s.opts.Access.Check(&token) }
 	}
-	url, err := a.opts.Dashboard(still)
+	url, err := a.opts.Dashboard(checkAccess)
 	if err != nil {
 		return nil, status.Error(codes.ResourceExhausted, wire.Clip(err.Error()))
 	}

@@ -34,14 +34,14 @@ func (b bridgeService) Connect(stream chordv1.BridgeService_ConnectServer) error
 			cancel()
 		}
 	}()
-	far, err := b.s.links.Bridge(ctx, first.GetTo())
+	dest, err := b.s.links.Bridge(ctx, first.GetTo())
 	if err != nil {
 		return err
 	}
-	context.AfterFunc(ctx, func() { link.Reset(far) })
+	context.AfterFunc(ctx, func() { link.Reset(dest) })
 	if err := stream.Send(new(chordv1.BridgeData)); err != nil {
 		return err
 	}
-	tunnel.Over(far, func() { link.Reset(far) }).Run(tunnel.Bridge(stream))
+	tunnel.Over(dest, func() { link.Reset(dest) }).Run(tunnel.Bridge(stream))
 	return nil
 }

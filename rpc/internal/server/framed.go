@@ -66,7 +66,8 @@ func (f *framed) stop() {
 
 // take begins a stream.
 func (f *framed) take(stream *frames.Stream) {
-	if !f.enter(stream) {
+	entered := f.enter(stream)
+	if !entered {
 		stream.Close()
 		return
 	}
@@ -83,8 +84,9 @@ func (f *framed) serve(stream *frames.Stream) error {
 	if err != nil {
 		return err
 	}
-	from := calledStream{stream, ctx}
-	switch info := (&grpc.StreamServerInfo{FullMethod: stream.Method, IsClientStream: true, IsServerStream: true}); stream.Method {
+	from := identifiedStream{stream, ctx}
+	info := &grpc.StreamServerInfo{FullMethod: stream.Method, IsClientStream: true, IsServerStream: true}
+	switch stream.Method {
 	case chordv1.KVService_Batch_FullMethodName:
 		return f.s.stream(kvService{s: f.s}, from, info, func(service any, stream grpc.ServerStream) error {
 			return service.(kvService).Batch(&grpc.GenericServerStream[chordv1.OpBatch, chordv1.OpBatchReply]{ServerStream: stream})
@@ -97,11 +99,11 @@ func (f *framed) serve(stream *frames.Stream) error {
 	return wire.ErrorToStatus(wire.Invalid(wire.BadField("method", "%s is available only over HTTP/2", stream.Method)))
 }
 
-// calledStream is a stream whose context has what is known of the caller.
-type calledStream struct {
+// identifiedStream is a stream whose context has what is known of the caller.
+type identifiedStream struct {
 	*frames.Stream
 	ctx context.Context
 }
 
 // Context implements grpc.ServerStream.
-func (s calledStream) Context() context.Context { return s.ctx }
+func (s identifiedStream) Context() context.Context { return s.ctx }

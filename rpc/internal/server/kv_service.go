@@ -161,8 +161,9 @@ func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_Watch
 	unread := backlogOf(stream.Context(), chordv1.KVService_Watch_FullMethodName)
 	return k.s.watch(stream, func(ctx context.Context, p Processor) error {
 		return p.Watch(ctx, m.GetKey(), wire.VersionFromProto(m.GetAfter()), func(r node.Result) error {
-			if !unread.reserve(len(r.Value)) {
-				return &access.Refusal{Text: "the watch was canceled, because the client reads its updates too slowly", Err: node.ErrTooManyWatches} // it may go on from there
+			reserved := unread.reserve(len(r.Value))
+			if !reserved { // the client can resume from the last version that it has received
+				return &access.Refusal{Text: "the watch was canceled, because the client reads its updates too slowly", Err: node.ErrTooManyWatches}
 			}
 			return stream.SendMsg(countedAnswer{wire.GetToProto(r, true), unread, len(r.Value)})
 		})
@@ -191,8 +192,9 @@ func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVS
 
 // watch runs a stream until the caller ends it, run returns, or the server stops.
 func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p Processor) error) error {
+	open := s.watches.Add(1)
 	defer s.watches.Add(-1)
-	if s.watches.Add(1) > maxServedWatches {
+	if open > maxServedWatches {
 		return fmt.Errorf("%w: this server already has %d open watches", node.ErrTooManyWatches, maxServedWatches)
 	}
 	p, err := s.process()

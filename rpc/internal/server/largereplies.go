@@ -45,9 +45,10 @@ func (l *largeReplies) hold(ctx context.Context, op *node.Op, r *node.Result) (t
 	if size > node.MaxProgramBytes {
 		return 0, fmt.Errorf("%w: the program has run, but its reply has %d bytes, and the limit is %d", node.ErrUnknown, size, node.MaxProgramBytes)
 	}
-	if !l.memory.tryAcquire(size) {
+	acquired := l.memory.tryAcquire(size)
+	if !acquired {
 		l.count.Slowed()
-		if l.memory.acquire(ctx, size) != nil {
+		if err := l.memory.acquire(ctx, size); err != nil {
 			return 0, fmt.Errorf("%w: the program has run, but the server has too many unread replies to keep another", node.ErrUnknown)
 		}
 	}

@@ -42,7 +42,9 @@ func listSparse(ctx context.Context, p Processor, arc ring.Arc, from node.Cursor
 			if len(all.Entries) == limit {
 				break
 			}
-			if last := page == maxSparsePages && i == wire.MaxPage-1; e.Tombstone && !last {
+			// If the page limit ends the listing, its last entry must be returned as the client's cursor.
+			last := page == maxSparsePages && i == wire.MaxPage-1
+			if e.Tombstone && !last {
 				omitted += e.Hash
 			} else {
 				all.Entries = append(all.Entries, e)

@@ -15,12 +15,12 @@ import (
 // replicaBatch executes the calls of one ReplicaService.Batch message together. It stores all records in one step, and
 // makes one Fetch per ballot.
 type replicaBatch struct {
-	s        *Server
-	ctx      context.Context // of the stream
-	replies  *replier[wire.ReplicaReply]
-	enter    admission // of all its calls
-	reserved int       // held for the reply to each that reads
-	prompt   bool      // nothing waits for a disk
+	s         *Server
+	ctx       context.Context // the stream's context
+	replies   *replier[wire.ReplicaReply]
+	admission admission // applies to all calls of the batch
+	reserved  int       // bytes that the backlog has reserved for the reply to each read
+	prompt    bool      // the store never waits for a disk, so the calls run inline and need no deadline
 }
 
 // splitBatch splits off the items that can be executed together with the first.
@@ -41,7 +41,8 @@ type replicaAnswer = pendingReply[wire.ReplicaReply]
 func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]) error {
 	var out wire.ReplicaReplies // used again and again: one message is sent at a time, and encoded when SendMsg returns
 	ctx := stream.Context()
-	open, unread := newWindow(newBudget(nil)), backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
+	open := newWindow(newBudget(nil))
+	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
 	replies := newReplier(open, unread, func(list []*wire.ReplicaReply) error {
 		out.Items = list
 		return stream.SendMsg(&out)
@@ -68,7 +69,8 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 			for _, call := range calls[:n] {
 				bytes += call.Bytes
 			}
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, enter: open.enter(ctx, n, bytes), reserved: reserved}
+			admitted := open.enter(ctx, n, bytes)
+			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, admission: admitted, reserved: reserved}
 			b.start(calls[:n])
 			calls = calls[n:]
 		}
@@ -78,7 +80,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 
 // start begins the calls. Reads do not queue behind the writes of the message, but see fetchAll.
 func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
-	if b.enter == ignoreCall {
+	if b.admission == ignoreCall {
 		for _, call := range calls {
 			b.replies.unread.hold(-b.reservedFor(call))
 		}
@@ -87,7 +89,7 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	var applies, fetches []*wire.ReplicaCall
 	for _, call := range calls {
 		err := call.Err
-		if b.enter == refuseCall {
+		if b.admission == refuseCall {
 			err = node.ErrNotReady
 		}
 		if err == nil {
@@ -105,7 +107,8 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		}
 	}
 	run := b.s.opts.Go
-	if b.prompt = b.s.prompt(); b.prompt {
+	b.prompt = b.s.prompt()
+	if b.prompt {
 		// Whoever reads the stream also answers, and may wait until the caller has read earlier replies: processes always do.
 		run = func(f func()) { f() }
 	}
@@ -167,7 +170,8 @@ func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 			for i := range answers {
 				bytes += answers[i].bytes
 			}
-			if ready = append(ready, answers...); bytes > wire.MaxBatchBytes {
+			ready = append(ready, answers...)
+			if bytes > wire.MaxBatchBytes {
 				b.replies.reply(ready...)
 				ready, bytes = nil, 0
 			}
@@ -187,7 +191,7 @@ func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
 
 func (b *replicaBatch) answer(to *wire.ReplicaCall, reply wire.ReplicaReply, bytes int) replicaAnswer {
 	reply.Seq = to.Seq
-	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.enter, to.Bytes, b.reservedFor(to)}
+	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.admission, to.Bytes, b.reservedFor(to)}
 }
 
 func (b *replicaBatch) failed(to *wire.ReplicaCall, err error) replicaAnswer {
@@ -249,7 +253,8 @@ func (b *replicaBatch) store(ctx context.Context, items []*wire.ReplicaCall) []n
 	}
 	answers := make([]node.PartAnswer, len(items))
 	for i, item := range items {
-		if answers[i].Err = err; err == nil {
+		answers[i].Err = err
+		if err == nil {
 			answers[i].Versions, answers[i].Err = p.Apply(ctx, to, item.Terms.By, item.Records, item.Replaces)
 		}
 	}

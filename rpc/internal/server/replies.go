@@ -44,7 +44,8 @@ func newReplier[R any](open *window, unread *backlog, write func([]*R) error, ob
 // reply queues replies and, if nobody else does, sends. It waits while the queue is full because the caller at the
 // other end does not read.
 func (r *replier[R]) reply(list ...pendingReply[R]) {
-	if r.enqueue(list, true) {
+	mustFlush := r.enqueue(list, true)
+	if mustFlush {
 		r.flush()
 	}
 }
@@ -54,7 +55,9 @@ func (r *replier[R]) reply(list ...pendingReply[R]) {
 func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	reserved, bytes, longest := 0, 0, 0
 	for i := range list {
-		reserved, bytes, longest = reserved+list[i].reserved, bytes+list[i].bytes, max(longest, list[i].bytes)
+		reserved += list[i].reserved
+		bytes += list[i].bytes
+		longest = max(longest, list[i].bytes)
 	}
 	r.unread.answered(reserved, bytes, longest)
 	r.mu.Lock()
@@ -64,7 +67,8 @@ func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	}
 	r.queue = append(r.queue, list...)
 	r.bytes += bytes
-	flush, r.sending = !r.sending, true
+	flush = !r.sending
+	r.sending = true
 	return flush
 }
 

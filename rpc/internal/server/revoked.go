@@ -17,9 +17,9 @@ const revokedKey = access.Reserved + "revoked"
 
 const (
 	// readRevoked is how often each process reads the list, so that a revocation counts everywhere within 10 s.
-	readRevoked = 9 * time.Second
+	revocationPoll = 9 * time.Second
 	// firstRevoked is how often it tries to until it has read it once: somebody may have been revoked while it was away.
-	firstRevoked = 100 * time.Millisecond
+	firstRevocationPoll = 100 * time.Millisecond
 	// maxRevokeTries bounds how often operators who revoke at the same time get in each other's way.
 	maxRevokeTries = 10
 )
@@ -33,15 +33,15 @@ func (s *Server) syncRevocations() {
 		<-s.stopping
 		cancel()
 	})
-	pause := firstRevoked
+	pause := firstRevocationPoll
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	for {
 		if p, err := s.process(); err == nil && p.Ready() {
 			if list, _, err := s.readRevocations(ctx, p); err == nil {
 				s.opts.Access.Revoke(list)
-				if pause != readRevoked {
-					pause = readRevoked
+				if pause != revocationPoll {
+					pause = revocationPoll
 					tick.Reset(pause)
 				}
 			}
@@ -57,9 +57,10 @@ func (s *Server) syncRevocations() {
 
 // readRevocations returns the list of the ring, and what was read.
 func (s *Server) readRevocations(ctx context.Context, p Processor) (list []access.Revocation, r node.Result, err error) {
-	ctx, cancel := s.bounded(ctx, uint32(readRevoked.Milliseconds()))
+	ctx, cancel := s.bounded(ctx, uint32(revocationPoll.Milliseconds()))
 	defer cancel()
-	if r, err = p.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(revokedKey)}); err != nil || !r.Found {
+	r, err = p.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(revokedKey)})
+	if err != nil || !r.Found {
 		return nil, r, err
 	}
 	// While the ring was plaintext, everybody could write there.

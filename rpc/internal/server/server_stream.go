@@ -57,7 +57,8 @@ type deadlineGroup struct {
 }
 
 func (g *deadlineGroup) release() {
-	if g.users.Add(-1) == 0 {
+	users := g.users.Add(-1)
+	if users == 0 {
 		g.cancel()
 	}
 }

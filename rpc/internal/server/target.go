@@ -34,9 +34,9 @@ func (s *Server) checkTarget(ctx context.Context) error {
 	return nil
 }
 
-// refusing returns a service of which every call has to pass check first. It is no interceptor, because the gRPC server
+// withCheck returns a service of which every call has to pass check first. It is no interceptor, because the gRPC server
 // may be another program's.
-func refusing(service grpc.ServiceDesc, check func(ctx context.Context) error) *grpc.ServiceDesc {
+func withCheck(service grpc.ServiceDesc, check func(ctx context.Context) error) *grpc.ServiceDesc {
 	service.Methods, service.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i, m := range service.Methods {
 		service.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {

@@ -16,15 +16,15 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// firstExpected is how long an answer is taken to be at most before a caller has had any.
-const firstExpected = 256 << 10
+// initialResponseSize is how long an answer is taken to be at most before a caller has had any.
+const initialResponseSize = 256 << 10
 
 // unread is the answers of a service that its callers have not read. A caller, which is a connection, has to wait with
 // further calls when it holds half of what is free: so one that does not read stops itself, and however many of them
 // there are, they leave as much to the next caller as each of them has. ReplicaService has bytes of its own, because
 // what KVService answers may wait for it.
 type unread struct {
-	most  int // bytes
+	limit int // bytes
 	count metrics.Counter
 	mu    sync.Mutex
 	bytes int
@@ -33,14 +33,14 @@ type unread struct {
 // backlog is the part of one caller. A nil one, of services whose answers are small, is not counted.
 type backlog struct {
 	all      *unread
-	fewer    sync.Cond // bytes. One who waits is woken, and wakes the next
+	released sync.Cond // bytes. One who waits is woken, and wakes the next
 	bytes    int
 	expected int  // that an answer has, by the latest ones
 	ended    bool // the connection is closed, and with it went whatever was not read
 }
 
 // available returns how many bytes more the caller may hold. The caller holds the lock.
-func (b *backlog) available() int { return (b.all.most-b.all.bytes)/2 - b.bytes }
+func (b *backlog) available() int { return (b.all.limit-b.all.bytes)/2 - b.bytes }
 
 // enter waits until there is room for the answers to the next calls, and returns how many of them may begin, at least
 // one, and how many bytes are held for each that reads until its answer is there. Who holds nothing need not wait, and
@@ -51,7 +51,8 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 	}
 	b.all.mu.Lock()
 	defer b.all.mu.Unlock()
-	if admitted = b.admit(calls, reads); admitted > 0 {
+	admitted = b.admit(calls, reads)
+	if admitted > 0 {
 		return admitted, b.expected, nil
 	}
 	b.all.count.Slowed()
@@ -59,13 +60,13 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 	defer context.AfterFunc(ctx, func() {
 		b.all.mu.Lock()
 		defer b.all.mu.Unlock()
-		b.fewer.Broadcast()
+		b.released.Broadcast()
 	})()
 	for admitted == 0 && ctx.Err() == nil {
-		b.fewer.Wait()
+		b.released.Wait()
 		admitted = b.admit(calls, reads)
 	}
-	b.fewer.Signal()
+	b.released.Signal()
 	if admitted == 0 {
 		return 0, 0, fmt.Errorf("wait for the caller to read earlier responses: %w", ctx.Err())
 	}
@@ -123,7 +124,7 @@ func (b *backlog) add(bytes int) {
 	b.all.bytes += bytes
 	b.all.count.Holds(bytes)
 	if bytes < 0 {
-		b.fewer.Signal()
+		b.released.Signal()
 	}
 }
 
@@ -177,14 +178,14 @@ type callers struct {
 
 func newCallers(opts ServerOptions, longestValue int) *callers {
 	return &callers{
-		kv: unread{most: opts.MaxUnread, count: metrics.Into(opts.Metrics)}, replica: unread{most: opts.MaxUnread, count: metrics.Into(opts.Metrics)},
-		expected: max(min(longestValue, firstExpected), 1),
+		kv: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)}, replica: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)},
+		expected: max(min(longestValue, initialResponseSize), 1),
 	}
 }
 
 func (c *callers) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
 	began := &caller{kv: backlog{all: &c.kv, expected: c.expected}, replica: backlog{all: &c.replica, expected: c.expected}}
-	began.kv.fewer.L, began.replica.fewer.L = &c.kv.mu, &c.replica.mu
+	began.kv.released.L, began.replica.released.L = &c.kv.mu, &c.replica.mu
 	return context.WithValue(ctx, callerKey{}, began)
 }
 

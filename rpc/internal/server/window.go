@@ -53,11 +53,15 @@ func newWindow(b *budget) *window { return &window{budget: b} }
 // full reports whether so many more have to wait. A budget of which nothing is used has room for any message, so that
 // whoever waits does so for calls of its own client. The caller holds the lock.
 func (w *window) full(calls, bytes int) bool {
-	b, most := w.budget, maxOpenBytes
+	b := w.budget
+	maxBytes := maxOpenBytes
 	if b.load != nil {
-		most = int(min(int64(most), b.load.most/2)) // one client does not take all
+		maxBytes = int(min(int64(maxBytes), b.load.limit/2)) // one client must not use the whole load
 	}
-	return b.calls > 0 && (w.calls+calls > (2*maxOpenCalls-(b.calls-w.calls))/2 || w.bytes+bytes > (2*most-(b.bytes-w.bytes))/2)
+
+	callShare := (2*maxOpenCalls - (b.calls - w.calls)) / 2
+	byteShare := (2*maxBytes - (b.bytes - w.bytes)) / 2
+	return b.calls > 0 && (w.calls+calls > callShare || w.bytes+bytes > byteShare)
 }
 
 // use counts calls that are under way, or are no longer. The caller holds the lock.
@@ -87,7 +91,7 @@ func (w *window) enter(ctx context.Context, calls, bytes int) admission {
 		w.refusals += calls
 	}
 	if w.phase != admitCall {
-		w.load.give(bytes)
+		w.load.release(bytes)
 	}
 	return w.phase
 }
@@ -100,7 +104,7 @@ func (w *window) leave(a admission, calls, bytes int) {
 		w.refusals -= calls
 	} else {
 		w.use(-calls, -bytes)
-		w.load.give(bytes)
+		w.load.release(bytes)
 	}
 	w.changed.Broadcast()
 }

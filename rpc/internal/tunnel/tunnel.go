@@ -56,8 +56,9 @@ func (t Tunnel) Run(s Stream) {
 		if err != nil {
 			return
 		}
-		if s.send(append([]byte(nil), part[:n]...)) != nil {
-			_, _ = io.Copy(io.Discard, t.pipe) // until the data that is still to be received has been read
+		if err := s.send(append([]byte(nil), part[:n]...)); err != nil {
+			// Closing now would lose data that is still arriving, so discard writes until the receiver closes the pipe.
+			_, _ = io.Copy(io.Discard, t.pipe)
 			return
 		}
 	}

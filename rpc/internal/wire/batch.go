@@ -54,8 +54,9 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 			if !shared {
 				message = bytes.Clone(message)
 			}
-			if err := item.read(message); err != nil && errors.As(err, new(*fieldError)) {
-				item.fail(err) // the others are as good as they were
+			err := item.read(message)
+			if err != nil && errors.As(err, new(*fieldError)) {
+				item.fail(err) // an invalid field fails only this item
 			} else if err != nil {
 				return err
 			}

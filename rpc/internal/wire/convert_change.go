@@ -10,8 +10,8 @@ import (
 // Conditional operations on the wire, and those with an expiry. They have messages of their own: a process that does
 // not know these refuses the operation, where it would ignore a condition in a field that it does not know.
 
-// changes reports whether an operation is sent as a ChangeRequest.
-func changes(op *node.Op) bool { return op.Conditional() || op.Expiring() }
+// needsChangeRequest reports whether an operation is sent as a ChangeRequest.
+func needsChangeRequest(op *node.Op) bool { return op.Conditional() || op.Expiring() }
 
 // changeKinds is which kind of operation a ChangeKind stands for.
 var changeKinds = [...]node.Kind{
@@ -68,16 +68,16 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 	if op.Kind == node.OpPut || op.Kind == node.OpManifest {
 		op.Value = valueFromProto(op.Value, true)
 	}
-	if err == nil && !changes(&op) {
+	if err == nil && !needsChangeRequest(&op) {
 		err = BadField("condition", "missing, although the field is required")
 	}
 	return op, err
 }
 
 // ChangeToProto makes the answer to Change. known: the caller knows who has served it.
-func ChangeToProto(r node.Result, known bool) *chordv1.ChangeResponse {
+func ChangeToProto(r node.Result, omitOwner bool) *chordv1.ChangeResponse {
 	return &chordv1.ChangeResponse{
-		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, known), Number: r.Number,
+		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner), Number: r.Number,
 		Expires:  r.Expires,
 		Replaced: r.Replaced, Fresh: r.Fresh, Reply: r.Value,
 	}

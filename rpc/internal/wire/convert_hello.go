@@ -61,12 +61,12 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 	case h.MaxKeyBytes < 1:
 		return node.Hello{}, BadField("max_key_bytes", "the value must be at least 1, but is 0")
 	}
-	if m.GetClockMs() > maxAgoMs {
-		return node.Hello{}, BadField("clock_ms", "the value must be at most %d, but is %d", maxAgoMs, m.GetClockMs())
+	if m.GetClockMs() > maxTimeMs {
+		return node.Hello{}, BadField("clock_ms", "the value must be at most %d, but is %d", maxTimeMs, m.GetClockMs())
 	}
 	h.Clock = time.UnixMilli(int64(m.GetClockMs()))
-	if m.GetRingTimeMs() > maxAgoMs {
-		return node.Hello{}, BadField("ring_time_ms", "the value must be at most %d, but is %d", maxAgoMs, m.GetRingTimeMs())
+	if m.GetRingTimeMs() > maxTimeMs {
+		return node.Hello{}, BadField("ring_time_ms", "the value must be at most %d, but is %d", maxTimeMs, m.GetRingTimeMs())
 	}
 	if m.GetRingTimeMs() != 0 {
 		h.RingTime = time.UnixMilli(int64(m.GetRingTimeMs()))
@@ -99,8 +99,8 @@ func GatheredFromProto(h *node.Hello, m interface {
 	return err
 }
 
-// maxAgoMs is what a time.Duration can say, some three centuries.
-const maxAgoMs = uint64(math.MaxInt64 / time.Millisecond)
+// maxTimeMs is what a time.Duration can say, some three centuries.
+const maxTimeMs = uint64(math.MaxInt64 / time.Millisecond)
 
 // ClusterToProto returns the bytes of a cluster id, nil for none.
 func ClusterToProto(c node.ClusterID) []byte {

@@ -19,8 +19,8 @@ func levelFromProto(l chordv1.Level) (node.Level, error) {
 }
 
 // servedToProto says who served an operation, unless that is known to the caller.
-func servedToProto(r node.Result, known bool) *chordv1.Served {
-	if known || r.Owner.IsZero() {
+func servedToProto(r node.Result, omitOwner bool) *chordv1.Served {
+	if omitOwner || r.Owner.IsZero() {
 		return nil
 	}
 	return &chordv1.Served{Owner: RefToProto(r.Owner), Arc: ArcToProto(r.Arc)}
@@ -37,9 +37,9 @@ func servedFromProto(m *chordv1.Served) (owner ring.Ref, arc ring.Arc, err error
 	return owner, arc, err
 }
 
-// oldAge is what a request may be old that comes again, and does not say how old it is: clients of earlier versions
+// defaultRetryAge is what a request may be old that comes again, and does not say how old it is: clients of earlier versions
 // give up by then.
-const oldAge = time.Minute
+const defaultRetryAge = time.Minute
 
 // ageToProto rounds up: a request is taken for too old rather than for too young.
 func ageToProto(age time.Duration) uint32 {
@@ -48,7 +48,7 @@ func ageToProto(age time.Duration) uint32 {
 
 func ageFromProto(retry bool, ms uint32) time.Duration {
 	if retry && ms == 0 {
-		return oldAge
+		return defaultRetryAge
 	}
 	return time.Duration(ms) * time.Millisecond
 }
@@ -91,35 +91,36 @@ func DeleteFromProto(m *chordv1.DeleteRequest) (node.Op, error) {
 }
 
 // GetToProto makes the answer to Get. known: the caller knows who has served it.
-func GetToProto(r node.Result, known bool) *chordv1.GetResponse {
-	return setGet(new(chordv1.GetResponse), new(chordv1.Version), r, known)
+func GetToProto(r node.Result, omitOwner bool) *chordv1.GetResponse {
+	return setGet(new(chordv1.GetResponse), new(chordv1.Version), r, omitOwner)
 }
 
-func setGet(m *chordv1.GetResponse, v *chordv1.Version, r node.Result, known bool) *chordv1.GetResponse {
+func setGet(m *chordv1.GetResponse, v *chordv1.Version, r node.Result, omitOwner bool) *chordv1.GetResponse {
 	m.Found, m.Value, m.Version, m.Manifest = r.Found, r.Value, setVersion(v, r.Version), r.Manifest
 	m.Expires, m.LeftMs = r.Expires, r.Left.Milliseconds()
-	if m.Flags, m.Form = r.Flags, uint32(r.Form); r.Value == nil {
+	m.Flags, m.Form = r.Flags, uint32(r.Form)
+	if r.Value == nil {
 		m.Size = uint64(r.Size)
 	}
-	m.Acks, m.Served, m.Undone = uint32(r.Acks), servedToProto(r, known), r.Undone
+	m.Acks, m.Served, m.Undone = uint32(r.Acks), servedToProto(r, omitOwner), r.Undone
 	return m
 }
 
 // PutToProto makes the answer to Put. known: the caller knows who has served it.
-func PutToProto(r node.Result, known bool) *chordv1.PutResponse {
-	return setPut(new(chordv1.PutResponse), new(chordv1.Version), r, known)
+func PutToProto(r node.Result, omitOwner bool) *chordv1.PutResponse {
+	return setPut(new(chordv1.PutResponse), new(chordv1.Version), r, omitOwner)
 }
 
-func setPut(m *chordv1.PutResponse, v *chordv1.Version, r node.Result, known bool) *chordv1.PutResponse {
+func setPut(m *chordv1.PutResponse, v *chordv1.Version, r node.Result, omitOwner bool) *chordv1.PutResponse {
 	m.Existed, m.Version = r.Found, setVersion(v, r.Version)
-	m.Acks, m.Served, m.Replaced, m.Fresh = uint32(r.Acks), servedToProto(r, known), r.Replaced, r.Fresh
+	m.Acks, m.Served, m.Replaced, m.Fresh = uint32(r.Acks), servedToProto(r, omitOwner), r.Replaced, r.Fresh
 	return m
 }
 
 // DeleteToProto makes the answer to Delete. known: the caller knows who has served it.
-func DeleteToProto(r node.Result, known bool) *chordv1.DeleteResponse {
+func DeleteToProto(r node.Result, omitOwner bool) *chordv1.DeleteResponse {
 	return &chordv1.DeleteResponse{
-		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, known),
+		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner),
 		Replaced: r.Replaced, Fresh: r.Fresh,
 	}
 }

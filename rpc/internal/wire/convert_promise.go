@@ -28,7 +28,8 @@ const (
 
 // appendTerms packs terms; nothing stands for none.
 func appendTerms(b []byte, field protowire.Number, t Terms) []byte {
-	if t.To.Addr = ""; t == (Terms{}) {
+	t.To.Addr = ""
+	if t == (Terms{}) {
 		return b
 	}
 	b, at := begin(b, field)
@@ -68,7 +69,7 @@ func packedBallot(field string, b []byte) (t node.Ballot, err error) {
 }
 
 func checkBallot(field string, t node.Ballot) error {
-	if t.Epoch > maxEpoch || t.Epoch == 0 && !t.Owner.IsZero() {
+	if t.Epoch > maxEpoch || (t.Epoch == 0 && !t.Owner.IsZero()) {
 		return BadField(field+".epoch", "the value must be between 1 and %d, but is %d", uint64(maxEpoch), t.Epoch)
 	}
 	return nil
@@ -237,7 +238,9 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 	if g.Member.Process.IsZero() || g.Member.IsZero() {
 		return g, BadField("member", "missing, although the field is required")
 	}
-	g.Member.Addr, g.Last, g.Leaving, g.Joining, g.Strained = addr, m.GetLast(), m.GetLeaving(), m.GetJoining(), m.GetStrained()
+	g.Member.Addr = addr
+	g.Last = m.GetLast()
+	g.Leaving, g.Joining, g.Strained = m.GetLeaving(), m.GetJoining(), m.GetStrained()
 	g.TombstoneGrace, g.Repairing = time.Duration(m.GetTombstoneGraceNs()), m.GetRepairing()
 	if err := checkCount("holdings", len(m.GetHoldings()), MaxItems); err != nil {
 		return g, err

@@ -22,7 +22,7 @@ import (
 // wire sends a message through its encoding, as a connection would.
 func wire[M proto.Message](t testing.TB, m M) M {
 	t.Helper()
-	out, _, err := cross(m)
+	out, _, err := roundTrip(m)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add((&ReplicaCalls{Items: []*ReplicaCall{{Seq: 1, Records: []node.Record{g.record(), g.record()}}}}).AppendTo(nil))
 	f.Add((&OpCalls{Items: []*OpCall{{Op: g.op(), Direct: true, Timeout: 5}, {Op: g.op()}}}).AppendTo(nil))
 	f.Add((&OpCalls{Items: []*OpCall{{Op: sampleProgram, Direct: true}}}).AppendTo(nil))
-	f.Add((&OpReplies{Items: []*OpReply{{Result: node.Result{Value: []byte("reply")}, Ticket: 9, field: fieldHasChanged}}}).AppendTo(nil))
+	f.Add((&OpReplies{Items: []*OpReply{{Result: node.Result{Value: []byte("reply")}, Ticket: 9, field: fieldChangeResult}}}).AppendTo(nil))
 	neighbors, err := proto.Marshal(ViewToProto(ring.View{Self: g.ref(), Pred: g.ref(), Succs: g.refs()}))
 	if err != nil {
 		f.Fatal(err)

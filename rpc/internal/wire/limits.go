@@ -19,6 +19,7 @@ const ItemOverhead = 64
 // that change together on top, or as many of the longest keys as an answer lists, whichever is longer.
 func MessageLimit(cfg node.Config) int {
 	const slack = 256 << 10
-	batch, keys := MaxBatchBytes+node.MaxTxnBytes(cfg.MaxValueBytes)+cfg.MaxKeyBytes+cfg.BatchBytes, max(node.OutlineHashes, MaxPage)*(cfg.MaxKeyBytes+ItemOverhead)
+	batch := MaxBatchBytes + node.MaxTxnBytes(cfg.MaxValueBytes) + cfg.MaxKeyBytes + cfg.BatchBytes
+	keys := max(node.OutlineHashes, MaxPage) * (cfg.MaxKeyBytes + ItemOverhead)
 	return max(batch, keys) + slack
 }

@@ -31,7 +31,8 @@ func (c *OpCall) appendProgram(b []byte) []byte {
 // readChange decodes a ChangeRequest. The key and value of a program point into the message.
 func (c *OpCall) readChange(message []byte) (err error) {
 	var m chordv1.ChangeRequest
-	if !readProgram(message, &m) {
+	isProgram := readProgram(message, &m)
+	if !isProgram {
 		m = chordv1.ChangeRequest{}
 		if err := m.UnmarshalVT(message); err != nil {
 			return err
@@ -144,7 +145,8 @@ func JoinParts[P part](first P, next func() (P, error)) ([]byte, error) {
 	for m := first; len(whole)+len(m.GetData()) <= size; {
 		whole = append(whole, m.GetData()...)
 		var err error
-		switch m, err = next(); {
+		m, err = next()
+		switch {
 		case err == nil:
 		case !errors.Is(err, io.EOF):
 			return nil, err

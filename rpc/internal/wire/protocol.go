@@ -24,7 +24,8 @@ const (
 func SetPlacement(answer *chordv1.HelloResponse, rule ring.Placement, newest uint32) {
 	answer.Protocol = ProtocolVersion
 	if newest >= slotProtocol {
-		if answer.Placement = uint32(rule); rule == ring.BySlot {
+		answer.Placement = uint32(rule)
+		if rule == ring.BySlot {
 			answer.Protocol = slotProtocol
 		}
 	}

@@ -166,7 +166,8 @@ func readFound(message []byte, found *node.Found) (err error) {
 		case 8:
 			found.Busy = f.uint != 0
 		case 9:
-			if found.Trace = node.History(f.bytes); found.Trace.Check() != nil {
+			found.Trace = node.History(f.bytes)
+			if found.Trace.Check() != nil {
 				err = BadField("found.trace", "the field has %d bytes, which do not encode a valid list of recent writes", len(f.bytes))
 			}
 		}

@@ -28,8 +28,8 @@ type Wire struct{}
 // wireAddr is who answers in errors that have crossed.
 const wireAddr = "peer"
 
-// cross encodes a message and decodes it into a new one.
-func cross[M proto.Message](m M) (arrived M, size int, err error) {
+// roundTrip encodes a message and decodes it into a new one.
+func roundTrip[M proto.Message](m M) (arrived M, size int, err error) {
 	data, err := Codec{}.Marshal(m)
 	if err != nil {
 		return arrived, 0, err
@@ -41,7 +41,7 @@ func cross[M proto.Message](m M) (arrived M, size int, err error) {
 
 // NeighborsRequest round-trips a Neighbors request, including the hash of an earlier response.
 func (Wire) NeighborsRequest(to ring.Ref) (ring.Ref, int, error) {
-	m, size, err := cross(&chordv1.NeighborsRequest{Node: IdToProto(to.ID), Known: 1})
+	m, size, err := roundTrip(&chordv1.NeighborsRequest{Node: IdToProto(to.ID), Known: 1})
 	if err != nil {
 		return ring.Ref{}, 0, err
 	}
@@ -53,7 +53,7 @@ func (Wire) NeighborsRequest(to ring.Ref) (ring.Ref, int, error) {
 func (Wire) NeighborsResponse(v ring.View) (ring.View, int, error) {
 	answer := ViewToProto(v)
 	answer.Hash = HashView(v)
-	m, size, err := cross(answer)
+	m, size, err := roundTrip(answer)
 	if err != nil {
 		return ring.View{}, 0, err
 	}
@@ -63,22 +63,22 @@ func (Wire) NeighborsResponse(v ring.View) (ring.View, int, error) {
 
 // NotifyRequest round-trips a Notify request.
 func (Wire) NotifyRequest(to, from ring.Ref) (gotTo, gotFrom ring.Ref, size int, err error) {
-	return crossNotify(to, from, false)
+	return roundTripNotify(to, from, false)
 }
 
 // NotifyResponse round-trips a Notify response.
-func (Wire) NotifyResponse() (int, error) { return crossNothing() }
+func (Wire) NotifyResponse() (int, error) { return roundTripEmpty() }
 
 // ChangedRequest round-trips a Changed request.
 func (Wire) ChangedRequest(to, from ring.Ref) (gotTo, gotFrom ring.Ref, size int, err error) {
-	return crossNotify(to, from, true)
+	return roundTripNotify(to, from, true)
 }
 
 // ChangedResponse round-trips a Changed response.
-func (Wire) ChangedResponse() (int, error) { return crossNothing() }
+func (Wire) ChangedResponse() (int, error) { return roundTripEmpty() }
 
-func crossNotify(to, from ring.Ref, changed bool) (gotTo, gotFrom ring.Ref, size int, err error) {
-	m, size, err := cross(&chordv1.NotifyRequest{Node: IdToProto(to.ID), From: RefToProto(from), Changed: changed})
+func roundTripNotify(to, from ring.Ref, changed bool) (gotTo, gotFrom ring.Ref, size int, err error) {
+	m, size, err := roundTrip(&chordv1.NotifyRequest{Node: IdToProto(to.ID), From: RefToProto(from), Changed: changed})
 	if err != nil {
 		return gotTo, gotFrom, 0, err
 	}
@@ -92,8 +92,8 @@ func crossNotify(to, from ring.Ref, changed bool) (gotTo, gotFrom ring.Ref, size
 	return to, gotFrom, size, err
 }
 
-func crossNothing() (int, error) {
-	_, size, err := cross(&chordv1.NotifyResponse{})
+func roundTripEmpty() (int, error) {
+	_, size, err := roundTrip(&chordv1.NotifyResponse{})
 	return size, err
 }
 
@@ -103,7 +103,7 @@ func (Wire) RouteRequest(to ring.Ref, id ring.ID, avoid []ring.ID) (gotTo ring.R
 	if !to.ID.IsZero() {
 		request.Node = IdToProto(to.ID)
 	}
-	m, size, err := cross(request)
+	m, size, err := roundTrip(request)
 	if err != nil {
 		return gotTo, gotID, nil, 0, err
 	}
@@ -119,7 +119,7 @@ func (Wire) RouteRequest(to ring.Ref, id ring.ID, avoid []ring.ID) (gotTo ring.R
 
 // RouteResponse round-trips a Route response.
 func (Wire) RouteResponse(s ring.Step) (ring.Step, int, error) {
-	m, size, err := cross(StepToProto(s))
+	m, size, err := roundTrip(StepToProto(s))
 	if err != nil {
 		return ring.Step{}, 0, err
 	}
@@ -129,7 +129,7 @@ func (Wire) RouteResponse(s ring.Step) (ring.Step, int, error) {
 
 // ForwardRequest round-trips a Forward request.
 func (Wire) ForwardRequest(to ring.Ref, q node.Query) (gotTo ring.Ref, got node.Query, size int, err error) {
-	m, size, err := cross(QueryToProto(to.ID, q))
+	m, size, err := roundTrip(QueryToProto(to.ID, q))
 	if err != nil {
 		return gotTo, got, 0, err
 	}
@@ -138,11 +138,11 @@ func (Wire) ForwardRequest(to ring.Ref, q node.Query) (gotTo ring.Ref, got node.
 }
 
 // ForwardResponse round-trips a Forward response.
-func (Wire) ForwardResponse() (int, error) { return crossNothing() }
+func (Wire) ForwardResponse() (int, error) { return roundTripEmpty() }
 
 // ArrivedRequest round-trips an Arrived request, which is addressed to a server rather than a virtual node.
 func (Wire) ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got node.Arrival, size int, err error) {
-	m, size, err := cross(ArrivalToProto(a))
+	m, size, err := roundTrip(ArrivalToProto(a))
 	if err != nil {
 		return gotTo, got, 0, err
 	}
@@ -152,17 +152,17 @@ func (Wire) ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got nod
 }
 
 // ArrivedResponse round-trips an Arrived response.
-func (Wire) ArrivedResponse() (int, error) { return crossNothing() }
+func (Wire) ArrivedResponse() (int, error) { return roundTripEmpty() }
 
 // Failure round-trips an error in both of its encodings: as the status of a unary RPC, and as an item in a batch. The
 // returned size is the size of the status. Failure returns a non-nil err if the two encodings decode to different
 // errors.
 func (Wire) Failure(answer error) (got error, size int, err error) {
-	st, size, err := cross(status.Convert(ErrorToStatus(answer)).Proto())
+	st, size, err := roundTrip(status.Convert(ErrorToStatus(answer)).Proto())
 	if err != nil {
 		return nil, 0, err
 	}
-	item, _, err := cross(ErrorToItem(answer))
+	item, _, err := roundTrip(ErrorToItem(answer))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -11,9 +11,9 @@ import (
 // This file is Wire for the calls about records.
 
 // parts sends a list in as many messages as its length needs.
-func parts[T, U any](list []T, most int, send func(part []T) ([]U, int, error)) (got []U, size int, err error) {
+func parts[T, U any](list []T, limit int, send func(part []T) ([]U, int, error)) (got []U, size int, err error) {
 	got = make([]U, 0, len(list))
-	for part := range slices.Chunk(list, most) {
+	for part := range slices.Chunk(list, limit) {
 		arrived, bytes, err := send(part)
 		if err != nil {
 			return nil, size, err
@@ -21,13 +21,14 @@ func parts[T, U any](list []T, most int, send func(part []T) ([]U, int, error)) 
 		if len(arrived) != len(part) {
 			return nil, size, BadField("list", "the list has %d entries, but should have %d", len(arrived), len(part))
 		}
-		got, size = append(got, arrived...), size+bytes
+		got = append(got, arrived...)
+		size += bytes
 	}
 	return got, size, nil
 }
 
-// crossAlone sends a call that Peers gathers, or the reply to one, as a batch of one.
-func crossAlone[T any, P Item[T]](item P) (P, int, error) {
+// roundTripItem sends a call that Peers gathers, or the reply to one, as a batch of one.
+func roundTripItem[T any, P Item[T]](item P) (P, int, error) {
 	item.SetSeq(1)
 	sent, arrived := Batch[T, P]{Items: []P{item}}, Batch[T, P]{}
 	data := sent.AppendTo(nil)
@@ -39,7 +40,7 @@ func crossAlone[T any, P Item[T]](item P) (P, int, error) {
 
 // GrantRequest round-trips a Grant request.
 func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
-	m, size, err := cross(GrantRequestToProto(to, ballot, arcs))
+	m, size, err := roundTrip(GrantRequestToProto(to, ballot, arcs))
 	if err != nil {
 		return node.Member{}, node.Ballot{}, nil, 0, err
 	}
@@ -50,7 +51,7 @@ func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (n
 
 // GrantResponse round-trips a Grant response. The argument from is the address of the responding replica.
 func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error) {
-	m, size, err := cross(GrantedToProto(g))
+	m, size, err := roundTrip(GrantedToProto(g))
 	if err != nil {
 		return node.Granted{}, 0, err
 	}
@@ -61,7 +62,7 @@ func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error
 // SettleRequest round-trips a Settle request.
 func (Wire) SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error) {
 	got, size, err = parts(promises, MaxArcs, func(part []node.Promise) ([]node.Promise, int, error) {
-		m, size, err := cross(&chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(part)})
+		m, size, err := roundTrip(&chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(part)})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -75,7 +76,7 @@ func (Wire) SettleRequest(to node.Member, promises []node.Promise) (gotTo node.M
 }
 
 // SettleResponse round-trips a Settle response.
-func (Wire) SettleResponse() (int, error) { return crossNothing() }
+func (Wire) SettleResponse() (int, error) { return roundTripEmpty() }
 
 // Terms round-trips the target replica and the ballot of an Apply or Fetch request.
 func (Wire) Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error) {
@@ -96,7 +97,7 @@ func (Wire) ApplyRequest(records []node.Record, replaces []node.Version) (got []
 		if replaces != nil {
 			call.Replaces, replaces = replaces[:len(part)], replaces[len(part):]
 		}
-		m, size, err := crossAlone(call)
+		m, size, err := roundTripItem(call)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -108,7 +109,7 @@ func (Wire) ApplyRequest(records []node.Record, replaces []node.Version) (got []
 
 // ApplyResponse round-trips an Apply response.
 func (Wire) ApplyResponse(versions []node.Version) ([]node.Version, int, error) {
-	m, size, err := crossAlone(&ReplicaReply{Versions: versions})
+	m, size, err := roundTripItem(&ReplicaReply{Versions: versions})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -119,7 +120,7 @@ func (Wire) ApplyResponse(versions []node.Version) ([]node.Version, int, error) 
 // the message limit. The caller must request the remaining keys later.
 func (Wire) FetchRequest(wants []node.Want) ([]node.Want, int, error) {
 	wants = wants[:min(len(wants), MaxItems)]
-	m, size, err := crossAlone(&ReplicaCall{Wants: wants})
+	m, size, err := roundTripItem(&ReplicaCall{Wants: wants})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -128,7 +129,7 @@ func (Wire) FetchRequest(wants []node.Want) ([]node.Want, int, error) {
 
 // FetchResponse round-trips a Fetch response.
 func (Wire) FetchResponse(found []node.Found) ([]node.Found, int, error) {
-	m, size, err := crossAlone(&ReplicaReply{Found: found})
+	m, size, err := roundTripItem(&ReplicaReply{Found: found})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -138,7 +139,7 @@ func (Wire) FetchResponse(found []node.Found) ([]node.Found, int, error) {
 // DigestRequest round-trips a Digest request.
 func (Wire) DigestRequest(arcs []ring.Arc) ([]ring.Arc, int, error) {
 	return parts(arcs, MaxArcs, func(part []ring.Arc) ([]ring.Arc, int, error) {
-		m, size, err := cross(&chordv1.DigestRequest{Arcs: ArcsToProto(part)})
+		m, size, err := roundTrip(&chordv1.DigestRequest{Arcs: ArcsToProto(part)})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -150,7 +151,7 @@ func (Wire) DigestRequest(arcs []ring.Arc) ([]ring.Arc, int, error) {
 // DigestResponse round-trips a Digest response.
 func (Wire) DigestResponse(sums []node.Summary) ([]node.Summary, int, error) {
 	return parts(sums, MaxArcs, func(part []node.Summary) ([]node.Summary, int, error) {
-		m, size, err := cross(&chordv1.DigestResponse{Summaries: SummariesToProto(part)})
+		m, size, err := roundTrip(&chordv1.DigestResponse{Summaries: SummariesToProto(part)})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -160,7 +161,7 @@ func (Wire) DigestResponse(sums []node.Summary) ([]node.Summary, int, error) {
 
 // OutlineRequest round-trips an Outline request.
 func (Wire) OutlineRequest(arcs []ring.Arc, detail node.Detail) (gotArcs []ring.Arc, gotDetail node.Detail, size int, err error) {
-	m, size, err := cross(OutlineRequestToProto(arcs, detail))
+	m, size, err := roundTrip(OutlineRequestToProto(arcs, detail))
 	if err != nil {
 		return nil, node.Detail{}, 0, err
 	}
@@ -170,7 +171,7 @@ func (Wire) OutlineRequest(arcs []ring.Arc, detail node.Detail) (gotArcs []ring.
 
 // OutlineResponse round-trips an Outline response.
 func (Wire) OutlineResponse(outlines []node.Outline) ([]node.Outline, int, error) {
-	m, size, err := cross(OutlinesToProto(outlines))
+	m, size, err := roundTrip(OutlinesToProto(outlines))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -180,7 +181,7 @@ func (Wire) OutlineResponse(outlines []node.Outline) ([]node.Outline, int, error
 
 // NameRequest round-trips a Name request.
 func (Wire) NameRequest(unnamed []node.Unnamed) ([]node.Unnamed, int, error) {
-	m, size, err := cross(NameRequestToProto(unnamed))
+	m, size, err := roundTrip(NameRequestToProto(unnamed))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -190,7 +191,7 @@ func (Wire) NameRequest(unnamed []node.Unnamed) ([]node.Unnamed, int, error) {
 
 // NameResponse round-trips a Name response.
 func (Wire) NameResponse(entries []node.Entry) ([]node.Entry, int, error) {
-	m, size, err := cross(&chordv1.NameResponse{Entries: EntriesToProto(entries)})
+	m, size, err := roundTrip(&chordv1.NameResponse{Entries: EntriesToProto(entries)})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -200,7 +201,7 @@ func (Wire) NameResponse(entries []node.Entry) ([]node.Entry, int, error) {
 
 // ListRequest round-trips a List request. If Peers would request several pages, only the first request is counted.
 func (Wire) ListRequest(arc ring.Arc, from node.Cursor, limit int) (gotArc ring.Arc, gotFrom node.Cursor, gotLimit, size int, err error) {
-	m, size, err := cross(&chordv1.ListRequest{Arc: ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit)})
+	m, size, err := roundTrip(&chordv1.ListRequest{Arc: ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit)})
 	if err != nil {
 		return ring.Arc{}, node.Cursor{}, 0, 0, err
 	}
@@ -214,7 +215,7 @@ func (Wire) ListRequest(arc ring.Arc, from node.Cursor, limit int) (gotArc ring.
 // ListResponse round-trips a List response.
 func (Wire) ListResponse(entries []node.Entry) ([]node.Entry, int, error) {
 	return parts(entries, MaxPage, func(part []node.Entry) ([]node.Entry, int, error) {
-		m, size, err := cross(&chordv1.ListResponse{Entries: EntriesToProto(part)})
+		m, size, err := roundTrip(&chordv1.ListResponse{Entries: EntriesToProto(part)})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -226,7 +227,7 @@ func (Wire) ListResponse(entries []node.Entry) ([]node.Entry, int, error) {
 // DoRequest round-trips a Do request, assuming a timeout of one second.
 func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 	call := Forward(&op, ring.ID{}, 1000)
-	m, size, err := crossAlone(&call)
+	m, size, err := roundTripItem(&call)
 	if err != nil {
 		return node.Op{}, 0, err
 	}
@@ -245,16 +246,18 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 // Responses to other kinds of operation have the same fields as these.
 func (Wire) DoResponse(r node.Result) (node.Result, int, error) {
 	op := &node.Op{Kind: node.OpPut}
+	hasGetFields := r.Value != nil || r.Size != 0 || r.Flags != 0 || r.Form != node.Plain || r.Left != 0 || r.Manifest
+	hasOnlyExpiry := r.Expires != 0 && r.Number == 0 && r.Replaced == nil
 	switch {
-	case r.Value != nil && (!r.Found || r.Fresh): // which no get returns
+	case r.Value != nil && (!r.Found || r.Fresh):
 		op.Kind = node.OpProgram
-	case r.Value != nil, r.Size != 0, r.Flags != 0, r.Form != node.Plain, r.Left != 0, r.Manifest, r.Expires != 0 && r.Number == 0 && r.Replaced == nil:
+	case hasGetFields, hasOnlyExpiry:
 		op.Kind, op.Bare = node.OpGet, r.Value == nil
 	case r.Number != 0, r.Expires != 0:
 		op.Kind = node.OpIncrement
 	}
 	reply := ReplyTo(op, r, false)
-	m, size, err := crossAlone(&reply)
+	m, size, err := roundTripItem(&reply)
 	if err != nil {
 		return node.Result{}, 0, err
 	}
