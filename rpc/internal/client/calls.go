@@ -15,9 +15,11 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// This file is the single calls of a client, each to one server and with a deadline of its own. None is repeated here.
+// This file holds the client's individual RPCs. Each goes to one server and has its own deadline. Nothing is retried
+// here.
 
-// on makes a call to the process at addr and keeps book of whether it works.
+// withServer runs call against the server at addr, with a timeout of ClientConfig.AttemptTimeout. It records whether
+// the server responded.
 func (c *Client) withServer(ctx context.Context, addr string, call func(ctx context.Context, s *server) error) error {
 	s, err := c.servers.acquire(addr)
 	if err != nil {
@@ -34,8 +36,8 @@ func (c *Client) withServer(ctx context.Context, addr string, call func(ctx cont
 	return err
 }
 
-// recordHealth keeps book of what the outcome of a call says about the process that was called: nothing, if the caller's
-// ctx ended.
+// recordHealth updates the health of a server from the outcome of an RPC. A failure is ignored if the caller's ctx has
+// ended, because it then says nothing about the server.
 func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 	switch {
 	case err == nil || !deadServer(err):
@@ -44,12 +46,12 @@ func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 		s.failed(time.Now())
 		c.table.forgetServer(s.addr)
 		if errors.Is(err, wire.ErrWrongCluster) {
-			c.hello.Store(nil) // a new ring may have taken the place of the one that was entered
+			c.hello.Store(nil) // a new ring may have replaced the one that the client knew
 		}
 	}
 }
 
-// deadServer reports whether err, of a call to a process, says that this process is of no use now.
+// deadServer reports whether an RPC's error means that the server cannot serve this client at present.
 func deadServer(err error) bool {
 	var remote *wire.RemoteError
 	if errors.As(err, &remote) {
@@ -58,8 +60,8 @@ func deadServer(err error) bool {
 	return errors.Is(err, node.ErrUnreachable)
 }
 
-// send makes one attempt of an operation at a server. A direct operation is not forwarded by it. deadline is when the
-// attempt ends.
+// send makes one attempt of an operation at a server, which ends at the deadline. If direct is true, the server does
+// not forward the operation to another owner.
 func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline time.Time) (node.Result, error) {
 	acquired := s.acquire()
 	if !acquired {
@@ -99,11 +101,12 @@ func (s *server) call(ctx context.Context, call *wire.OpCall, deadline time.Time
 		defer cancel()
 		return s.conn.Claim(ctx, result, reply.Ticket)
 	}
-	result.Value, result.Replaced = bytes.Clone(result.Value), bytes.Clone(result.Replaced) // who keeps them keeps no more
+	// Copy the values, so that a caller who keeps one does not keep the whole message in memory.
+	result.Value, result.Replaced = bytes.Clone(result.Value), bytes.Clone(result.Replaced)
 	return result, err
 }
 
-// askHello asks the process at addr who it is.
+// askHello requests the description of the server at addr.
 func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, err error) {
 	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		m, err := link.Greeting(ctx, addr, s.conn)
@@ -131,7 +134,7 @@ func (c *Client) ZoneName(ctx context.Context, addr string) (name string, err er
 	return name, err
 }
 
-// askNeighbors reads the view of a node.
+// askNeighbors reads the predecessor and successors of a virtual node.
 func (c *Client) askNeighbors(ctx context.Context, to ring.Ref) (view ring.View, err error) {
 	err = c.withServer(ctx, to.Addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.NeighborsRequest{Node: wire.IdToProto(to.ID)}
@@ -147,7 +150,7 @@ func (c *Client) askNeighbors(ctx context.Context, to ring.Ref) (view ring.View,
 	return view, err
 }
 
-// askRoute asks a node for the way to id.
+// askRoute asks a virtual node for the next hop toward id.
 func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (step ring.Step, err error) {
 	err = c.withServer(ctx, to.Addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.RouteRequest{Node: wire.IdToProto(to.ID), Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid), Newest: wire.BallotProtocol}

@@ -29,15 +29,15 @@ type Client struct {
 	clock   ringClock
 
 	hello   atomic.Pointer[node.Hello] // nil until a server has answered
-	watches atomic.Int64               // under way
+	watches atomic.Int64               // number of open watches
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
 	closeErr   error
 	tasks      sync.WaitGroup
-	mu         sync.Mutex  // also orders the last start of a task before the wait for all
-	helloRound *helloRound // under way; nil if none is
+	mu         sync.Mutex  // guards helloRound, and ensures that no task starts after Close
+	helloRound *helloRound // the round in flight, or nil
 }
 
 // NewClient returns a client that connects on first use. It returns an error if cfg.Validate fails.
@@ -134,8 +134,8 @@ func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return a.run(ctx)
 }
 
-// check refuses what no process would accept, before anything is sent. That needs the limits of the ring, which are
-// asked for once.
+// check rejects an operation that no server would accept, before anything is sent. It needs the ring's limits, which
+// the first call fetches with a Hello. It also computes the key's ring position.
 func (c *Client) check(ctx context.Context, a *attempts) error {
 	if err := c.ctx.Err(); err != nil {
 		return a.failed(wire.ErrClosed, false)
@@ -190,7 +190,7 @@ func (c *Client) Place(ctx context.Context, key []byte) (ring.ID, error) {
 	return hello.Placement.Of(key), nil
 }
 
-// helloRound is one round of asking for a Hello, which all who want one wait for.
+// helloRound is one attempt to obtain a Hello. Concurrent callers of Client.Hello share it.
 type helloRound struct {
 	done  chan struct{}
 	hello node.Hello
@@ -227,9 +227,10 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	}
 }
 
+// greet runs a helloRound, and caches its result.
 func (c *Client) greet(round *helloRound) {
 	round.hello, round.err = c.enter(c.ctx)
-	if h := round.hello; round.err == nil && h.Placement != ring.Unplaced { // else it belongs to no ring yet
+	if h := round.hello; round.err == nil && h.Placement != ring.Unplaced { // an Unplaced server has not joined a ring yet
 		c.hello.Store(&h)
 	}
 	c.mu.Lock()
@@ -242,14 +243,15 @@ func (c *Client) greet(round *helloRound) {
 }
 
 const (
-	// maxGreeted bounds the servers that are asked at once who they are.
+	// maxGreeted limits the number of servers that are sent a Hello concurrently.
 	maxGreeted = 8
-	// enterRounds is how often all servers are tried before the client concludes that there is nobody: a process that just
-	// restarts gets another chance, and a person who mistyped an address gets an answer soon.
+	// enterRounds is how many times all servers are tried before the client concludes that none is reachable. A server
+	// that is restarting gets another chance, and a user who has mistyped an address still gets a prompt error.
 	enterRounds = 3
 )
 
-// enter asks several servers at once who they are and takes the first answer.
+// enter returns the first response to a Hello that it sends to several servers concurrently. It makes up to enterRounds
+// attempts.
 func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -273,7 +275,7 @@ func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 	return node.Hello{}, e
 }
 
-// ask is one round of enter.
+// ask performs one round of enter, and records its attempts in e.
 func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -298,8 +300,8 @@ func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 	return node.Hello{}, errors.Join(errs...)
 }
 
-// discover learns the processes round the one that answered, so that the client finds the ring again if all configured
-// servers die.
+// discover adds the successors of the server that sent h to the pool, so that the client can still reach the ring if
+// all configured servers fail.
 func (c *Client) discover(ctx context.Context, h node.Hello) {
 	for _, n := range h.Nodes[:min(1, len(h.Nodes))] {
 		view, err := c.askNeighbors(ctx, n)
@@ -317,7 +319,7 @@ func (c *Client) backOff(ctx context.Context, n int) error {
 	return c.pause(ctx, backoff(c.cfg.BackoffMin, c.cfg.BackoffMax, n))
 }
 
-// pause waits for d, or the end of ctx or of the client.
+// pause waits for d. It returns an error if ctx ends or the client is closed first.
 func (c *Client) pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -19,7 +19,7 @@ import (
 
 func tableID(b byte) ring.ID { return ring.ID{b} }
 
-// The table against a list that is searched from the last entry to the first, on a circle of 16 places.
+// The table must agree with a model: a list that is searched from its newest entry, on a ring of 16 positions.
 func TestArcTableAgainstAModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 40 {
@@ -76,7 +76,7 @@ func TestArcTableIsBounded(t *testing.T) {
 	}
 }
 
-// An entry that was replaced in the meantime is not forgotten with the one that proved wrong.
+// Forgetting a stale entry does not remove a newer entry that has replaced it.
 func TestArcTableForgetIsCompareAndSet(t *testing.T) {
 	table := newArcTable(10)
 	arc := ring.Arc{After: tableID(1), Through: tableID(2)}
@@ -110,7 +110,7 @@ func TestArcTableConcurrently(t *testing.T) {
 	tasks.Wait()
 }
 
-// A process that cannot be reached loses all its arcs at once, not one failed operation after the other.
+// The first failure of a server removes all its key ranges from the cache.
 func TestClientForgetsTheArcsOfADeadServer(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -259,7 +259,7 @@ func TestServerPoolPick(t *testing.T) {
 	}
 }
 
-// One watch more than a client takes is refused at once, of a key and of a prefix.
+// A key watch or a prefix watch beyond the client's limit is refused immediately.
 func TestTooManyWatches(t *testing.T) {
 	c, err := NewClient(DefaultClientConfig("127.0.0.1:1"))
 	if err != nil {
@@ -281,12 +281,11 @@ func TestTooManyWatches(t *testing.T) {
 	}
 }
 
-// The wait for a closed key does not count for the time of an operation, and ends with the patience for it or the
-// context.
+// Waiting for an unavailable key does not count toward Timeout. The wait ends with WaitClosed or with the context.
 func TestWaitClosed(t *testing.T) {
 	for _, test := range []struct {
 		patience, context time.Duration
-		want              time.Duration // for how long attempts are made
+		want              time.Duration // how long the client keeps retrying
 	}{
 		{patience: -1, context: time.Hour, want: 0},
 		{patience: 0, context: time.Hour, want: 5 * time.Second},
@@ -313,7 +312,7 @@ func TestWaitClosed(t *testing.T) {
 	}
 }
 
-// A process that gives up a write which it could not even send does not say ErrUnknown: nothing was applied.
+// If a server gives up on a write that it never sent, its error does not wrap ErrUnknown, so the write was not applied.
 func TestGivenUpUnsent(t *testing.T) {
 	gaveUp := fmt.Errorf("put %q: forward to the owner: %w: %w", "k", node.ErrUnreachable, node.ErrNotSent)
 	if outcome, _ := diagnose(node.OpPut, wire.ItemErrorFromProto("entry:1", wire.ErrorToItem(gaveUp))); outcome != NotApplied {

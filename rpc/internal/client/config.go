@@ -120,5 +120,5 @@ func (c ClientConfig) Validate() error {
 	return errors.Join(errs...)
 }
 
-// maxRetryFloor keeps the arithmetic of the budget far from overflow.
+// maxRetryFloor prevents overflow in the arithmetic of the retry budget.
 const maxRetryFloor = 1_000_000

@@ -12,8 +12,9 @@ import (
 )
 
 // CountRecords returns the number of records in each key range, including tombstones and internal keys. It reads the
-// numbers from the hash trees of the ranges' owners, so its cost does not depend on them. The result is not a snapshot,
-// and is too low while an owner is still receiving its records. Pass the ranges in ring order to save lookups.
+// counts from the hash trees of the ranges' owners, so its cost does not depend on the number of records. The result is
+// not a snapshot, and is too low while an owner is still receiving its records. Pass the ranges in ring order to save
+// lookups.
 //
 // In an encrypted ring, only a server may call CountRecords.
 func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, error) {
@@ -24,7 +25,7 @@ func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, er
 	byServer := make(map[string][]piece)
 	var owner ring.View
 	for i, arc := range arcs {
-		// Bound: the number of virtual nodes, because each round ends at another one.
+		// Bound: the number of virtual nodes, because each iteration advances to the next owner.
 		for rest, done := arc, false; !done; rest.After = owner.Self.ID {
 			if owner.Self.IsZero() || !owner.Arc().Contains(rest.After.Next()) {
 				trace, err := c.Lookup(ctx, rest.After.Next(), nil)

@@ -14,11 +14,11 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// maxRedirects bounds how often an operation follows hints without waiting: while the ring changes, two nodes may each
-// take the other for the owner.
+// maxRedirects limits how often an operation follows a redirect without a backoff. While the ring changes, two virtual
+// nodes may each name the other as the owner.
 const maxRedirects = 4
 
-// attempts is an operation with everything that was tried for it.
+// attempts holds an operation and the state of its retries.
 type attempts struct {
 	c        *Client
 	op       node.Op
@@ -40,11 +40,15 @@ type attempts struct {
 	unreachedRounds int      // consecutive rounds in which no server was reached
 }
 
-// postponeKey is the key of a context under which an operation does not wait for a closed key: it is carried out later.
+// postponeKey marks a context in which an operation does not wait for an unavailable key. DoAll sets it, and executes
+// such operations again after all others.
 type postponeKey struct{}
 
-// waitsForQuorum reports whether the operation goes on though its key is closed: see ClientConfig.WaitClosed. One that
-// may have taken effect is not postponed: it would begin anew, as another request.
+// waitsForQuorum reports whether to retry although the key is unavailable; see ClientConfig.WaitClosed. It extends the
+// deadline if the wait does not count toward the timeout.
+//
+// A write that may have taken effect is never postponed. DoAll would send it again with a new request ID, so it could
+// be applied twice.
 func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 	patience := a.c.cfg.WaitClosed
 	if patience >= 0 && !a.op.Retry && ctx.Value(postponeKey{}) != nil {
@@ -62,7 +66,7 @@ func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 	return now.Sub(a.quorumLost) < patience
 }
 
-// expire gives the operation the time of Timeout from now on.
+// resetDeadline sets the deadline to ClientConfig.Timeout from now, or to the deadline of ctx if that is earlier.
 func (a *attempts) resetDeadline(ctx context.Context, now time.Time) {
 	a.deadline = now.Add(a.c.cfg.Timeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(a.deadline) {
@@ -70,7 +74,7 @@ func (a *attempts) resetDeadline(ctx context.Context, now time.Time) {
 	}
 }
 
-// run makes attempts until one succeeds or there is no point in another.
+// run makes attempts until one succeeds, or until a retry would be unsafe or useless.
 func (a *attempts) run(ctx context.Context) (node.Result, error) {
 	a.c.budget.request()
 	for {
@@ -149,8 +153,9 @@ func (a *attempts) fail(err error, outcome Outcome) (final bool) {
 	return final
 }
 
-// target chooses whom to send the operation to: the process in this program; else the server that the last answer
-// named; else the owner, if it is known and works, directly: then entry is not nil; else any server.
+// target chooses the server for the next attempt. In order of preference, that is the server in this program, the
+// server in a.hint, the cached owner of the key, or any server. entry is non-nil only for the cached owner, and the
+// operation is then sent as direct.
 func (a *attempts) target() (s *server, entry *ownedArc) {
 	if here := a.c.cfg.Here; here != nil {
 		s = a.c.servers.get(here.Addr)
@@ -162,7 +167,8 @@ func (a *attempts) target() (s *server, entry *ownedArc) {
 		s = a.c.servers.learn(a.hint)
 		a.hint = ""
 		if a.worthTrying(s) {
-			// Not as a direct operation: its answer then says what else is owned there, and it even works if the hint is wrong.
+			// The operation is not sent as direct. The server then forwards it if the hint is wrong, and the response
+			// names the owner's key range for the cache.
 			return s, nil
 		}
 	}
@@ -180,7 +186,8 @@ func (a *attempts) worthTrying(s *server) bool {
 	return s != nil && !s.coolingDown(time.Now()) && !slices.Contains(a.tried, s.addr)
 }
 
-// attempt sends the operation and learns from the answer.
+// attempt sends the operation once, and caches the owner that the response names. A write that cannot be retried gets
+// the operation's whole remaining time.
 func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
 	deadline := a.deadline
 	if repeatable(a.op, OutcomeUnknown) {
@@ -194,13 +201,15 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 			return node.Result{}, fmt.Errorf("%w: ask for the ring's time: %w", wire.ErrNotSent, err)
 		}
 		if a.op.Retry && a.report.Attempts == 0 {
-			now = a.start // the caller has measured the age, and the first handshake may have taken long since
+			now = a.start // the caller measured op.Age before the handshake, which may have been slow
 		}
-		t.Stamp(&a.op, now, a.deadline) // not the attempt's: a slow write must be able to finish for the next attempt to find it
+		// The write carries the operation's deadline, not the attempt's. A slow write can then still finish, and the
+		// next attempt finds its result.
+		t.Stamp(&a.op, now, a.deadline)
 	}
 	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline)
 	switch {
-	case errors.Is(err, node.ErrOverdue): // although the client was still waiting, so its reading of the time may be wrong
+	case errors.Is(err, node.ErrOverdue): // the deadline had not passed here, so the cached ring time may be wrong
 		a.c.clock.reading.Store(nil)
 		return node.Result{}, err
 	case err != nil:
@@ -214,7 +223,8 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 	return result, nil
 }
 
-// follow turns to the server that a NotOwnerError names. It reports false if that has to wait: the ring is changing.
+// follow handles a redirect: it drops the stale cache entry, and targets the server that the NotOwnerError names. It
+// reports whether to retry immediately. If not, the ring is changing, and the retry needs a backoff.
 func (a *attempts) follow(entry *ownedArc, err error) bool {
 	if entry != nil {
 		a.c.table.forget(entry)
@@ -244,8 +254,8 @@ func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 	return other.addr
 }
 
-// skipServer leaves a server out of this round. It reports false if all have been tried often enough and none was even
-// reached.
+// skipServer excludes a server for the rest of this round, and starts a new round if no server is left. It reports
+// false after enterRounds consecutive rounds in which no server was reached.
 func (a *attempts) skipServer(s *server) bool {
 	a.tried = append(a.tried, s.addr)
 	next := a.c.servers.pick(a.tried)
@@ -262,8 +272,7 @@ func (a *attempts) skipServer(s *server) bool {
 	return a.unreachedRounds < enterRounds
 }
 
-// wait is the pause before a repetition, as long as the back-off says and until the budget allows it. The error says
-// why there will be none.
+// wait backs off until the retry budget allows a retry. It returns an error if the operation must give up instead.
 func (a *attempts) wait(ctx context.Context, cause error) error {
 	for {
 		n := a.retries
@@ -298,7 +307,7 @@ func outOfBudget(cause error) error {
 	return fmt.Errorf("%w: %w", ErrRetryBudget, cause)
 }
 
-// failed makes the error of the operation.
+// failed returns the operation's *OpError.
 func (a *attempts) failed(err error, retryable bool) error {
 	e := a.report
 	e.Op = fmt.Sprintf("%v %s", a.op.Kind, quoteKey(a.op.Key))
@@ -308,7 +317,7 @@ func (a *attempts) failed(err error, retryable bool) error {
 	return &e
 }
 
-// neverSent makes the error of an operation that did not even begin because no server answered to a Hello.
+// neverSent returns the error for an operation that was not sent because no server responded to a Hello.
 func (a *attempts) neverSent(err error) error {
 	var hello *OpError
 	if errors.As(err, &hello) {

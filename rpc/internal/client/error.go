@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Outcome tells whether a failed write may have taken effect.
+// Outcome reports whether a failed write may have taken effect.
 type Outcome uint8
 
 // The outcomes of a failed operation. A failed read is always NotApplied.
@@ -34,7 +34,7 @@ type OpError struct {
 	Retryable bool          // whether the same operation may succeed later
 	Err       error         // error of the last attempt
 
-	postponed bool // the key is closed, and the operation would have waited for it: see DoAll
+	postponed bool // the key is unavailable, and DoAll will execute the operation again later
 }
 
 // Error describes the operation, its outcome, the cause, the servers tried and the elapsed time.
@@ -71,7 +71,7 @@ func (e *OpError) Unwrap() []error {
 	return []error{e.Err}
 }
 
-// maxShown bounds the addresses in an error text; all are in OpError.Attempted.
+// maxShown limits the number of addresses in an error message. OpError.Attempted has all of them.
 const maxShown = 5
 
 func shorten(addrs []string) string {
@@ -81,7 +81,7 @@ func shorten(addrs []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(addrs[:maxShown], ", "), len(addrs)-maxShown)
 }
 
-// round keeps three digits or so of a duration for people.
+// round rounds a duration to about three significant digits for display.
 func round(d time.Duration) time.Duration {
 	switch {
 	case d > time.Second:

@@ -66,14 +66,14 @@ func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, 
 	return answers
 }
 
-// doChains carries out chains of operations side by side. It breaks off those that come to one that is postponed, and
-// returns what is left of them.
+// doChains executes the chains concurrently, and the operations within a chain in order. A chain stops at an operation
+// that is postponed. doChains returns the remainders of those chains.
 func doChains(
 	ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op, chains [][]int, answers []node.Answer,
 ) (postponed [][]int) {
 	waiting := make(chan []int)
 	var tasks sync.WaitGroup
-	var mu sync.Mutex // of postponed
+	var mu sync.Mutex // guards postponed
 	for range min(maxInFlight, len(chains)) {
 		tasks.Go(func() {
 			for chain := range waiting {
@@ -102,8 +102,8 @@ func doChains(
 	return postponed
 }
 
-// ChainsOf returns the operations, by number, on each key in their order; the keys in the order in which they come
-// first.
+// ChainsOf groups operations by key. Each chain holds the indexes of one key's operations, in order. The chains are
+// ordered by the first appearance of their keys.
 func ChainsOf(ops []node.Op) [][]int {
 	chains := make([][]int, 0, len(ops))
 	of := make(map[string]int, len(ops))

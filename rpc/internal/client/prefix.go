@@ -25,9 +25,9 @@ type PrefixOptions struct {
 }
 
 const (
-	// prefixReads bounds the keys that are read at a time, and held in memory.
+	// prefixReads limits the number of keys that are being read, and thus the values in memory.
 	prefixReads = 64
-	// prefixCheck is how often a watch of a prefix looks whether it still hears of everything.
+	// prefixCheck is how often a prefix watch checks that enough servers are streaming to it.
 	prefixCheck = time.Second
 )
 
@@ -86,59 +86,60 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 	return w.run(ctx)
 }
 
-// prefixWatch is a WatchPrefix under way. Its fields belong to the caller's goroutine.
+// prefixWatch is the state of one WatchPrefix call. Only the caller's goroutine modifies it.
 type prefixWatch struct {
 	c      *Client
 	prefix []byte
 	opts   PrefixOptions
 	fn     func(key []byte, r node.Result) error
 	ring   node.ClusterID
-	spare  int // processes that may be unheard: each write is on one more
+	spare  int // how many servers may be down while every acknowledged write is still on a streaming server
 	start  time.Time
 	report OpError
 
 	members   members
-	entering  bool
-	entered   chan node.Hello // of the next process after all were lost; zero if there is none
-	uncovered int             // checks in a row that found too few processes telling
-	backlog   []node.Entry    // heard, not looked at yet
+	entering  bool            // the watch has lost all streams, and is looking for a server
+	entered   chan node.Hello // the server that was found; zero if none responded
+	uncovered int             // consecutive checks that found too few servers streaming
+	backlog   []node.Entry    // versions that servers have reported, and that have not been examined yet
 	reading   map[string]*prefixRead
 	found     chan prefixResult
 	delivered *deliveredVersions
 	phase     prefixPhase
-	early     int // keys that are being read still of what was there at first
+	early     int // reads in flight that began during the initial listing
 	tasks     sync.WaitGroup
 }
 
-// prefixPhase is how far a watch of a prefix is.
+// prefixPhase is the progress of a prefix watch through the initial values.
 type prefixPhase uint8
 
 const (
-	listing  prefixPhase = iota // not every process has told all that it has
-	settling                    // some of that is still being read
-	watching
+	listing  prefixPhase = iota // the servers are still listing their existing keys
+	settling                    // the lists are complete, but some of their keys are still being read
+	watching                    // all initial values have been handled
 )
 
-// prefixRead is a key that is being read.
+// prefixRead is a read in flight.
 type prefixRead struct {
-	early bool        // it was heard of during the listing
-	again *node.Entry // heard of since the read began
+	early bool        // the read began during the initial listing
+	again *node.Entry // the newest version reported since the read began, which the read may miss
 }
 
-// prefixResult is what a read has found.
+// prefixResult is the outcome of reading a key.
 type prefixResult struct {
 	key   string
-	began time.Duration // the read, since the watch
+	began time.Duration // when the read began, relative to the start of the watch
 	r     node.Result
 	err   error
 }
 
+// run is the watch's event loop.
 func (w *prefixWatch) run(ctx context.Context) error {
 	check := time.NewTicker(prefixCheck)
 	defer check.Stop()
 	for {
 		var stored chan memberEvent
-		if len(w.backlog) == 0 { // else the processes wait
+		if len(w.backlog) == 0 { // otherwise the streams block, which applies backpressure to the servers
 			stored = w.members.stored
 		}
 		var err error
@@ -176,7 +177,7 @@ func (w *prefixWatch) run(ctx context.Context) error {
 	}
 }
 
-// hear takes in what a process tells.
+// handleEvent processes a message or an error from a server's stream.
 func (w *prefixWatch) handleEvent(ctx context.Context, n memberEvent) error {
 	if n.err != nil {
 		w.report.attempt(n.addr)
@@ -197,7 +198,7 @@ func (w *prefixWatch) handleEvent(ctx context.Context, n memberEvent) error {
 	return nil
 }
 
-// drainBacklog reads the keys that were heard of, so many at a time.
+// drainBacklog starts reads for the keys in the backlog, until prefixReads reads are in flight.
 func (w *prefixWatch) drainBacklog(ctx context.Context) {
 	for len(w.backlog) > 0 && len(w.reading) < prefixReads {
 		e := w.backlog[0]
@@ -212,7 +213,8 @@ func (w *prefixWatch) drainBacklog(ctx context.Context) {
 	}
 }
 
-// look reads a key if it may have something that was not told.
+// readIfStale starts a read of a key if its state may differ from what the watch has delivered. A key has at most one
+// read in flight, which keeps its results in order.
 func (w *prefixWatch) readIfStale(ctx context.Context, e node.Entry) {
 	if now := w.reading[string(e.Key)]; now != nil {
 		if now.again == nil || e.Version.Newer(now.again.Version) {
@@ -237,7 +239,7 @@ func (w *prefixWatch) readIfStale(ctx context.Context, e node.Entry) {
 	})
 }
 
-// read reads a key, until that works or there is no hope.
+// read reads a key. It retries until the read succeeds, the error is permanent, or watchTimeout has passed.
 func (w *prefixWatch) read(ctx context.Context, key []byte, bare bool) prefixResult {
 	var tried failureTimer
 	tried.renew(time.Now())
@@ -262,7 +264,7 @@ func (w *prefixWatch) read(ctx context.Context, key []byte, bare bool) prefixRes
 	}
 }
 
-// tell tells what a read has found, if that is new.
+// deliver passes the result of a read to the caller's function, unless the watch has delivered that state before.
 func (w *prefixWatch) deliver(ctx context.Context, f prefixResult) error {
 	key, read := []byte(f.key), w.reading[f.key]
 	delete(w.reading, f.key)
@@ -298,7 +300,7 @@ func (w *prefixWatch) deliver(ctx context.Context, f prefixResult) error {
 	return nil
 }
 
-// advance goes from listing to watching, when all that the keys had at first has been looked at.
+// advance moves to the next phase once the initial keys have been listed, and again once they have been read.
 func (w *prefixWatch) advance() {
 	maybeIsolated := len(w.members.byAddr) == 1 && w.members.greeting > 0
 	if w.phase == listing && len(w.backlog) == 0 && !maybeIsolated && w.members.listed(w.spare) {
@@ -313,8 +315,11 @@ func (w *prefixWatch) advance() {
 	}
 }
 
-// check gives up when too few processes have told for too long, and enters the ring anew when none does. It goes by its
-// own calls, not by the time: while the program was stopped, or fn did not return, nobody could be heard.
+// check fails the watch if too few servers have been streaming for watchTimeout. If no server is streaming, it looks
+// for a new one.
+//
+// It counts its own calls instead of measuring time. While the program is suspended or fn blocks, the watch cannot
+// receive anything, and that time must not count against the servers.
 func (w *prefixWatch) check(ctx context.Context) error {
 	up, down, why := w.members.counts()
 	w.uncovered++
@@ -327,12 +332,13 @@ func (w *prefixWatch) check(ctx context.Context) error {
 		w.entering = true
 		mute := slices.Collect(maps.Keys(w.members.byAddr))
 		w.tasks.Go(func() {
-			h, _ := w.c.enter(ctx) // if nobody is there, another time
+			h, _ := w.c.enter(ctx) // if no server responds, a later check tries again
 			for _, s := range w.c.servers.some(maxGreeted) {
 				if !slices.Contains(mute, h.Addr) {
 					break
 				}
-				// Who answers first may answer first every time.
+				// The same server may always respond first, so ask the others until one is found whose stream has not
+				// failed.
 				if other, err := w.c.askHello(ctx, s.addr); err == nil {
 					h = other
 				}

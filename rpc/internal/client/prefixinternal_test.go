@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// What a watch of a prefix has told makes a key worth reading or not; only so many keys are remembered, those told
-// last.
+// The delivered versions determine whether a key must be read again. Only the most recently delivered keys are
+// remembered.
 func TestDeliveredVersions(t *testing.T) {
 	v := func(n uint64) node.Version { return node.Version{Time: n, Origin: 1} }
 	const later = time.Minute
@@ -32,7 +32,7 @@ func TestDeliveredVersions(t *testing.T) {
 		{1, node.Version{}, 2 * later, false}, // a value that was replaced by one that does not expire
 		{2, v(5), later - 1, false},
 		{2, node.Version{}, later, true},
-		{2, v(5), later, true}, // it may have expired while the process was not heard
+		{2, v(5), later, true}, // it may have expired while the server's stream was down
 		{3, v(1), 0, true},
 		{3, node.Version{}, 0, true},
 	} {
@@ -55,8 +55,8 @@ func TestDeliveredVersions(t *testing.T) {
 	}
 }
 
-// A watch of a prefix gives up when nobody tells, or as many processes do not as may have a write for themselves, for
-// half a minute; and one of which nobody speaks any more it forgets.
+// A prefix watch fails after 30 seconds in which no server streams, or so many are down that it could miss a write. It
+// drops a failed server that no other server names.
 func TestPrefixMembers(t *testing.T) {
 	c, err := NewClient(DefaultClientConfig("127.0.0.1:1"))
 	if err != nil {
@@ -73,7 +73,7 @@ func TestPrefixMembers(t *testing.T) {
 	}{
 		{1, 0, 2 * patience, false},
 		{2, 1, 2 * patience, false},
-		{2, 2, 1, false}, // it was stopped for an hour, and finds that connections have broken
+		{2, 2, 1, false}, // the program was suspended for an hour, and its connections have broken
 		{2, 2, patience, false},
 		{2, 2, patience + 1, true},
 		{0, 1, 1, false},
@@ -131,8 +131,8 @@ func TestPrefixMembers(t *testing.T) {
 	}
 }
 
-// While who watches is slow to take what has changed, a watch of a prefix hears all the same that processes are back:
-// else it would give up for their absence.
+// A prefix watch notices that servers have recovered even while its caller is slow to consume changes. Otherwise it
+// would fail because they still seem to be down.
 func TestPrefixMembersWhileKeysWait(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		c, err := NewClient(DefaultClientConfig("127.0.0.1:1"))
@@ -141,7 +141,7 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 		}
 		defer c.Close()
 		w := &prefixWatch{c: c, spare: 1, start: time.Now(), backlog: []node.Entry{{Key: []byte("waits")}}, reading: make(map[string]*prefixRead)}
-		for i := range prefixReads { // none of which ends
+		for i := range prefixReads { // these reads never finish
 			w.reading[fmt.Sprint(i)] = &prefixRead{}
 		}
 		w.members = members{c: c, byAddr: make(map[string]*memberStream), status: make(chan memberEvent), stored: make(chan memberEvent)}
@@ -155,7 +155,7 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 		time.Sleep(watchTimeout / 2)
 		for _, addr := range []string{"b", "c"} {
 			go w.members.publish(ctx, memberEvent{addr: addr, stored: node.Stored{Around: []string{"a", "b", "c"}}})
-			go w.members.publish(ctx, memberEvent{addr: addr, stored: node.Stored{Listed: true}}) // this waits
+			go w.members.publish(ctx, memberEvent{addr: addr, stored: node.Stored{Listed: true}}) // this blocks
 		}
 		time.Sleep(2 * watchTimeout)
 		cancel()
@@ -168,8 +168,7 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 	})
 }
 
-// What is attempted in vain is given up after half a minute, in which a stop of the program counts no more than an
-// attempt.
+// Failing attempts are abandoned after 30 seconds. A suspension of the program counts as at most one attempt.
 func TestFailureTimer(t *testing.T) {
 	now := time.Now()
 	var v failureTimer

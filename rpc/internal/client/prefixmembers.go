@@ -16,35 +16,37 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// members are the processes of the ring, each of which tells what it has stored. The first one is found by entering the
-// ring; they name each other: a newcomer is named by those next to it as soon as they know of it, and one that died by
-// nobody any more.
+// members tracks the servers of the ring for a prefix watch. Each server streams the versions that it stores.
+//
+// The watch starts with the servers that respond to a Hello, and finds the rest because each server names its
+// neighbors. A new server is followed as soon as a neighbor names it. A failed server is dropped once no server names
+// it.
 type members struct {
 	c      *Client
 	prefix []byte
 	byAddr map[string]*memberStream
-	status chan memberEvent // who tells and who does not, and whom they name
-	stored chan memberEvent // what they have stored, which waits until it is wanted
+	status chan memberEvent // stream failures, and messages without entries
+	stored chan memberEvent // messages with entries or the end of a listing; read only while the backlog is empty
 
 	greeting int         // servers that have yet to respond to greet
 	greeted  chan string // their addresses; empty for a server that has failed to respond
 }
 
-// memberStream is what one process tells.
+// memberStream is the state of one server's stream.
 type memberStream struct {
 	stop   context.CancelFunc
-	up     bool     // it tells at present
-	listed bool     // it has told all that it has once
-	failed error    // why it does not tell
-	around []string // whom it named last
+	up     bool     // the stream is working
+	listed bool     // the server has finished listing its existing keys
+	failed error    // why the stream has failed, or nil
+	around []string // the neighbors that the server named last
 }
 
-// memberEvent is what has come from a process.
+// memberEvent is a message or an error from a server's stream.
 type memberEvent struct {
 	addr    string
 	stored  node.Stored
-	cluster node.ClusterID // zero: it does not say
-	err     error          // it does not tell any more
+	cluster node.ClusterID // zero if the message does not name the ring
+	err     error          // why the stream has ended, or nil
 }
 
 // greet contacts the other servers that the client knows, so that the watch follows those that respond. The first
@@ -61,7 +63,7 @@ func (m *members) greet(ctx context.Context, spawn func(func())) {
 	}
 }
 
-// follow begins to listen to a process until ctx ends or nobody names it any more. spawn runs a task.
+// follow keeps a stream to the server at addr open until ctx ends or prune drops the server. spawn starts a goroutine.
 func (m *members) follow(ctx context.Context, addr string, spawn func(func())) {
 	if m.byAddr[addr] != nil {
 		return
@@ -81,8 +83,8 @@ func (m *members) follow(ctx context.Context, addr string, spawn func(func())) {
 	})
 }
 
-// receive opens the stream of a process and passes on what comes, until it breaks. It waits while nobody takes what is
-// stored, and so does the process then.
+// receive opens a server's stream and publishes its messages until it breaks. It blocks while the watch has a backlog,
+// and flow control then blocks the server too.
 func (m *members) receive(ctx context.Context, addr string, conn *grpc.ClientConn) error {
 	var to peer.Peer
 	failed := func(err error) error { return wire.ErrorFromStatus(ctx, addr, err, to.Addr != nil) }
@@ -116,11 +118,11 @@ func (m *members) publish(ctx context.Context, n memberEvent) {
 	}
 }
 
-// note takes down what has come of a process itself, and returns those who are named for the first time.
+// note updates the state of a server's stream from an event. It returns the neighbors that are not being followed yet.
 func (m *members) note(n memberEvent) (named []string) {
 	s := m.byAddr[n.addr]
 	if s == nil {
-		return nil // it was given up
+		return nil // the server has been pruned
 	}
 	switch {
 	case n.err != nil:
@@ -138,7 +140,8 @@ func (m *members) note(n memberEvent) (named []string) {
 	return nil
 }
 
-// prune gives up those who do not tell and whom nobody names who does. If nobody tells, it gives up nobody.
+// prune drops the servers whose streams have failed and that no streaming server names as a neighbor. If no server is
+// streaming, prune keeps all of them, because the client itself may be disconnected.
 func (m *members) prune() {
 	named, up := make(map[string]bool), 0
 	for _, s := range m.byAddr {
@@ -157,7 +160,7 @@ func (m *members) prune() {
 	}
 }
 
-// counts returns how many processes tell, how many do not, and why one of these does not.
+// counts returns how many streams are working and how many are not, and the error of one that has failed.
 func (m *members) counts() (up, down int, why error) {
 	for _, addr := range slices.Sorted(maps.Keys(m.byAddr)) {
 		s := m.byAddr[addr]
@@ -174,8 +177,8 @@ func (m *members) counts() (up, down int, why error) {
 	return up, down, why
 }
 
-// listed reports whether all processes that can be reached have told all that they have once, and those that cannot be
-// reached are so few that every write by quorum is among that.
+// listed reports whether the initial listing is complete. Every reachable server must have listed its keys. The
+// unreachable servers must be so few that each quorum write is on a server that has listed.
 func (m *members) listed(spare int) bool {
 	listed, failed := 0, 0
 	for _, s := range m.byAddr {
@@ -191,7 +194,7 @@ func (m *members) listed(spare int) bool {
 	return listed > 0 && failed <= min(spare, len(m.byAddr)/2)
 }
 
-// full is the error when there are more processes than the client knows at a time, nil if there are not.
+// full returns an error if the ring has more servers than ClientConfig.MaxServers.
 func (m *members) full() error {
 	if n, limit := len(m.byAddr), m.c.cfg.MaxServers; n > limit {
 		return errlike.New(node.ErrInvalid, "the ring has at least %d servers, but the client's MaxServers is %d", n, limit)

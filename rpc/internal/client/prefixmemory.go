@@ -26,7 +26,7 @@ func newDeliveredVersions(keys int) *deliveredVersions {
 	return &deliveredVersions{max: max(keys/2, 1), young: make(map[ring.ID]deliveredVersion)}
 }
 
-// get returns what was told of a key; ok is false if that is not known.
+// get returns the last delivered version of a key. ok is false if none is remembered.
 func (m *deliveredVersions) get(id ring.ID) (t deliveredVersion, ok bool) {
 	if t, ok = m.young[id]; !ok {
 		t, ok = m.old[id]
@@ -41,8 +41,9 @@ func (m *deliveredVersions) put(id ring.ID, t deliveredVersion) {
 	m.young[id] = t
 }
 
-// stale reports whether a key may have something else than what was told of it, if a process has stored a version of
-// it; the zero version, if its value is gone there because it has expired.
+// stale reports whether a key must be read again, given that a server has reported the version stored. That is the case
+// if no delivered version is remembered, if stored is newer, or if the delivered value is due to expire. A server
+// reports the zero version when it has removed an expired value.
 func (m *deliveredVersions) stale(id ring.ID, stored node.Version, now time.Duration) bool {
 	t, ok := m.get(id)
 	dueToExpire := t.expiresAt != 0 && !t.expired && now >= t.expiresAt

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// probeInterval is the pause between the probes of a server that the client watches keys at.
-// Together with the time that the local server needs to declare a peer down, it stays below a second.
+// probeInterval is the pause between the probes of a server on which the client has watches. Together with the time
+// that the local server needs to declare a peer down, it stays below a second.
 const probeInterval = 400 * time.Millisecond
 
-// prober detects that a server hangs while the client waits for its watch streams, which are silent in either case.
-// gRPC's keepalive would need 14 s, several times as long as a failover. All watches at a server share one probe.
+// prober detects a server that hangs while the client waits on its watch streams. An idle stream is silent too, so the
+// streams cannot show that. gRPC's keepalive would need 14 seconds, several times as long as a failover. All watches on
+// a server share one probe.
 //
 // Only a client inside a server probes, for its blocked Redis commands. A server can have thousands of other clients,
 // and each would cost it a connection and several requests per second.

@@ -13,19 +13,20 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// remedy is what can be done about an operation whose attempt failed.
+// remedy is how the client should react to a failed attempt.
 type remedy uint8
 
 const (
-	giveUp        remedy = iota // the same will not work, ever
-	tryLater                    // the same may work, but not within the patience of a single operation
-	tryAgain                    // it may work after a back-off, at the same server or another
-	tryElsewhere                // it may work at another server
-	tryHint                     // the server knows who is the owner
-	tryWithQuorum               // it may work when one of those is back who keep the key
+	giveUp        remedy = iota // the error is permanent
+	tryLater                    // a retry may succeed, but not within the timeout of one operation
+	tryAgain                    // retry after a backoff, at any server
+	tryElsewhere                // retry at another server
+	tryHint                     // the server is not the owner, and may have named the owner
+	tryWithQuorum               // the key is unavailable until one of its missing replicas returns
 )
 
-// diagnose says what a failed attempt means: whether it may have been applied, and what can be done.
+// diagnose classifies the error of a failed attempt. It returns whether the operation may have been applied, and how to
+// react.
 func diagnose(kind node.Kind, err error) (Outcome, remedy) {
 	outcome := NotApplied
 	if kind != node.OpGet && wire.MaybeApplied(err) && !nothingApplied(err) {
@@ -52,32 +53,34 @@ func diagnose(kind node.Kind, err error) (Outcome, remedy) {
 	return outcome, tryAgain
 }
 
-// nothingApplied reports whether err is the answer of a process that refused an operation before any of it was applied,
-// where the error table alone, which serves calls between nodes too, cannot tell: to a client, a process says
-// ErrUnknown as well if anything may have been applied (node.Process.Do).
+// nothingApplied reports whether err is a server's response that rejects an operation before any of it was applied.
+//
+// wire.MaybeApplied must be cautious about these errors, because it also serves RPCs between servers. A client knows
+// more: node.Process.Do adds ErrUnknown to any error after which the write may have been applied.
 func nothingApplied(err error) bool {
 	var remote *wire.RemoteError
 	return errors.As(err, &remote) && !errors.Is(err, node.ErrUnknown) &&
 		(errors.Is(err, node.ErrStoreFull) || errors.Is(err, node.ErrClockSkew) || errors.Is(err, node.ErrConsistency) || errors.Is(err, node.ErrUnreachable))
 }
 
-// repeatable reports whether an operation may be sent again once the outcome of an attempt is known: a read always, a
-// write if nothing was applied, or if its request id makes the owner recognize it.
+// repeatable reports whether an operation may be sent again after an attempt with the given outcome. A read may always
+// be retried. A write may be retried if it was not applied, or if it has a request ID by which the owner recognizes the
+// retry.
 func repeatable(op node.Op, outcome Outcome) bool {
 	return op.Kind == node.OpGet || outcome == NotApplied || op.Request != node.RequestID{}
 }
 
-// retryBudget is a token bucket for retries: one token a retry. It starts full, so that a client that makes a single
-// request can repeat it.
+// retryBudget is a token bucket in which each retry costs one token. It starts full, so that a client can retry even
+// its first request. All amounts are in thousandths of a token.
 type retryBudget struct {
-	earned atomic.Int64 // thousandths of a token from requests since the last take; kept apart so that no request takes the mutex
-	ratio  int64        // thousandths that a request earns
-	floor  float64      // thousandths that a second earns
-	burst  int64        // thousandths that can be saved up
+	earned atomic.Int64 // earned by requests since the last take; atomic, so that requests need no lock
+	ratio  int64        // earned per request
+	floor  float64      // earned per second
+	burst  int64        // capacity of the bucket
 
 	mu     sync.Mutex
-	tokens int64     // thousandths
-	last   time.Time // when a second's share was paid
+	tokens int64     // current balance
+	last   time.Time // when floor was last credited
 }
 
 func newRetryBudget(cfg ClientConfig, now time.Time) *retryBudget {
@@ -87,14 +90,14 @@ func newRetryBudget(cfg ClientConfig, now time.Time) *retryBudget {
 	}
 }
 
-// request counts a new request, which earns its share of a retry.
+// request credits the budget for a new request.
 func (b *retryBudget) request() {
 	if b.earned.Load() < b.burst {
 		b.earned.Add(b.ratio)
 	}
 }
 
-// take pays for a retry; it reports false if the budget is used up.
+// take spends one token on a retry. It reports false if the budget is exhausted.
 func (b *retryBudget) take(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,8 +114,8 @@ func (b *retryBudget) take(now time.Time) bool {
 	return true
 }
 
-// backoff returns a random wait before retry number n (from 0): "full jitter", uniform between nothing and a bound that
-// doubles, which spreads clients that failed at the same moment best.
+// backoff returns a random delay before retry number n, counted from 0. It uses "full jitter": the delay is uniform
+// between zero and a bound that doubles from lo up to hi. That spreads out clients that failed at the same moment.
 func backoff(lo, hi time.Duration, n int) time.Duration {
 	bound := hi
 	if n < 32 && lo<<n < hi && lo<<n > 0 {
@@ -121,7 +124,7 @@ func backoff(lo, hi time.Duration, n int) time.Duration {
 	return time.Duration(random.Int64N(int64(bound))) + 1
 }
 
-// Pause waits for d, or returns why ctx ended before.
+// Pause waits for d. If ctx ends first, Pause returns its cause.
 func Pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

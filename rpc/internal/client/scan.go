@@ -84,7 +84,7 @@ func (c *Client) Scan(
 	return s.run(ctx)
 }
 
-// scan is a scan under way.
+// scan is the state of one Scan call.
 type scan struct {
 	c         *Client
 	arc       ring.Arc
@@ -97,10 +97,10 @@ type scan struct {
 	sparse bool    // the next request asks the replicas to omit tombstones
 	dense  int     // how many more requests must not be sparse
 	page   int     // how many keys the next request lists
-	pos    ring.ID // everything up to here is done; with after set, up to that key, whose place is the next one
-	after  []byte
+	pos    ring.ID // all keys up to this position are done
+	after  []byte  // the last key that is done, if a key range is partly done; its position is pos.Next()
 	done   bool
-	owner  ring.View // of the next place; unset if it has to be looked up
+	owner  ring.View // the owner of pos.Next(); zero if it must be looked up
 }
 
 func (s *scan) run(ctx context.Context) error {
@@ -121,7 +121,7 @@ func (s *scan) run(ctx context.Context) error {
 		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), time.Since(moved) > s.opts.Patience:
 			return s.failed(err)
 		}
-		// The ring is changing, or somebody died. Look again from here.
+		// The ring is changing, or a server has failed. Look up the owner again, and resume at the cursor.
 		s.owner = ring.View{}
 		if stop := s.c.backOff(ctx, retries); stop != nil {
 			return s.failed(err)
@@ -131,12 +131,12 @@ func (s *scan) run(ctx context.Context) error {
 	return nil
 }
 
-// scanStopped carries the error of the caller's function out.
+// scanStopped wraps an error from one of the caller's functions, so that run does not retry it.
 type scanStopped struct{ err error }
 
 func (e *scanStopped) Error() string { return e.err.Error() }
 
-// step takes one page further.
+// step lists and delivers one page of keys.
 func (s *scan) step(ctx context.Context) error {
 	if s.owner.Self.IsZero() {
 		trace, err := s.c.Lookup(ctx, s.pos.Next(), nil)
@@ -151,7 +151,7 @@ func (s *scan) step(ctx context.Context) error {
 		return err
 	}
 	if slices.ContainsFunc(pages, func(l keyPage) bool { return l.omitted != pages[0].omitted }) && s.sparse {
-		s.sparse, s.dense = false, densePages // a tombstone may be omitted only if all of the majority have it
+		s.sparse, s.dense = false, densePages // a tombstone may be omitted only if the whole quorum has it
 		return nil
 	}
 	keys, through, complete := s.merge(pages)
@@ -196,7 +196,8 @@ func (s *scan) resize(keys []listed, omitted bool) {
 	}
 }
 
-// piece is the part of the scan's arc from the position to the end of the owner's arc.
+// piece returns the key range from the current position to the end of the owner's range, or to the end of the scan if
+// that comes first.
 func (s *scan) piece() ring.Arc {
 	through := s.owner.Self.ID
 	scanEndsFirst := s.offset(s.arc.Through).Less(s.offset(through))
@@ -210,7 +211,7 @@ func (s *scan) piece() ring.Arc {
 // offset returns the distance of an ID from the start of the scan.
 func (s *scan) offset(id ring.ID) ring.ID { return ring.Distance(s.arc.After.Next(), id) }
 
-// progress is the part of the arc that is done.
+// progress returns the fraction of the key range that is done.
 func (s *scan) progress() float64 {
 	if s.done {
 		return 1
@@ -221,8 +222,9 @@ func (s *scan) progress() float64 {
 	return ring.Arc{After: s.arc.After, Through: s.pos}.Share() / s.arc.Share()
 }
 
-// list returns the keys after the cursor from a majority of the replicas at the start of piece, all under one ballot.
-// It asks the replicas that the ring suggests, and any others that these name.
+// list returns a page of the keys after the cursor from each of a quorum of replicas, all under the same ballot. It
+// first asks the servers that the ring suggests as replicas for the start of piece. It also asks any other members of
+// the replica sets that their responses name.
 func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -243,7 +245,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: s.after}, s.page, s.sparse)
 			select {
 			case answers <- answer{l, err}:
-			case <-ctx.Done(): // the others were enough
+			case <-ctx.Done(): // the other replicas already form a quorum
 			}
 		})
 	}
@@ -275,7 +277,8 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 }
 
 // sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that
-// ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil.
+// ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil. Listings from different
+// ballots need not overlap with the quorum of a write, so they could miss a key.
 func sameBallot(responses []keyPage) (same []keyPage) {
 	last := responses[len(responses)-1].Deed
 	owned := false
@@ -291,7 +294,7 @@ func sameBallot(responses []keyPage) (same []keyPage) {
 	return same
 }
 
-// listed is a key and its place on the ring.
+// listed is a key in the merged listings.
 type listed struct {
 	id  ring.ID
 	key []byte
@@ -309,7 +312,7 @@ func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete 
 	through = pages[0].Deed.Arc.Through
 	union := make([]listed, 0, len(pages[0].Entries))
 	index := make(map[string]int, cap(union))
-	var horizon *listed // the first of the places where a page that is not its member's last ends
+	var horizon *listed // the earliest last key of a truncated page; beyond it, the union may lack keys
 	for _, page := range pages {
 		if end := page.Deed.Arc.Through; s.offset(end).Less(s.offset(through)) {
 			through = end
@@ -345,12 +348,13 @@ func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete 
 	return union, through, horizon == nil
 }
 
-// compare orders keys as a scan meets them: by place, and among those on one place as a store does.
+// compare orders keys as a scan visits them: by ring position, and then bytewise as the store does.
 func (s *scan) compare(a, b listed) int {
 	return cmp.Or(s.offset(a.id).Compare(s.offset(b.id)), bytes.Compare(a.key, b.key))
 }
 
-// deliver reads the values of the keys, several at once, and hands them over in order. The cursor moves with every key.
+// deliver reads the values of the keys concurrently, and passes them to the caller's function in order. It advances the
+// cursor after each key, so a retry repeats none.
 func (s *scan) deliver(ctx context.Context, keys []listed) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup

@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// maxWatches bounds the watches of a client. A watch of a key takes one stream, a watch of a prefix one to every
-	// process.
+	// maxWatches limits the open watches of a client. A key watch uses one stream, and a prefix watch uses one stream
+	// per server.
 	maxWatches = 10_000
-	// streamsPerConn is how many streams every HTTP/2 server and proxy should allow on a connection (RFC 9113, 6.5.2). One
-	// too many would wait in silence for another to end.
+	// streamsPerConn is the number of concurrent streams that every HTTP/2 server and proxy should allow on a
+	// connection (RFC 9113, section 6.5.2). A stream beyond the peer's limit would block without an error until another
+	// one ends.
 	streamsPerConn = 100
 )
 
 var errManyWatches = fmt.Errorf("%w: this client already has %d open watches", node.ErrTooManyWatches, maxWatches)
 
-// streamConns carries the watches at one process on connections of their own, as many as it takes, so that they take no
-// room from calls.
+// streamConns holds the connections for the watches on one server, and opens as many as necessary. They are separate
+// from the server's link, so that watches cannot use up the streams that RPCs need.
 type streamConns struct {
-	dial  func() (*grpc.ClientConn, error) // returns at once: the first stream connects
+	dial  func() (*grpc.ClientConn, error) // does not block, because the first stream connects
 	mu    sync.Mutex
 	conns []*streamConn
 }
@@ -51,7 +52,7 @@ func (s *streamConns) take() (*streamConn, error) {
 	return s.conns[i], nil
 }
 
-// release ends the use of a connection by one stream, and closes it after the last one.
+// release returns a stream's slot on a connection, and closes the connection if it has no streams left.
 func (s *streamConns) release(c *streamConn) {
 	s.mu.Lock()
 	c.streams--
@@ -61,6 +62,6 @@ func (s *streamConns) release(c *streamConn) {
 	}
 	s.mu.Unlock()
 	if unused {
-		_ = c.Close() // its only error is that it was closed before
+		_ = c.Close() // it fails only if the connection is closed already
 	}
 }

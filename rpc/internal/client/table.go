@@ -8,14 +8,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ownedArc is one thing that the client learned: a node and what it owned when it said so.
+// ownedArc is a cache entry: a virtual node and the key range that it owned when it last responded.
 type ownedArc struct {
 	owner ring.Ref
 	arc   ring.Arc
 }
 
-// arcTable is what the client knows about who owns what: arcs that do not overlap, sorted by their ends. Lookups read a
-// snapshot without a lock; changes, which are rare once the ring is known, copy it.
+// arcTable caches the owners of key ranges. Its ranges do not overlap, and are sorted by their ends. Lookups read a
+// snapshot without a lock. Updates copy the snapshot, which is affordable because they are rare once the ring is known.
 type arcTable struct {
 	max  int
 	snap atomic.Pointer[[]*ownedArc]
@@ -28,13 +28,14 @@ func newArcTable(max int) *arcTable {
 	return t
 }
 
-// lookup returns the arc that holds id, or nil.
+// lookup returns the entry whose key range contains id, or nil.
 func (t *arcTable) lookup(id ring.ID) *ownedArc {
 	arcs := *t.snap.Load()
 	if len(arcs) == 0 {
 		return nil
 	}
-	// The arc that holds id is the one that ends next at or behind it; past the last end, that is the one that ends first.
+	// Only the first range that ends at or after id can contain id. After the last range, the search wraps around to
+	// the first.
 	i, _ := slices.BinarySearchFunc(arcs, id, func(a *ownedArc, id ring.ID) int { return a.arc.Through.Compare(id) })
 	if a := arcs[i%len(arcs)]; a.arc.Contains(id) {
 		return a
@@ -42,7 +43,8 @@ func (t *arcTable) lookup(id ring.ID) *ownedArc {
 	return nil
 }
 
-// learn remembers an owner and its arc in place of everything that overlaps. A full table forgets a random arc for it.
+// learn caches the owner of a key range, and drops all entries that overlap the range. A full table evicts a random
+// entry.
 func (t *arcTable) learn(owner ring.Ref, arc ring.Arc) {
 	learned := &ownedArc{owner: owner, arc: arc}
 	known := func() bool {
@@ -55,12 +57,12 @@ func (t *arcTable) learn(owner ring.Ref, arc ring.Arc) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known() {
-		return // another goroutine was faster
+		return // another goroutine has added the entry meanwhile
 	}
 	old := *t.snap.Load()
 	arcs := make([]*ownedArc, 0, len(old)+1)
 	for _, a := range old {
-		// Two arcs overlap exactly if one of them holds the end of the other.
+		// Two ranges overlap if and only if one of them contains the end of the other.
 		if !a.arc.Contains(arc.Through) && !arc.Contains(a.arc.Through) {
 			arcs = append(arcs, a)
 		}
@@ -79,7 +81,7 @@ func (t *arcTable) forget(wrong *ownedArc) {
 	t.remove(func(a *ownedArc) bool { return a == wrong })
 }
 
-// forgetServer removes all arcs of a process that cannot be reached.
+// forgetServer removes all entries of an unreachable server.
 func (t *arcTable) forgetServer(addr string) {
 	t.remove(func(a *ownedArc) bool { return a.owner.Addr == addr })
 }

@@ -54,15 +54,15 @@ func (c *Client) Lookup(ctx context.Context, id ring.ID, visit func(Hop)) (Trace
 	return w.trace, nil
 }
 
-// walker is one lookup under way.
+// walker is the state of one Lookup call.
 type walker struct {
 	c          *Client
 	visit      func(Hop)
 	start      time.Time
 	trace      Trace
-	avoid      []ring.ID // nodes that did not answer
+	avoid      []ring.ID // virtual nodes that did not respond
 	candidates []lead    // stack of virtual nodes to ask for the next hop, with the best on top
-	tried      []string  // servers through which the ring was entered
+	tried      []string  // servers that have been used as starting points
 }
 
 // lead is a node that a lookup may ask, and how the lookup learned of it.
@@ -71,6 +71,8 @@ type lead struct {
 	via ring.Via
 }
 
+// run asks one candidate after another for the next hop, until a virtual node knows the successors of the target and
+// one of those responds.
 func (w *walker) run(ctx context.Context) (ring.View, error) {
 	for ctx.Err() == nil {
 		if len(w.trace.Hops) >= w.c.cfg.MaxHops {
@@ -87,7 +89,7 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 		nodes := w.leads(at, step)
 		switch {
 		case len(nodes) == 0:
-			// All that at knows was tried in vain: back to an alternative.
+			// All nodes in the response have already failed, so backtrack to the next candidate.
 		case !step.Covered:
 			slices.Reverse(nodes)
 			w.candidates = append(w.candidates, nodes...)
@@ -96,7 +98,8 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 			if ok {
 				return owner, nil
 			}
-			// None of the nodes answered. Told so, at may know others, or the way round.
+			// None of the nodes responded. Ask the same node again: with the longer avoid list, it may name other
+			// nodes.
 			w.candidates = append(w.candidates, at)
 		}
 	}
@@ -117,7 +120,8 @@ func (w *walker) leads(at lead, step ring.Step) (leads []lead) {
 	return leads
 }
 
-// next takes the best node to ask; with none left, the ring is entered again through another server.
+// next returns the best candidate. If none is left, it restarts the lookup at a server that has not been tried, from
+// that server's virtual node that most closely precedes the target.
 func (w *walker) next(ctx context.Context) (lead, bool) {
 	for len(w.candidates) > 0 {
 		at := w.candidates[len(w.candidates)-1]
@@ -154,8 +158,9 @@ func (w *walker) route(ctx context.Context, at lead) (ring.Step, error) {
 	return step, err
 }
 
-// settle asks the successors of the identifier, in order, which one owns it. A node that answers but has a predecessor
-// between the identifier and itself is not the owner yet if that one lives.
+// confirmOwner finds the owner among nodes, which are the successors of the target in ring order. It takes the first
+// node that responds. If that node's predecessor is between the target and the node, the successor list was stale, and
+// confirmOwner follows predecessors for as long as they respond.
 func (w *walker) confirmOwner(ctx context.Context, nodes []lead) (ring.View, bool) {
 	for _, n := range nodes {
 		view, err := w.neighbors(ctx, n)
@@ -197,7 +202,7 @@ func (w *walker) hop(h Hop) {
 
 func (w *walker) avoided(n ring.Ref) bool { return slices.Contains(w.avoid, n.ID) }
 
-// deadEnd says that there is nobody left to ask, and why the last one did not help.
+// deadEnd returns the error for a lookup that has no candidates left. It wraps the error of the last failed hop.
 func (w *walker) deadEnd() error {
 	for _, h := range slices.Backward(w.trace.Hops) {
 		if h.Err != nil {
@@ -224,8 +229,8 @@ type Member struct {
 }
 
 const (
-	ringWalkers    = 16      // calls that a walk round the ring has under way at once
-	maxRingMembers = 1 << 20 // nodes after which it gives up
+	ringWalkers    = 16      // concurrent RPCs of Client.Ring
+	maxRingMembers = 1 << 20 // Client.Ring gives up after this many virtual nodes
 )
 
 // Ring lists the virtual nodes of the ring, sorted clockwise from the lowest ID. It reads the neighbors of one node,
@@ -286,8 +291,8 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 	return sortMembers(members), nil
 }
 
-// sortMembers sorts clockwise from 0. A node that came back under another address is still named by its old one here
-// and there: where it answered at one, the others are left out.
+// sortMembers sorts members by ID, and removes stale duplicates. After a virtual node has restarted at a new address,
+// some neighbors still list the old one. If the node responded at one address, the addresses that failed are dropped.
 func sortMembers(members []Member) []Member {
 	slices.SortFunc(members, func(a, b Member) int {
 		return cmp.Or(a.Node.ID.Compare(b.Node.ID), cmp.Compare(failed(a), failed(b)), cmp.Compare(a.Node.Addr, b.Node.Addr))
@@ -297,6 +302,7 @@ func sortMembers(members []Member) []Member {
 	})
 }
 
+// failed returns a sort key that puts the members that responded first.
 func failed(m Member) int {
 	if m.Err != nil {
 		return 1

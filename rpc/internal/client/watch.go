@@ -18,11 +18,11 @@ const (
 	// watchTimeout is how long a watch may fail to reach an owner before the client gives up. It is much longer than a
 	// failover takes.
 	watchTimeout = 30 * time.Second
-	// watchProof is how long a process that tells nothing has to be at it, to be taken for one that watches: one that
-	// refuses, or cannot read the key, says so sooner.
+	// watchEstablished is how long a silent stream must have been open to count as a working watch. A server that
+	// rejects the watch or cannot read the key ends the stream sooner.
 	watchEstablished = 5 * time.Second
-	// watchTurn is how long an attempt may take, and the wait before the next one. More time than that has passed only if
-	// the program itself stood still, as after Ctrl-Z.
+	// maxWatchAttempt is the longest that one attempt and its backoff can take. If more time has passed, the program
+	// was suspended, as by Ctrl-Z.
 	maxWatchAttempt = 10 * time.Second
 )
 
@@ -30,13 +30,13 @@ const (
 // does not count: on resuming it finds every deadline expired and every connection broken, and must retry.
 type failureTimer struct {
 	spent time.Duration
-	last  time.Time // when it was asked last
+	last  time.Time // the time of the last call to renew or over
 }
 
-// renew begins anew: it has worked.
+// renew resets the timer after a success.
 func (t *failureTimer) renew(now time.Time) { *t = failureTimer{last: now} }
 
-// over adds the time since the last call, of which no more than an attempt counts, and reports whether it is enough.
+// over adds the time since the last call, up to maxWatchAttempt, and reports whether the total exceeds watchTimeout.
 func (t *failureTimer) over(now time.Time) bool {
 	t.spent += min(now.Sub(t.last), maxWatchAttempt)
 	t.last = now
@@ -107,15 +107,15 @@ func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn f
 	}
 }
 
-// watcher is a Watch under way.
+// watcher is the state of one Watch call.
 type watcher struct {
 	c         *Client
 	key       []byte
-	after     node.Version // told last
-	expired   bool         // and that it has expired
-	gone      bool         // and that there is no value
+	after     node.Version // the last version that was delivered
+	expired   bool         // the last result delivered was an expiry
+	gone      bool         // the last result delivered had no value
 	fn        func(node.Result) error
-	stopped   error     // by fn
+	stopped   error     // the error that fn has returned, if any
 	lastAlive time.Time // when a stream was last known to be working
 	report    OpError
 }
@@ -150,8 +150,8 @@ func (w *watcher) follow(ctx context.Context) error {
 	return err
 }
 
-// listen makes a call to the process at addr that has no deadline but ends with the client, and keeps book of whether
-// the process works.
+// listen runs a streaming call against the server at addr, on a connection for watches. The call has no deadline, but
+// ends when the client is closed. listen records whether the server responded.
 func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	s, err := c.servers.acquire(addr)
 	if err != nil {
@@ -171,7 +171,7 @@ func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.
 	return err
 }
 
-// receive opens the stream and hands over what comes.
+// receive opens a watch stream, and passes each new result to fn until the stream ends or fn fails.
 func (w *watcher) receive(ctx context.Context, addr string, conn *grpc.ClientConn) error {
 	var to peer.Peer
 	failed := func(err error) error { return wire.ErrorFromStatus(ctx, addr, err, to.Addr != nil) }

@@ -4,5 +4,10 @@
 //
 // A connection starts like any other to the server's port, with a TLS handshake if the ring is encrypted. An HTTP/1.1
 // request then names the method, carries the metadata and asks for an Upgrade. The package does not interpret the
-// messages. Start reading at [Stream].
+// messages.
+//
+// A stream has no flow control beyond that of TCP. A server that stops reading on purpose must call [Hold], or the
+// caller would take the silent connection for dead.
+//
+// Start reading at [Stream] in stream.go. open.go has the Upgrade handshake, and heartbeat.go implements Hold.
 package frames

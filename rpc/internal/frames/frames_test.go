@@ -32,10 +32,10 @@ import (
 const (
 	method  = "/chord.v1.Test/Batch"
 	longest = 8 << 20
-	buffer  = 16 << 10 // in which a stream reads
+	buffer  = 16 << 10 // the size of a stream's read buffer
 )
 
-// traffic is what the streams of a test have counted.
+// traffic records the counts of a test's streams.
 type traffic struct{ open, sent, received atomic.Int64 }
 
 func (t *traffic) Opened()            { t.open.Add(1) }
@@ -43,7 +43,7 @@ func (t *traffic) Closed()            { t.open.Add(-1) }
 func (t *traffic) Sent(bytes int)     { t.sent.Add(int64(bytes)) }
 func (t *traffic) Received(bytes int) { t.received.Add(int64(bytes)) }
 
-// message returns one that takes so many bytes, or the next fewer that there can be.
+// message returns the largest message whose encoded size does not exceed size.
 func message(size int) *wrapperspb.BytesValue {
 	m := wrapperspb.Bytes(bytes.Repeat([]byte{byte(size), byte(size >> 8), 'x'}, size/3+1)[:size])
 	for proto.Size(m) > size {
@@ -52,7 +52,7 @@ func message(size int) *wrapperspb.BytesValue {
 	return m
 }
 
-// connect returns both ends of a stream. Its connection has no buffer: who sends waits until the other end reads.
+// connect returns both ends of a stream. Its connection is unbuffered, so a send blocks until the other end reads.
 func connect(t *testing.T, count *traffic) (client, server *frames.Stream) {
 	t.Helper()
 	here, there := net.Pipe()
@@ -69,7 +69,7 @@ func connect(t *testing.T, count *traffic) (client, server *frames.Stream) {
 	return client, server
 }
 
-// played is a connection on which the other end has said all that it says.
+// played is a connection that replays recorded input.
 type played struct {
 	said *bytes.Reader
 	sent bytes.Buffer
@@ -86,10 +86,10 @@ func (p *played) SetDeadline(time.Time) error      { return nil }
 func (p *played) SetReadDeadline(time.Time) error  { return nil }
 func (p *played) SetWriteDeadline(time.Time) error { return nil }
 
-// accepted is how a server takes a stream.
+// accepted is a server's response to a successful Upgrade.
 const accepted = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: chord-stream\r\n\r\n"
 
-// conversation returns what the two ends of a stream say that has a message each way and then ends.
+// conversation returns the bytes that each end sends on a stream with one message in each direction.
 func conversation(t testing.TB, size int) (asked, answered []byte) {
 	t.Helper()
 	here := play([]byte(accepted))
@@ -175,7 +175,7 @@ func TestBothSendFirst(t *testing.T) {
 				}
 			}()
 		}
-		synctest.Wait() // both are in the middle of it
+		synctest.Wait() // both ends are blocked in a send
 		for size := range 5 {
 			for _, receive := range []func(any) error{server.RecvMsg, client.RecvMsg} {
 				var got wrapperspb.BytesValue
@@ -187,7 +187,7 @@ func TestBothSendFirst(t *testing.T) {
 	})
 }
 
-// A server learns the method, the metadata as gRPC names them, and who is there.
+// A server learns the method, the metadata under gRPC's names, and the caller's identity.
 func TestRequest(t *testing.T) {
 	here := play([]byte(accepted))
 	carried := metadata.Pairs("authorization", "Bearer x", "chord-cluster", "c", "user-agent", "peer", "several", "1", "several", "2")
@@ -209,7 +209,7 @@ func TestRequest(t *testing.T) {
 	}
 }
 
-// Wherever a connection breaks, who reads from it gets an error that is not the proper end, and the stream has ended.
+// If a connection breaks at any byte, the reader gets an error other than io.EOF, and the stream ends.
 func TestCutAnywhere(t *testing.T) {
 	const size = 40
 	asked, answered := conversation(t, size)
@@ -257,7 +257,7 @@ func TestCutAnywhere(t *testing.T) {
 	}
 }
 
-// Who waits for the other end, to read or to write, is told when that is gone, or when his own time is over.
+// A blocked read or write returns when the other end closes the connection, or when the stream's context ends.
 func TestNobodyWaitsForEver(t *testing.T) {
 	for name, end := range map[string]func(client, server *frames.Stream, cancel func()){
 		"the client closes": func(client, _ *frames.Stream, _ func()) { _ = client.CloseSend() },
@@ -320,12 +320,12 @@ func TestOpenGivesUp(t *testing.T) {
 	})
 }
 
-// frame returns one with so long a message announced.
+// frame returns a frame whose header announces the given size.
 func frame(flags byte, size uint32, message string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{flags}, size)) + message
 }
 
-// What no honest process sends is an error, and what it announces takes no memory before it comes.
+// An invalid frame is an error. No memory is allocated for an announced size until the data arrives.
 func TestForgedFrames(t *testing.T) {
 	asked, _ := conversation(t, 0)
 	request := string(asked[:len(asked)-5])
@@ -369,7 +369,7 @@ func TestForgedFrames(t *testing.T) {
 	}
 }
 
-// The status with which a server ends a stream arrives behind all of its messages, with its details.
+// The final status of a stream arrives after all its messages, and keeps its details.
 func TestStatus(t *testing.T) {
 	full, err := status.New(codes.ResourceExhausted, "the disk is full").WithDetails(&errdetails.ErrorInfo{Reason: "FULL", Metadata: map[string]string{"disk": "a"}})
 	if err != nil {
@@ -404,8 +404,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// A server that ends a stream while it reads from it waits for the other end, but not for ever, whoever else sets
-// deadlines on the connection, as gRPC does when it has handed that over.
+// A server that ends a stream during a read waits for the other end, but only for a limited time. That holds even if
+// other code changes the connection's deadlines, as gRPC does after handing it over.
 func TestEndWhileReading(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		here, there := net.Pipe()
@@ -426,7 +426,7 @@ func TestEndWhileReading(t *testing.T) {
 		if err := there.SetDeadline(time.Time{}); err != nil {
 			t.Error(err)
 		}
-		for range 10 { // the client has not read yet that it is over
+		for range 10 { // the client has not seen the end of the stream yet
 			if _, err := io.WriteString(here, frame(0, 3, "\x0a\x01x")); err != nil {
 				t.Errorf("the server does not take what was under way: %v", err)
 			}
@@ -436,7 +436,7 @@ func TestEndWhileReading(t *testing.T) {
 	})
 }
 
-// Who asks for a page, or for something else, is told what is here.
+// An HTTP request that is not an Upgrade gets a response that explains what the port is for.
 func TestOtherRequests(t *testing.T) {
 	for _, request := range []string{
 		"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
@@ -471,7 +471,7 @@ func TestOtherRequests(t *testing.T) {
 	}
 }
 
-// A client says what it got in place of a stream.
+// If the Upgrade fails, the client's error describes the response.
 func TestOtherAnswers(t *testing.T) {
 	for answer, want := range map[string]string{
 		"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n": "404 Not Found",
@@ -487,7 +487,7 @@ func TestOtherAnswers(t *testing.T) {
 	}
 }
 
-// FuzzServer: whatever comes, a server reads it to an end, and finds no more in it than came.
+// FuzzServer checks that a server reads any input to its end, and never decodes more data than it has received.
 func FuzzServer(f *testing.F) {
 	asked, answered := conversation(f, 40)
 	f.Add(asked)

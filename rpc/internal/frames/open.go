@@ -14,16 +14,16 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Protocol is the name of all this in an Upgrade, and in the handshake of TLS.
+// Protocol is the protocol's name in the Upgrade header and in TLS protocol negotiation (ALPN).
 const Protocol = "chord-stream"
 
-// Begin is how a connection begins on which a stream is asked for, and none of HTTP/2 or TLS.
+// Begin is the first bytes of a frames connection. Neither HTTP/2 nor TLS starts with them.
 const Begin = "GET "
 
-const maxRequest = 16 << 10 // bytes
+const maxRequest = 16 << 10 // size limit of the Upgrade request, in bytes
 
-// Open begins a stream on a new connection, which it takes over. ctx ends the stream. Messages from the other end have
-// up to longest bytes.
+// Open starts a stream on a new connection, and takes ownership of the connection. The stream ends when ctx does.
+// longest is the maximum size of an incoming message in bytes.
 func Open(ctx context.Context, conn net.Conn, auth credentials.AuthInfo, method string, md metadata.MD, longest int, count Traffic) (*Stream, error) {
 	s := newStream(ctx, conn, bufio.NewReaderSize(conn, readBufferBytes), auth, method, longest, count)
 	context.AfterFunc(s.ctx, s.Close)
@@ -60,8 +60,9 @@ func newStream(ctx context.Context, conn net.Conn, in *bufio.Reader, auth creden
 	return s
 }
 
-// Accept reads the request on a connection that does not begin like HTTP/2, and returns its stream, which has the
-// request's metadata as gRPC would bring them. Whoever wants something else is told what is here.
+// Accept reads the Upgrade request from a connection and returns the stream. The stream's context carries the request's
+// headers as incoming gRPC metadata. Any other HTTP request, as from a browser, gets a response that explains what the
+// port is for.
 func Accept(conn net.Conn, auth credentials.AuthInfo, longest int, count Traffic) (*Stream, error) {
 	limited := &io.LimitedReader{R: conn, N: maxRequest}
 	in := bufio.NewReaderSize(limited, readBufferBytes)

@@ -19,26 +19,26 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// A frame is a message of gRPC as HTTP/2 carries it: a byte of flags, four of length, the message. The last frame of a
-// stream has the status with which it ends, marked as gRPC-Web marks it.
+// A frame has the layout of a gRPC message in HTTP/2: one byte of flags, four bytes of length, and the message. The
+// last frame of a stream holds the stream's status, and is flagged as in gRPC-Web.
 const (
 	headBytes = 5
 	isStatus  = 0x80
 )
 
 const (
-	readBufferBytes = 16 << 10 // that are read at once, at most; larger messages are read directly
-	lingerTime      = time.Second
+	readBufferBytes = 16 << 10    // a larger message is collected in a buffer of its own
+	lingerTime      = time.Second // how long End waits for the other end to close the connection
 )
 
-// Stream is one end of a stream. One task may send while another receives.
+// Stream is one end of a frames stream. One goroutine may send while another receives.
 type Stream struct {
-	Method  string // as gRPC names it: /package.Service/Method
+	Method  string // in gRPC's form: /package.Service/Method
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	conn    net.Conn
 	in      *bufio.Reader
-	longest int // message that is read
+	longest int // maximum size of an incoming message
 	traffic Traffic
 	closed  sync.Once
 
@@ -61,11 +61,11 @@ var (
 	_ grpc.ServerStream = (*Stream)(nil)
 )
 
-// Context implements grpc.ClientStream and grpc.ServerStream. It ends with the connection, as far as that is read. If
-// something else is wrong with what was read, that is its cause.
+// Context implements grpc.ClientStream and grpc.ServerStream. The context ends when the stream is closed or a read
+// fails. If the read failed on an invalid frame, that error is the context's cause.
 func (s *Stream) Context() context.Context { return s.ctx }
 
-// SendMsg implements grpc.ClientStream and grpc.ServerStream. It returns when the system has taken the message.
+// SendMsg implements grpc.ClientStream and grpc.ServerStream. It returns once the kernel has accepted the message.
 func (s *Stream) SendMsg(m any) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -94,11 +94,11 @@ func (s *Stream) write(flags byte, m any) error {
 	return nil
 }
 
-// buffers are those that messages are encoded in.
+// buffers holds the buffers in which messages are encoded.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// RecvMsg implements grpc.ClientStream and grpc.ServerStream. The error is io.EOF if the other end has ended the stream
-// without one.
+// RecvMsg implements grpc.ClientStream and grpc.ServerStream. It returns io.EOF if the other end has ended the stream
+// without an error.
 func (s *Stream) RecvMsg(m any) error {
 	flags, err := s.read(m)
 	if err == nil && flags == 0 {
@@ -108,14 +108,14 @@ func (s *Stream) RecvMsg(m any) error {
 	return err
 }
 
-// read reads a frame. That of a status becomes an error.
+// read reads one frame into m. It returns a status frame as an error.
 func (s *Stream) read(m any) (flags byte, err error) {
 	head, err := s.in.Peek(headBytes)
 	if err != nil {
 		return 0, s.readFailed(err)
 	}
 	flags, size := head[0], int(binary.BigEndian.Uint32(head[1:]))
-	_, _ = s.in.Discard(headBytes) // which are there
+	_, _ = s.in.Discard(headBytes) // cannot fail after Peek
 	var end *spb.Status
 	if flags == isStatus {
 		end = new(spb.Status)
@@ -139,7 +139,7 @@ func (s *Stream) read(m any) (flags byte, err error) {
 	return flags, err
 }
 
-// decode reads a message of a size.
+// decode reads a message of the given size into m.
 func (s *Stream) decode(size int, m any) error {
 	if size <= s.in.Size() {
 		b, err := s.in.Peek(size)
@@ -149,7 +149,7 @@ func (s *Stream) decode(size int, m any) error {
 		defer s.in.Discard(size)
 		return wire.Decode(b, m)
 	}
-	// It grows as the message comes: the length is only what somebody says.
+	// The size comes from the peer and cannot be trusted, so the buffer grows only as data arrives.
 	b, err := io.ReadAll(largeMessage{io.LimitReader(s.in, int64(size)), s})
 	if err == nil && len(b) < size {
 		err = io.ErrUnexpectedEOF
@@ -160,13 +160,13 @@ func (s *Stream) decode(size int, m any) error {
 	return wire.Decode(b, m)
 }
 
-// cut ends the context, because nothing more can be read, and returns why.
+// readFailed cancels the stream's context after a failed read, and returns the error to report.
 func (s *Stream) readFailed(err error) error {
 	defer s.cancel(nil)
 	return s.broken(err)
 }
 
-// broken is the error of a stream whose connection has failed.
+// broken converts a connection error to a gRPC status.
 func (s *Stream) broken(err error) error {
 	if cause := s.ctx.Err(); cause != nil {
 		return status.FromContextError(cause).Err()
@@ -177,8 +177,9 @@ func (s *Stream) broken(err error) error {
 	return status.Error(codes.Unavailable, err.Error())
 }
 
-// End ends the stream with an error, or without one, as a server does when it has answered. Then it waits a moment for
-// the other end to close the connection: else the system could throw away what is not read there yet.
+// End sends the final status, which is OK if err is nil, and closes the stream. Before closing, it waits briefly for
+// the other end to close first. Closing a socket that has unread input resets the connection, which could discard
+// replies that the other end has not read yet.
 func (s *Stream) End(err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -187,17 +188,17 @@ func (s *Stream) End(err error) {
 		return
 	}
 	s.ended = true
-	defer time.AfterFunc(lingerTime, s.Close).Stop() // gRPC takes deadlines away when it has handed over the connection
+	defer time.AfterFunc(lingerTime, s.Close).Stop() // not a deadline, because gRPC clears deadlines after it hands over the connection
 	if err := s.write(isStatus, status.Convert(err).Proto()); err == nil {
 		_, _ = io.Copy(io.Discard, s.conn) // not s.in, which another goroutine may still be reading
 	}
 }
 
-// Close closes the connection, which ends all that waits for it.
+// Close closes the connection, which unblocks all reads and writes.
 func (s *Stream) Close() {
 	s.closed.Do(func() {
 		s.cancel(nil)
-		_ = s.conn.Close() // there is nobody to tell
+		_ = s.conn.Close() // the stream is over either way
 		s.traffic.Closed()
 	})
 }
@@ -208,7 +209,7 @@ func (s *Stream) CloseSend() error {
 	return nil
 }
 
-// There are no headers and trailers but those of the request.
+// A frames stream has no headers or trailers, except for the metadata of its Upgrade request.
 
 // Header implements grpc.ClientStream.
 func (s *Stream) Header() (metadata.MD, error) { return nil, nil }

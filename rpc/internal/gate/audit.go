@@ -14,20 +14,20 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// auditor logs who does what to the ring, and who is refused: never a key or a token, only whose it is and when it was
-// made.
+// auditor logs operator RPCs and refused RPCs. It never logs a key or a token, only the token's holder and creation
+// time.
 type auditor struct {
 	log zerolog.Logger
 
 	mu      sync.Mutex
-	next    time.Time // when a refusal is logged again
-	skipped int       // refusals since the last one
+	next    time.Time // the earliest time at which the next refusal may be logged
+	skipped int       // refusals that were not logged since then
 }
 
-// refusalPause is how long after a refusal no other is logged, so that nobody can fill the disk.
+// refusalPause is the minimum interval between logged refusals, so that a caller cannot fill the disk with them.
 const refusalPause = time.Second
 
-// done logs a call that was accepted, if it is one to be logged.
+// done logs a finished RPC if its method is audited, or if its handler denied it.
 func (a *auditor) done(ctx context.Context, method string, err error) {
 	by := TokenOf(ctx)
 	if by == nil {
@@ -41,7 +41,7 @@ func (a *auditor) done(ctx context.Context, method string, err error) {
 	}
 }
 
-// refused logs a call that was refused, but not each of many.
+// refused logs a refused RPC, at most once per refusalPause.
 func (a *auditor) refused(ctx context.Context, by *access.Token, method string, err error) {
 	a.mu.Lock()
 	now := time.Now()

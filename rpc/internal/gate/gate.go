@@ -16,15 +16,15 @@ import (
 	"github.com/chordkv/chord/rpc/internal/link"
 )
 
-// Gate is where callers come in to a server. It knows who each of them is, and what it may do.
+// Gate accepts a server's incoming connections, and determines each caller's identity and permissions.
 type Gate struct {
 	credentials credentials.TransportCredentials
 	port        *port        // nil if the ring is not encrypted
-	limiter     *connLimiter // nil if it is
+	limiter     *connLimiter // nil if the ring is encrypted, or if New was given credentials
 }
 
-// New returns the gate of the process at addr, for so many clients. guard nil: the ring is not encrypted, and
-// connections are made with creds, or in plaintext if that is nil, too.
+// New returns the gate for the server at addr, with the given limit on clients. If guard is nil, the gate does not
+// authenticate callers. Connections then use creds, or plaintext if creds is also nil.
 func New(addr string, guard *access.Guard, creds credentials.TransportCredentials, clients int, log zerolog.Logger) *Gate {
 	switch {
 	case guard != nil:
@@ -37,8 +37,8 @@ func New(addr string, guard *access.Guard, creds credentials.TransportCredential
 	return &Gate{credentials: creds}
 }
 
-// TakeFrames has streams of frames go to take, which must not wait for them, with messages of up to longest bytes. It
-// reports false if the gate was given credentials that know nothing of them.
+// TakeFrames makes the gate pass incoming frames streams to take, which must not block. longest is the maximum size of
+// a message in bytes. TakeFrames reports false if the gate uses custom credentials, which do not support frames.
 func (g *Gate) TakeFrames(take func(*frames.Stream), longest int, count frames.Traffic) bool {
 	f := &framed{take, longest, count}
 	switch {
@@ -50,15 +50,17 @@ func (g *Gate) TakeFrames(take func(*frames.Stream), longest int, count frames.T
 	return g.port != nil || g.limiter != nil
 }
 
-// framed takes the connections that do not speak HTTP/2.
+// framed accepts the connections that use frames instead of HTTP/2.
 type framed struct {
 	take    func(*frames.Stream)
 	longest int
 	count   frames.Traffic
 }
 
-// accept takes a connection, which goes over raw, away from gRPC. The system notices callers that vanish: silent ones
-// by the keepalive of TCP, which Go's listeners turn on, and those that have answers to take by the limit here.
+// accept takes conn away from gRPC and serves it as a frames stream. raw is the underlying TCP connection.
+//
+// The kernel detects callers that vanish. An idle connection has TCP keepalives, which Go's listeners enable. A
+// connection with unacknowledged replies has the timeout that accept sets.
 func (f *framed) accept(raw, conn net.Conn, who credentials.AuthInfo) (net.Conn, credentials.AuthInfo, error) {
 	err := link.LimitUnacknowledged(raw, link.MaxBackpressure)
 	var stream *frames.Stream
@@ -73,8 +75,7 @@ func (f *framed) accept(raw, conn net.Conn, who credentials.AuthInfo) (net.Conn,
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-// Identify checks who has opened a stream of frames, as gRPC has it done with its calls. The context has what the
-// caller may do.
+// Identify authorizes a frames stream in the same way as a gRPC call. The returned context carries the caller's token.
 func (g *Gate) Identify(ctx context.Context, method string) (context.Context, error) {
 	if g.port == nil {
 		return ctx, nil
@@ -83,7 +84,7 @@ func (g *Gate) Identify(ctx context.Context, method string) (context.Context, er
 	return g.port.tap(ctx, &tap.Info{FullMethodName: method, Header: carried})
 }
 
-// Options have a gRPC server take its callers from the gate.
+// Options returns the options that make a gRPC server use the gate.
 func (g *Gate) Options() []grpc.ServerOption {
 	options := []grpc.ServerOption{grpc.Creds(g.credentials)}
 	if g.port != nil {
@@ -92,7 +93,7 @@ func (g *Gate) Options() []grpc.ServerOption {
 	return options
 }
 
-// Caller returns what the caller may do.
+// Caller returns the permissions of an RPC's caller.
 func (g *Gate) Caller(ctx context.Context) *access.Grant {
 	if g.port == nil {
 		if isPeer(ctx) {
@@ -103,36 +104,37 @@ func (g *Gate) Caller(ctx context.Context) *access.Grant {
 	if by := TokenOf(ctx); by != nil {
 		return &by.Grant
 	}
-	return &access.Grant{} // nothing
+	return &access.Grant{} // no permissions
 }
 
-// Done logs a call that was accepted, if it is one to be logged.
+// Done records a finished RPC in the audit log, if the RPC is audited.
 func (g *Gate) Done(ctx context.Context, method string, err error) {
 	if g.port != nil {
 		g.port.audit.done(ctx, method, err)
 	}
 }
 
-// Close ends the handshakes that are under way, for which gRPC would wait, and refuses others.
+// Close aborts the handshakes in progress, for which gRPC would otherwise wait, and refuses new ones.
 func (g *Gate) Close() {
 	if g.port != nil {
 		g.port.close()
 	}
 }
 
-// TokenOf returns what the caller has shown to an encrypted ring; nil if there is none.
+// TokenOf returns the token of an RPC's caller, or nil in a plaintext ring.
 func TokenOf(ctx context.Context) *access.Token {
 	t, _ := ctx.Value(tokenKey{}).(*access.Token)
 	return t
 }
 
-// Begin notes a call, until end. It refuses those about keys if there are too many clients.
+// Begin counts an RPC as in flight until end is called. It refuses a KVService call from a new client if the server has
+// reached its limit on clients.
 func Begin(ctx context.Context, method string) (end func(), err error) {
 	return ClientConnOf(ctx).begin(ctx, method)
 }
 
-// Introduces returns an access.ErrDenied if the ring is encrypted and the caller, who may do what by says, is not the
-// process that it says that it is.
+// Introduces returns an error that wraps access.ErrDenied if the ring is encrypted and the caller is not the server
+// that self describes. by is the caller's grant.
 func Introduces(ctx context.Context, by *access.Grant, self *chordv1.Process) error {
 	if g := sessionOf(ctx); g != nil {
 		return g.introduces(by, self)

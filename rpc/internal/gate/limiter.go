@@ -33,8 +33,8 @@ func isPeer(ctx context.Context) bool {
 
 // connLimiter limits the connections to a server, except those from other servers. A connection counts as a client once
 // it has made a KVService call, so a Go client's second connection, which carries everything else, does not. The limit
-// on connections is somewhat higher than the limit on clients so that servers and operators can still connect. A client
-// over the limit is refused unless an idle client can be evicted, which reconnects on its next call.
+// on connections is somewhat higher than the limit on clients, so that servers and operators can still connect. A
+// client over the limit is refused unless an idle client can be evicted. An evicted client reconnects on its next call.
 type connLimiter struct {
 	credentials.TransportCredentials         // used in a plaintext ring
 	maxClients                       int     // maximum number of clients
@@ -121,9 +121,9 @@ func (c *connLimiter) enter(conn net.Conn) (*clientConn, error) {
 	return cc, nil
 }
 
-// evict closes the least recently active connection that has no RPC in flight and that mayClose accepts. mayClose
-// learns whether the connection has been inactive for idleAfter. evict reports whether it found a connection. The
-// caller holds the lock.
+// evict closes the least recently active connection that has no RPC in flight and that mayClose accepts. The argument
+// silent tells mayClose whether the connection has been inactive for idleAfter. evict reports whether it found a
+// connection. The caller holds the lock.
 func (c *connLimiter) evict(mayClose func(cc *clientConn, silent bool) bool) bool {
 	cutoff := time.Now().Add(-idleAfter).UnixNano()
 	var found *clientConn
@@ -138,7 +138,7 @@ func (c *connLimiter) evict(mayClose func(cc *clientConn, silent bool) bool) boo
 		return false
 	}
 	c.remove(found)
-	_ = found.Conn.Close() // whoever reads from it notices
+	_ = found.Conn.Close() // the connection's reader cleans up
 	return true
 }
 
@@ -148,7 +148,7 @@ func (c *connLimiter) leave(cc *clientConn) {
 	c.remove(cc)
 }
 
-// remove forgets a connection, if it is not forgotten yet. The caller holds the lock.
+// remove stops counting a connection. It does nothing if the connection was already removed. The caller holds the lock.
 func (c *connLimiter) remove(cc *clientConn) {
 	if _, open := c.open[cc]; !open {
 		return

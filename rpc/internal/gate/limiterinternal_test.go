@@ -17,8 +17,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/link"
 )
 
-// Clients that are busy keep others out, who are told so, but neither processes nor operators. Those that are silent
-// make room.
+// At the limit, busy clients cause new clients to be refused with an error, but servers and operators can still
+// connect. Idle clients are evicted to make room.
 func TestConnLimiter(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		const most = 16
@@ -59,7 +59,7 @@ func TestConnLimiter(t *testing.T) {
 		}
 
 		c = newConnLimiter(most)
-		for range 10 * most { // who never say anything
+		for range 10 * most { // connections that never make an RPC
 			accept()
 		}
 		if info, _ := accept(); call(info, get, "grpc-go") != nil {

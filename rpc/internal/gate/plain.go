@@ -11,7 +11,8 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// refusePlain answers each call of a plaintext client with why. The window of 0 keeps it from sending keys and values.
+// refusePlain speaks just enough HTTP/2 to fail each RPC of a plaintext client with the message why. It announces a
+// flow-control window of 0, so that the client does not send keys and values unencrypted.
 func refusePlain(conn net.Conn, why string) {
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	preface := make([]byte, len(http2.ClientPreface))
@@ -44,14 +45,14 @@ func refusePlain(conn net.Conn, why string) {
 	}
 }
 
-// unauthenticated encodes the answer to a call that gRPC reads as the status of this name.
+// unauthenticated encodes the HTTP/2 headers of a gRPC response with the status Unauthenticated.
 func unauthenticated(why string) []byte {
 	var b bytes.Buffer
 	encoder := hpack.NewEncoder(&b)
 	for _, field := range [][2]string{
 		{":status", "200"}, {"content-type", "application/grpc"}, {"grpc-status", "16"}, {"grpc-message", url.PathEscape(why)},
 	} {
-		_ = encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}) // a buffer takes all
+		_ = encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}) // writing to a bytes.Buffer cannot fail
 	}
 	return b.Bytes()
 }

@@ -17,30 +17,30 @@ import (
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
-// port takes connections for a process of an encrypted ring. Whoever speaks plaintext is told so, in words that also
-// old programs print, before any key or value was sent.
+// port accepts the connections of a server in an encrypted ring. A client that connects in plaintext gets an ordinary
+// gRPC error that explains the problem, before it has sent any key or value.
 type port struct {
 	credentials.TransportCredentials // TLS
 	addr                             string
 	guard                            *access.Guard
 	audit                            *auditor
-	limiter                          *connLimiter // of all but processes
-	framed                           *framed      // nil: there is only HTTP/2
+	limiter                          *connLimiter // limits all connections except those from servers
+	framed                           *framed      // nil if only HTTP/2 is accepted
 
 	mu         sync.Mutex
 	closed     bool
-	handshakes map[string]map[net.Conn]struct{} // whose handshakes are under way, by their addresses without ports
+	handshakes map[string]map[net.Conn]struct{} // the handshakes in progress, by remote host
 }
 
 const (
-	maxHandshakes = 128    // at a time with one address
-	MaxClients    = 10_000 // of a process, by default
+	maxHandshakes = 128    // concurrent handshakes per remote host
+	MaxClients    = 10_000 // default limit on the clients of a server
 )
 
-// handshakeRecord is the first byte of everybody who speaks TLS.
+// handshakeRecord is the first byte of every TLS connection.
 const handshakeRecord = 0x16
 
-// Why a connection is closed without a word.
+// Reasons for closing a connection without a response.
 var (
 	errStopped           = errors.New("the server is shutting down")
 	errTooManyHandshakes = fmt.Errorf("the client's address already has %d handshakes in progress, which is the limit", maxHandshakes)
@@ -60,7 +60,7 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		return nil, nil, err
 	}
 	defer p.endHandshake(raw)
-	conn := bufferedConn{raw, bufio.NewReaderSize(raw, 32<<10)} // which also saves system calls below TLS
+	conn := bufferedConn{raw, bufio.NewReaderSize(raw, 32<<10)} // the buffer also saves system calls for TLS
 	first, err := conn.in.Peek(1)
 	if err != nil {
 		return nil, nil, err
@@ -86,10 +86,10 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 			return nil, nil, err
 		}
 	}
-	s.mu.Lock() // the timer reads itself
+	s.mu.Lock() // the timer's function reads s.idle, so it must wait for the assignment
 	s.idle = time.AfterFunc(firstCallTimeout, func() {
 		_ = raw.Close()
-		s.leave() // gRPC may have given up the connection without closing it as it was given
+		s.leave() // gRPC may have dropped the connection without calling sessionConn.Close
 	})
 	s.mu.Unlock()
 	if p.framed != nil && state.NegotiatedProtocol == frames.Protocol {
@@ -132,7 +132,7 @@ func hostOf(conn net.Conn) string {
 	return addr
 }
 
-// close ends the handshakes that are under way, for which gRPC would wait, and refuses others.
+// close aborts the handshakes in progress, for which gRPC would otherwise wait, and refuses new ones.
 func (p *port) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,7 +144,7 @@ func (p *port) close() {
 	}
 }
 
-// bufferedConn is a connection of which some has been read.
+// bufferedConn is a connection with a read buffer, which allows peeking at the first byte.
 type bufferedConn struct {
 	net.Conn
 	in *bufio.Reader

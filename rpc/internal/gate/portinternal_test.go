@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// TestFullPort: processes come in when nobody else does any more, and nobody may have too many handshakes under way.
+// Servers can connect even when the port is full, and the number of concurrent handshakes is limited.
 func TestFullPort(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		keys := access.NewKeys([]access.Secret{{1}})
@@ -40,7 +40,7 @@ func TestFullPort(t *testing.T) {
 			}
 			return err
 		}
-		call := func() { // on a connection more
+		call := func() { // on an additional connection
 			cc, err := p.limiter.enter(nil)
 			if err != nil {
 				t.Fatal(err)
@@ -50,7 +50,7 @@ func TestFullPort(t *testing.T) {
 		for range 15 {
 			call()
 		}
-		for range 2 { // whoever has left makes room
+		for range 2 { // a closed connection frees its slot
 			if err := connect(token.Pass()); err != nil {
 				t.Errorf("the last connection: %v", err)
 			}

@@ -13,25 +13,25 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// roles is a set of those who may call a method of a process of an encrypted ring.
+// roles is a set of the kinds of callers in an encrypted ring.
 type roles uint8
 
 const (
-	processes roles = 1 << iota // by their certificates; all others by tokens
+	processes roles = 1 << iota // servers, identified by certificate; all other roles are identified by token
 	operators
 	clients
-	joiners // who are to become processes
-	logins  // who are to get another token
-	audited // none of them: the call is logged, by whoever it is made
+	joiners // holders of a join token
+	logins  // holders of a login token, which can only be exchanged for another token
+	audited // not a role: calls of the method are written to the audit log
 
 	users  = processes | operators | clients
 	nobody = roles(0)
 )
 
-// rights says who may call which method. What is not here nobody may call. Clients are also limited to their keys, by
-// Server.checkOp and in WatchPrefix and List.
+// rights lists the roles that may call each method. A method that is not listed is denied to everyone. Server.checkOp,
+// WatchPrefix and List additionally restrict a client to the keys that its token covers.
 var rights = map[string]roles{
-	chordv1.RingService_Hello_FullMethodName:     users, // but only a process says who it is itself
+	chordv1.RingService_Hello_FullMethodName:     users, // but only a server may introduce itself
 	chordv1.RingService_Neighbors_FullMethodName: users,
 	chordv1.RingService_Route_FullMethodName:     users,
 	chordv1.RingService_Notify_FullMethodName:    processes,
@@ -90,7 +90,7 @@ var rights = map[string]roles{
 	reflectionv1alpha.ServerReflection_ServerReflectionInfo_FullMethodName: operators,
 }
 
-// roleOf returns what somebody with a token is.
+// roleOf returns the role of a token's holder.
 func roleOf(g *access.Grant) roles {
 	switch {
 	case g.Role == access.Process:
@@ -105,7 +105,7 @@ func roleOf(g *access.Grant) roles {
 	return nobody
 }
 
-// allowed returns an access.ErrDenied unless who may call the method.
+// allowed returns an error that wraps access.ErrDenied unless the role who may call the method.
 func allowed(method string, who roles, by *access.Grant) error {
 	may := rights[method]
 	if may&who != nobody {
@@ -127,10 +127,11 @@ func allowed(method string, who roles, by *access.Grant) error {
 	return &access.Refusal{Text: text, Err: access.ErrDenied}
 }
 
-// Who calls a process of a ring that is not encrypted: anybody may do what a process may.
+// Anybody and somePeer are the grants of clients and servers in a plaintext ring. Both have all the permissions of a
+// server, and differ only in their addresses.
 var Anybody, somePeer = access.Grant{Role: access.Process}, access.Grant{Role: access.Process}
 
-// IsClient reports whether somebody is no process.
+// IsClient reports whether the caller with this grant is not a server.
 func IsClient(by *access.Grant) bool { return by == &Anybody || by.Role != access.Process }
 
 // Allow returns an error wrapping access.ErrDenied unless the grant permits the operation. Code that executes

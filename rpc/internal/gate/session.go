@@ -25,20 +25,21 @@ type session struct {
 	conn   net.Conn
 	hosted *link.Hosted // set if the certificate identifies a server
 	client *clientConn  // set otherwise
-	idle   *time.Timer  // closes the connection unless a call is accepted
+	idle   *time.Timer  // closes the connection unless an RPC is accepted within firstCallTimeout
 
 	mu      sync.Mutex
-	visits  []*access.Visit // one for each token that was shown
+	visits  []*access.Visit // one for each token that the connection has presented
 	left    bool
-	refused int // calls
+	refused int // number of refused RPCs
 }
 
 const (
-	// firstCall is how long after the handshake a call must have been accepted.
+	// firstCallTimeout is how long a new connection may stay open without an accepted RPC.
 	firstCallTimeout = 10 * time.Second
-	// maxShownTokens bounds the tokens on a connection. One client has one, but a proxy may bring several.
+	// maxTokensPerConn limits the distinct tokens on a connection. A client has one, but a proxy may forward several.
 	maxTokensPerConn = 16
-	// maxRefused bounds the refused calls on a connection, of each of which gRPC may remember something until it ends.
+	// maxRefused limits the refused RPCs on a connection, because gRPC may keep state for each until the connection
+	// closes.
 	maxRefused = 10_000
 )
 
@@ -82,14 +83,14 @@ func (s *session) leave() {
 	}
 }
 
-// tokenKey is where the context of an accepted call has what its caller has shown.
+// tokenKey is the context key for the token of an accepted RPC.
 type tokenKey struct{}
 
-// byCertificate stands for the token of a process, which needs none.
+// byCertificate takes the place of a token for servers, which authenticate by certificate.
 var byCertificate = access.Token{Grant: access.Grant{Role: access.Process}}
 
-// tap accepts or refuses a call when no more than its headers have come: an interceptor would run after the whole
-// message was read. It must not block.
+// tap accepts or refuses an RPC as soon as its headers have arrived. An interceptor would run only after the whole
+// message had been read. tap must not block.
 func (p *port) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	s := sessionOf(ctx)
 	by, who, err := s.identify(call.Header[link.TokenKey])
@@ -108,8 +109,8 @@ func (p *port) tap(ctx context.Context, call *tap.Info) (context.Context, error)
 	return context.WithValue(ctx, tokenKey{}, by), nil
 }
 
-// identify returns who makes a call, by the metadata that it has brought. With an error, it may still say whose token
-// was shown.
+// identify returns the token and role of a caller, given the RPC's authorization metadata. The token is never nil, so
+// that the audit log can name the holder of a rejected token.
 func (s *session) identify(shown []string) (*access.Token, roles, error) {
 	if s.hosted != nil {
 		return &byCertificate, processes, nil
@@ -140,7 +141,9 @@ func (s *session) introduces(by *access.Grant, self *chordv1.Process) error {
 	return s.hosted.Is(said)
 }
 
-// show returns what a token says, also if it does not count. A token is read once a connection, and noted as a visit.
+// verify parses and checks a token. It returns the token's contents even if the token is rejected. The signature is
+// verified only once per connection. The token is then registered with the guard, which closes the connection if the
+// token is revoked.
 func (s *session) verify(token string) (*access.Token, error) {
 	guard := s.port.guard
 	s.mu.Lock()
@@ -164,7 +167,8 @@ func (s *session) verify(token string) (*access.Token, error) {
 	return &t, err
 }
 
-// SpeaksFor returns an access.ErrDenied unless the caller hosts the node.
+// SpeaksFor returns an error that wraps access.ErrDenied unless the caller hosts the virtual node. In a plaintext ring
+// it always succeeds.
 func SpeaksFor(ctx context.Context, id ring.ID) error {
 	s := sessionOf(ctx)
 	if s == nil || (s.hosted != nil && s.hosted.Has(id)) {

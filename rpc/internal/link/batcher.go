@@ -17,8 +17,8 @@ const (
 	maxHold     = time.Millisecond // the longest that a call otherwise waits for a batch to fill
 )
 
-// batchStream is the caller's side of a Batch method: calls go out and replies come back in messages of many. One
-// goroutine sends and one receives.
+// batchStream is the caller's side of a Batch method. Each message carries several calls or several replies. One
+// goroutine sends, and another receives.
 type batchStream[C, R any] interface {
 	reaches(node ring.ID) bool // whether calls for a node may be sent
 	framesConn() *countedConn  // nil for a gRPC stream
@@ -30,7 +30,7 @@ type batchStream[C, R any] interface {
 type batchCall interface {
 	GetSeq() uint64
 	SetSeq(seq uint64)
-	For() ring.ID // the node that it is meant for
+	For() ring.ID // the virtual node that the call is addressed to
 }
 
 // batchReply is a reply in a batch.
@@ -39,39 +39,39 @@ type batchReply interface{ GetSeq() uint64 }
 // batcher combines concurrent calls to one peer into the messages of one stream. A message costs much more than a call
 // in it, so a busy stream carries few, large messages. A call is sent immediately while fewer than promptCalls are in
 // flight. Otherwise calls wait until as many are queued as are in flight, but never longer than maxHold. The first call
-// opens the stream, and reopens it after it broke. Without a stream there is no goroutine.
+// opens the stream. If the stream breaks, the next call opens a new one. A batcher without a stream runs no goroutine.
 //
 // Unless the error of a failed call wraps ErrNotSent, the peer may have received the call.
 type batcher[C batchCall, R batchReply] struct {
 	addr      string
 	open      func(ctx context.Context) (batchStream[C, R], error)
-	ctx       context.Context // of every stream
+	ctx       context.Context // the parent of every stream's context
 	cancel    context.CancelFunc
 	tasks     sync.WaitGroup
 	waiters   sync.Pool
-	wake      chan struct{} // buffered: there may be something to send now
-	liveness  *liveness     // of the peer
+	wake      chan struct{} // buffered; tells the sender to check the queue
+	liveness  *liveness     // shared with the other users of the link
 	emptyCall func() C      // returns a call for use as a ping
 
-	mu       sync.Mutex // held for a few instructions, never while anything is called
+	mu       sync.Mutex // guards the fields below; never held while blocking
 	closed   bool
-	running  bool         // there is a goroutine that sends, or opens the stream
+	running  bool         // a goroutine is opening the stream or sending on it
 	watched  bool         // a liveness check is scheduled
 	timed    bool         // a check for expired calls is scheduled
 	conn     *countedConn // see setConn
 	lastSeq  uint64
-	queue    []*waiter[C, R] // not sent yet, some of them abandoned
-	bytes    int             // of the queue
+	queue    []*waiter[C, R] // calls that have not been sent, including abandoned ones
+	bytes    int             // total size of the calls in queue
 	dequeued chan struct{}   // closed when the queue has space again; nil if no caller is blocked
 	sent     map[uint64]*waiter[C, R]
 }
 
-// waiter is one call. Its state changes under the batcher's lock. The goroutine that marks it as answered must set the
-// result and signal done.
+// waiter tracks one call. Its state changes only under the batcher's lock. The goroutine that marks it as answered must
+// also set the result and call wake.
 type waiter[C batchCall, R batchReply] struct {
 	call  C
 	bytes int
-	until time.Time // zero: as long as its context
+	until time.Time // the deadline; zero if only the caller's context limits the call
 	seq   uint64
 	state waiterState
 	reply R
@@ -81,9 +81,9 @@ type waiter[C batchCall, R batchReply] struct {
 }
 
 // callGroup signals the one goroutine that waits for a group of calls.
-type callGroup chan struct{} // buffered: some may be answered now
+type callGroup chan struct{} // buffered; signals that at least one call may have been answered
 
-// wake has the task go on that waits for the answer.
+// wake wakes the goroutine that waits for the call's result.
 func (w *waiter[C, R]) wake() {
 	if w.all == nil {
 		w.done <- struct{}{}
@@ -95,6 +95,7 @@ func (w *waiter[C, R]) wake() {
 	}
 }
 
+// waiterState is the progress of a call. A call is abandoned when its caller stops waiting before there is a result.
 type waiterState uint8
 
 const (
@@ -115,13 +116,14 @@ func newBatcher[C batchCall, R batchReply](
 	}
 }
 
-// Call sends c, which stands for about so many bytes, and waits for its reply. If ctx ends first, c may still be read
-// afterwards: its slices must never be written to again.
+// Call sends c and waits for its reply. bytes is the approximate encoded size of c. If ctx ends first, the sender may
+// still read c after Call has returned, so the caller must never modify the slices in c again.
 func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
 	return b.CallUntil(ctx, time.Time{}, c, bytes)
 }
 
-// CallUntil is Call with a deadline that needs no timer of its own.
+// CallUntil is like Call, but also fails the call at the given deadline. That is cheaper than a context with a
+// deadline, because all calls share one timer; see expireCalls.
 func (b *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
 	if ctx.Err() != nil {
 		return reply, wire.Late(ctx, b.addr, false)
@@ -134,7 +136,7 @@ func (b *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, byt
 	return b.await(ctx, w)
 }
 
-// await returns the reply to a call in the queue.
+// await waits for the result of an enqueued call.
 func (b *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, err error) {
 	select {
 	case <-w.done:
@@ -143,7 +145,7 @@ func (b *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, er
 		if ok {
 			return reply, wire.Late(ctx, b.addr, was == sent)
 		}
-		<-w.done // the reply came at the same moment
+		<-w.done // the result arrived just as ctx ended
 	}
 	reply, err = w.reply, w.err
 	*w = waiter[C, R]{done: w.done}
@@ -151,8 +153,8 @@ func (b *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, er
 	return reply, err
 }
 
-// CallAll is Call for several at once, which go in one message if that has room. It tells answer of each as soon as
-// that has come, or ctx has ended.
+// CallAll is like Call for several calls, which share one message if they fit. It invokes answer once for each call, as
+// soon as the call has a result or ctx has ended.
 func (b *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, answer func(i int, reply R, err error)) {
 	group := make(callGroup, 1)
 	backing := make([]waiter[C, R], len(calls))
@@ -193,7 +195,8 @@ func (b *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 	}
 }
 
-// finished reports whether a call is answered. If it is late, it ends here.
+// finished reports whether a call has a result. If late is true, a call without a result is abandoned and gets the
+// error of ctx as its result.
 func (b *batcher[C, R]) finished(ctx context.Context, w *waiter[C, R], late bool) bool {
 	if late {
 		was, ok := b.abandon(w)
@@ -207,7 +210,8 @@ func (b *batcher[C, R]) finished(ctx context.Context, w *waiter[C, R], late bool
 	return w.state == answered
 }
 
-// enqueue waits for room in the queue and puts calls of so many bytes there.
+// enqueue waits until the queue has room, and then appends the calls, whose total size is bytes. An empty queue accepts
+// calls of any size, because a very large call could otherwise never be sent.
 func (b *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
 	for {
 		b.mu.Lock()
@@ -262,7 +266,7 @@ func (b *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter
 	return nil
 }
 
-// due reports whether what is in the queue should be sent now. The caller holds mu.
+// due reports whether the queued calls should be sent now. The caller holds mu.
 func (b *batcher[C, R]) due() bool {
 	return len(b.queue) > 0 && (len(b.sent) < promptCalls || len(b.queue) >= len(b.sent))
 }
@@ -275,7 +279,8 @@ func (b *batcher[C, R]) wakeSender() {
 	}
 }
 
-// abandon forgets a call whose caller does not wait any more. It reports false if the result is there already.
+// abandon drops a call whose caller has stopped waiting, and returns the call's previous state. It reports false if the
+// call already has a result.
 func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -286,14 +291,15 @@ func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 	if was == sent {
 		delete(b.sent, w.seq)
 	}
-	// In the queue it keeps its place until the sender comes by: a queue that does not move fills up, and new calls wait
-	// for room.
+	// A queued call keeps its place until the sender reaches it. If the sender is stuck, the queue therefore fills up,
+	// and new calls block in enqueue.
 	w.state = abandoned
 	return was, true
 }
 
-// take moves the first calls of the queue, as many as fit into a message, to those that were sent. held means that it
-// left them there to wait for more, which it does not if they have waited long enough.
+// take dequeues as many calls as fit in one message, marks them as sent, and appends them to calls. If the queue is not
+// due yet, take leaves it alone and reports in held whether any calls are waiting. If late is true, the calls have
+// waited for maxHold and are taken regardless.
 func (b *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -327,7 +333,7 @@ func (b *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
 	return calls, false
 }
 
-// Close ends the stream and every call that waits, and returns when no goroutine is left.
+// Close closes the stream, fails all pending calls, and waits for the batcher's goroutines to exit.
 func (b *batcher[C, R]) Close() {
 	b.mu.Lock()
 	b.closed = true

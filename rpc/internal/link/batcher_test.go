@@ -18,10 +18,10 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// fakeStream is a batchStream in the hands of a test.
+// fakeStream is a batchStream that a test controls.
 type fakeStream struct {
 	ctx context.Context
-	out chan []uint64        // sequence numbers of each message; unbuffered: the other side does not read until the test does
+	out chan []uint64        // sequence numbers of each message; unbuffered, so a send blocks until the test reads
 	in  chan []*wire.OpReply // replies to deliver
 	end chan error           // ends the stream
 }
@@ -65,7 +65,7 @@ func (s *fakeStream) answer(seqs ...uint64) {
 	}
 }
 
-// batching is a gatherer whose streams go to the test.
+// batching is a batcher that passes its streams to the test.
 type batching struct {
 	*KVBatcher
 	streams chan *fakeStream
@@ -81,7 +81,7 @@ func newBatching() *batching {
 	return g
 }
 
-// start makes n calls of so many bytes each; their errors go to the channel.
+// start makes n calls of the given size. Their errors go to the returned channel.
 func (g *batching) start(ctx context.Context, n, bytes int) chan error {
 	results := make(chan error, n)
 	for range n {
@@ -111,7 +111,7 @@ func TestGatherFillsMessages(t *testing.T) {
 				defer g.Close()
 				first := g.start(t.Context(), 1, 1)
 				s := <-g.streams
-				rest := g.start(t.Context(), c.calls, c.bytes) // while the first message is under way
+				rest := g.start(t.Context(), c.calls, c.bytes) // while the first message is in flight
 				s.answer(<-s.out...)
 				for i, want := range c.want {
 					seqs := <-s.out
@@ -130,8 +130,7 @@ func TestGatherFillsMessages(t *testing.T) {
 	}
 }
 
-// TestGatherTellsAtOnce: of calls that are made together, each ends when its reply comes, and holds up none that comes
-// earlier.
+// Each call of a CallAll is delivered as soon as its reply arrives, without waiting for the others.
 func TestGatherTellsAtOnce(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -173,11 +172,8 @@ func drain(results chan error, n int) error {
 	return errors.Join(errs...)
 }
 
-// TestGatherForgetsLateCalls: a call ends with its context, not with the stream; its reply, if it comes after all, is
-// nobody's.
-
-// TestGatherHoldsCallsOfABusyStream: while enough calls are on their way, further ones go together, when they are as
-// many, or some have been answered, or they have waited long enough.
+// While enough calls are in flight, new calls are held and sent together. They are sent when as many are queued as are
+// in flight, when replies reduce the calls in flight, or when maxHold has passed.
 func TestGatherHoldsCallsOfABusyStream(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -222,11 +218,12 @@ func TestGatherHoldsCallsOfABusyStream(t *testing.T) {
 		read("one call", 0)
 		s.answer(sent...)
 		read("after all were answered", 1)
-		time.Sleep(time.Hour) // the timer of a queue that is gone sends nothing
+		time.Sleep(time.Hour) // a leftover timer must not send an empty message
 		read("nothing", 0)
 	})
 }
 
+// A call ends with its context, even if the stream stays open. A reply that arrives later is dropped.
 func TestGatherForgetsLateCalls(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -256,8 +253,8 @@ func TestGatherForgetsLateCalls(t *testing.T) {
 	})
 }
 
-// Calls that have a time end soon after it, also when the reply comes at that moment: each once, with its own reply or
-// the error. Nobody looks for them when there are none.
+// A call with a deadline ends soon after it. Even if the reply arrives at the same moment, each call ends exactly once,
+// with its own reply or an error. No timer runs while no call has a deadline.
 func TestGatherEndsCallsInTime(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -316,8 +313,8 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 	})
 }
 
-// TestGatherPushesBack: when the peer does not read, the queue is bounded; calls that find no room wait, and end by
-// their own deadlines; those that were not sent say so; and nothing that was given up is sent later.
+// If the peer does not read, the queue stays bounded. Calls that find no room wait until their deadlines. Unsent calls
+// fail with ErrNotSent, and an abandoned call is never sent later.
 func TestGatherPushesBack(t *testing.T) {
 	for _, c := range []struct {
 		name         string
@@ -358,8 +355,7 @@ func TestGatherPushesBack(t *testing.T) {
 	}
 }
 
-// TestGatherStreamEnds: calls that were sent and calls that were not are told apart, and the next call opens a stream
-// again.
+// When a stream ends, the errors distinguish sent calls from unsent ones, and the next call opens a new stream.
 func TestGatherStreamEnds(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -367,7 +363,7 @@ func TestGatherStreamEnds(t *testing.T) {
 		sent := g.start(t.Context(), 1, 1)
 		s := <-g.streams
 		seqs := <-s.out
-		blocked := g.start(t.Context(), 1, 1) // taken by the sender, which hangs in send: it may have gone out
+		blocked := g.start(t.Context(), 1, 1) // the sender is blocked on this call, so it may have been sent
 		waiting := g.start(t.Context(), 3, 1)
 		s.end <- io.EOF
 		for _, err := range []error{<-sent, <-blocked} {
@@ -393,9 +389,8 @@ func TestGatherStreamEnds(t *testing.T) {
 	})
 }
 
-// TestGatherTooLongAMessage: one message that is too long for either side ends the stream for all calls, most of which
-// had no part in it: none of them is called invalid, those that were sent may have been applied, and the peer does not
-// count as dead.
+// An oversized message ends the stream for all calls, although most of them were not the cause. No call fails as
+// invalid, the calls that were sent may have been applied, and the peer does not count as dead.
 func TestGatherTooLongAMessage(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()
@@ -417,8 +412,7 @@ func TestGatherTooLongAMessage(t *testing.T) {
 	})
 }
 
-// TestGatherUnderStress: streams that break all the time, contexts that end all the time: every call ends once, with
-// its own reply or an error.
+// While streams keep breaking and contexts keep ending, every call ends exactly once, with its own reply or an error.
 func TestGatherUnderStress(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()

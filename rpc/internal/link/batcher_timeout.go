@@ -7,10 +7,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// expiryInterval is how much longer than it wants a call may wait for its answer: else it would need a timer of its own.
+// expiryInterval is how often a batcher looks for expired calls, so a call may overrun its deadline by this much. In
+// return, a call needs no timer of its own.
 const expiryInterval = 50 * time.Millisecond
 
-// expireCalls ends the calls whose time is over, and comes again as long as there are others that have one.
+// expireCalls fails the calls whose deadline has passed. It schedules itself again while any pending call has a
+// deadline.
 func (b *batcher[C, R]) expireCalls() {
 	now := time.Now()
 	var late []*waiter[C, R]
@@ -58,7 +60,7 @@ func (b *batcher[C, R]) expireCalls() {
 	}
 }
 
-// expiredContext is one whose deadline has passed.
+// expiredContext is a context whose deadline has passed.
 var expiredContext, _ = context.WithDeadline(context.Background(), time.Time{})
 
 // watch checks periodically, for as long as calls wait, whether the peer and the stream are still alive. The caller

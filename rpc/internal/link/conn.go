@@ -16,8 +16,9 @@ import (
 // attempt resolves the host name again and tries all its addresses, so the connection follows a server that has moved.
 // Unless opts say otherwise, it uses plaintext and ignores proxy settings.
 func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	// gRPC reads a target as a URL and, without a scheme, looks the name up itself, at most every 30 s. So it gets a URL
-	// that says to leave the address alone, with escapes for what means something there, as the % of an IPv6 zone does.
+	// gRPC parses a target as a URL. Without a scheme, it would resolve the name itself, at most once every 30 seconds.
+	// The passthrough scheme leaves resolving to the dialer, and url.URL escapes special characters such as the % of an
+	// IPv6 zone.
 	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
 	own := []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithContextDialer(connect),
@@ -25,7 +26,7 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient(target.String(), append(own, opts...)...)
 }
 
-// dialer makes connections to names.
+// dialer resolves host names and opens connections.
 type dialer struct {
 	lookup func(ctx context.Context, host string) ([]net.IPAddr, error)
 	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -57,12 +58,12 @@ func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Co
 // fallbackDelay is how long a connection attempt may be pending before the next address is tried in parallel.
 const fallbackDelay = 250 * time.Millisecond
 
-// connect returns the first connection that any of the addresses of a host gives. It does not wait for one before it
-// tries the next: net.Dialer would spend all the time on an address that is silent.
+// connect tries all addresses of a host, and returns the first connection that succeeds. The attempts overlap, because
+// net.Dialer would use up the timeout on an address that does not respond.
 func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" {
-		return d.dial(ctx, "tcp", addr) // which knows what is meant, or what is wrong
+		return d.dial(ctx, "tcp", addr) // dial applies the default host, or reports the malformed address
 	}
 	ips, err := d.lookup(ctx, host)
 	if err != nil {
@@ -82,11 +83,12 @@ func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 		case ended <- attempt{conn, err}:
 		case <-over:
 			if err == nil {
-				_ = conn.Close() // another was faster
+				_ = conn.Close() // another attempt succeeded first
 			}
 		}
 	}
-	next := time.NewTicker(min(fallbackDelay, connectTimeout/2/time.Duration(len(ips)+1))) // so that each has its turn
+	// The interval is short enough for every address to be tried within connectTimeout.
+	next := time.NewTicker(min(fallbackDelay, connectTimeout/2/time.Duration(len(ips)+1)))
 	defer next.Stop()
 	var first error
 	for tried, failed := 0, 0; failed < len(ips); {

@@ -14,13 +14,13 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 )
 
-// All addresses of a name are tried before the time to connect is up: the next at once after one that refuses, soon
-// after one that is silent. A connection too many is closed.
+// All addresses of a host are tried within the connection timeout. The next attempt starts immediately after a refusal,
+// and after a short delay if an address is silent. Surplus connections are closed.
 func TestAllAddressesOfANameAreTried(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		hosts string // what each address does: (a)nswer, (r)efuse, be (s)ilent, answer (l)ate
-		want  int    // the address that is taken; -1: none
+		want  int    // index of the address that is used, or -1
 	}{
 		{"the first answers", "as", 0},
 		{"one refuses", "ra", 1},
@@ -36,7 +36,7 @@ func TestAllAddressesOfANameAreTried(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), connectTimeout)
 				defer cancel()
 				conn, err := dialer{lookup: n.lookup, dial: n.dial}.connect(ctx, "ring.example:7400")
-				time.Sleep(time.Second) // until the late ones are there
+				time.Sleep(time.Second) // until the late connections have arrived
 				synctest.Wait()
 				switch {
 				case test.want < 0 && err == nil:
@@ -57,7 +57,7 @@ func TestAllAddressesOfANameAreTried(t *testing.T) {
 	}
 }
 
-// network is a name and the hosts behind it.
+// network simulates a host name and its addresses.
 type network struct {
 	hosts string
 	open  atomic.Int32

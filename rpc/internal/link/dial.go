@@ -12,34 +12,35 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Settings of connections, the same for both ends where that matters.
+// Connection settings. Callers and servers share those on which both ends must agree.
 const (
 	// While RPCs or streams are open, a peer that has been silent for keepaliveTime is pinged. If it stays silent, the
 	// connection is closed and its RPCs fail. Batched calls fail sooner: see stall.go.
-	keepaliveTime    = 10 * time.Second // the least that gRPC allows
+	keepaliveTime    = 10 * time.Second // the minimum that gRPC allows
 	keepaliveTimeout = 4 * time.Second
 
-	// An attempt to connect takes at most connectTimeout; between two there is a wait that grows from minReconnect to
-	// maxReconnect, during which calls fail at once.
+	// A connection attempt takes at most connectTimeout. The backoff between attempts grows from minReconnect to
+	// maxReconnect. During the backoff, calls fail immediately.
 	connectTimeout = 2 * time.Second
 	minReconnect   = 100 * time.Millisecond
 	maxReconnect   = time.Second
 
-	// Fixed flow-control windows: gRPC's adaptive ones send a ping with almost every message.
+	// The flow-control windows are fixed, because gRPC's adaptive windows send a ping with almost every message.
 	streamWindow = 1 << 20
 	connWindow   = 4 << 20
-	minWindow    = 64 << 10 // the least that gRPC allows, of a server that has little memory
+	minWindow    = 64 << 10 // the minimum that gRPC allows; for a server with little memory
 
 	maxHeaderBytes = 16 << 10
 
 	maxConnIdle     = 15 * time.Minute
-	probeIdleClient = time.Minute // after which a silent client is pinged, to find those that vanished
+	probeIdleClient = time.Minute // a client that is silent for this long is pinged, in case it has vanished
 )
 
-// PeerAgent is how processes call themselves, in front of what gRPC adds.
+// PeerAgent is the user agent with which servers identify themselves to each other. gRPC appends its own version.
 const PeerAgent = "chord-process"
 
-// DialOptions are those of a connection that comes back soon after the peer does, and notices when it is gone.
+// DialOptions returns the options for an outgoing connection. The connection detects a dead peer with keepalives, and
+// reconnects soon after the peer recovers.
 func DialOptions(maxMessage int) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithDisableServiceConfig(),
@@ -62,7 +63,8 @@ func reconnect(maxDelay time.Duration) grpc.DialOption {
 	})
 }
 
-// AcceptOptions are those of a server at the other end, which has so much memory for the calls of clients.
+// AcceptOptions returns the server options that match DialOptions. memory is the server's budget for client requests in
+// bytes, and determines the flow-control windows.
 func AcceptOptions(maxMessage int, memory int64) []grpc.ServerOption {
 	window := int32(min(max(memory/8, 4*minWindow), connWindow))
 	return []grpc.ServerOption{
@@ -75,11 +77,11 @@ func AcceptOptions(maxMessage int, memory int64) []grpc.ServerOption {
 	}
 }
 
-// Invoke makes a unary call to the process at addr and turns its error into one of ours.
+// Invoke makes a unary RPC to the server at addr, and converts a gRPC error with wire.ErrorFromStatus.
 func Invoke[Q, A any](
 	ctx context.Context, addr string, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (A, error) {
-	var to peer.Peer // set as soon as the call has a connection to go out on
+	var to peer.Peer // stays empty unless the RPC obtains a connection, which shows that it was not sent
 	answer, err := method(ctx, request, grpc.Peer(&to))
 	if err != nil {
 		return answer, wire.ErrorFromStatus(ctx, addr, err, to.Addr != nil)

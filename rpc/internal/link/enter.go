@@ -50,12 +50,12 @@ func Enter(ctx context.Context, addr string, token access.Token) (secrets []acce
 	return secrets, ring, nil
 }
 
-// Greeting asks the process at addr, at the other end of conn, who it is.
+// Greeting sends a Hello over conn, which leads to the server at addr, and returns the server's description.
 func Greeting(ctx context.Context, addr string, conn grpc.ClientConnInterface) (*chordv1.HelloResponse, error) {
 	return Invoke(ctx, addr, chordv1.NewRingServiceClient(conn).Hello, greeting())
 }
 
-// greeting is what somebody says who is no process.
+// greeting returns the Hello request of a caller that does not identify itself as a server.
 func greeting() *chordv1.HelloRequest {
 	return &chordv1.HelloRequest{Protocol: wire.ProtocolVersion, Newest: wire.BallotProtocol}
 }

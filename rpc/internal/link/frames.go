@@ -15,13 +15,13 @@ import (
 	"github.com/chordkv/chord/rpc/internal/frames"
 )
 
-// Frames is how calls that are gathered go to a process without HTTP/2, if it takes them so. Everything else goes by
-// gRPC, on a connection beside.
+// Frames configures the frames streams of a link, which carry batches without the overhead of HTTP/2 if the server
+// supports them. All other RPCs use the link's gRPC connection.
 type Frames struct {
 	Credentials credentials.TransportCredentials
-	Token       string             // that clients show; empty: none
-	Carry       func() metadata.MD // what streams carry besides; nil: nothing
-	Longest     int                // message from the process
+	Token       string             // the client's access token; empty if there is none
+	Carry       func() metadata.MD // returns additional metadata for each stream; may be nil
+	Longest     int                // maximum size of a message from the server, in bytes
 	Traffic     frames.Traffic
 }
 
@@ -30,7 +30,7 @@ type Frames struct {
 // limit, because it always reads and applies flow control instead.
 const MaxBackpressure = 90 * time.Second
 
-// FramesWith returns how somebody with a pass connects, as WithPass does.
+// FramesWith returns the Frames of a client with the given pass. It is the counterpart of WithPass.
 func FramesWith(p *access.Pass, longest int) *Frames {
 	if p == nil {
 		return &Frames{Credentials: insecure.NewCredentials(), Longest: longest}
@@ -38,12 +38,12 @@ func FramesWith(p *access.Pass, longest int) *Frames {
 	return &Frames{Credentials: credentials.NewTLS(p.TLS(frames.Protocol)), Token: p.Token(), Longest: longest}
 }
 
-// ProcessFrames returns how a process of an encrypted ring connects to others, as ProcessOptions does.
+// ProcessFrames returns the Frames of a server in an encrypted ring. It is the counterpart of ProcessOptions.
 func ProcessFrames(c *access.Certificates, longest int) *Frames {
 	return &Frames{Credentials: peerCreds{credentials.NewTLS(c.Peer(frames.Protocol))}, Longest: longest}
 }
 
-// With returns the same for streams that are counted and carry something.
+// With returns a copy of f with the given Traffic and Carry. It returns nil if f is nil.
 func (f *Frames) With(count frames.Traffic, carry func() metadata.MD) *Frames {
 	if f == nil {
 		return nil
@@ -53,9 +53,9 @@ func (f *Frames) With(count frames.Traffic, carry func() metadata.MD) *Frames {
 	return &other
 }
 
-// stream opens a stream of a method. The process is asked first whether it takes frames, which also says what is wrong
-// if it cannot be reached, or has no business with this caller. If something in between lets only HTTP/2 through, the
-// stream goes by gRPC.
+// stream opens a stream for a Batch method. It first sends a Hello over gRPC to learn whether the server supports
+// frames. The Hello also yields a precise error if the server is unreachable or rejects this caller. If the frames
+// stream cannot be opened, for example because a proxy passes only HTTP/2, stream falls back to gRPC.
 func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, error) {
 	if l.frames != nil {
 		hello, err := chordv1.NewRingServiceClient(l).Hello(ctx, greeting())
@@ -111,6 +111,6 @@ func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 }
 
 func closeAfterError(err error, conn net.Conn) error {
-	_ = conn.Close() // that it was closed before says nothing
+	_ = conn.Close() // the connection may be closed already, and err is the error that matters
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/metrics"
 )
 
-// A process that has as many calls as it takes does not read for as long as these may take. The system must not end the
-// stream meanwhile, with all of its calls.
+// A server at its limit of calls stops reading for as long as those calls may take. The kernel must not close the
+// connection meanwhile, which would fail all its calls.
 func TestStreamMayBeHeldBack(t *testing.T) {
 	count := metrics.Into(nil).Traffic("")
 	lis, err := net.Listen("tcp", "127.0.0.1:0")

@@ -19,20 +19,22 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Hosted knows the nodes of a process of an encrypted ring, whose ids follow from that in its certificate. So a process
-// speaks for its own nodes only, and a call does not go to whoever has the address of a node now. It is the AuthInfo of
-// connections to processes.
+// Hosted identifies a server of an encrypted ring by its certificate. It is the AuthInfo of connections between
+// servers.
+//
+// The IDs of a server's virtual nodes are derived from the server ID in the certificate. A server can therefore act
+// only for its own virtual nodes, and a call is never sent to a different server that has taken over an address.
 type Hosted struct {
 	Process access.ProcessID
 
 	mu    sync.Mutex
-	nodes map[ring.ID]struct{} // the first ones, as many as were needed so far
+	nodes map[ring.ID]struct{} // the IDs derived so far; Has derives more on demand
 }
 
 // AuthType implements credentials.AuthInfo.
 func (*Hosted) AuthType() string { return "tls" }
 
-// Has reports whether the process hosts a node.
+// Has reports whether id is the ID of one of the server's virtual nodes.
 func (h *Hosted) Has(id ring.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -47,7 +49,7 @@ func (h *Hosted) Has(id ring.ID) bool {
 	}
 }
 
-// Is returns an access.ErrDenied unless it is the process that it says that it is.
+// Is returns an error that wraps access.ErrDenied if the claimed identity differs from the one in the certificate.
 func (h *Hosted) Is(said node.Identity) error {
 	if certified := (node.Identity{Process: h.Process}); certified.Process != said.Process {
 		return &access.Refusal{Text: fmt.Sprintf("the certificate belongs to server %v, but the caller claims to be %v", certified, said), Err: access.ErrDenied}
@@ -55,14 +57,14 @@ func (h *Hosted) Is(said node.Identity) error {
 	return nil
 }
 
-// ProcessOptions are those of the connections that a process makes to others of an encrypted ring.
+// ProcessOptions returns the dial options with which a server connects to the other servers of an encrypted ring.
 func ProcessOptions(c *access.Certificates) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(peerCreds{credentials.NewTLS(c.Peer("h2"))}), grpc.WithPerRPCCredentials(destinationCheck{}),
 	}
 }
 
-// peerCreds connects a process to others.
+// peerCreds are the TLS credentials with which a server connects to other servers.
 type peerCreds struct {
 	credentials.TransportCredentials
 }
@@ -82,8 +84,8 @@ func (c peerCreds) ClientHandshake(ctx context.Context, authority string, raw ne
 	return alertedConn{conn}, &Hosted{Process: process}, nil
 }
 
-// alertedConn says why the other side has closed a connection. It looks at the caller's certificate when the caller has
-// begun to write.
+// alertedConn reports the peer's TLS alert when a write fails. In TLS 1.3, the server verifies the caller's certificate
+// after the caller has finished its handshake, so a rejection would otherwise appear as a broken connection.
 type alertedConn struct{ net.Conn }
 
 // Write implements net.Conn.
@@ -103,16 +105,17 @@ func (c peerCreds) Clone() credentials.TransportCredentials {
 	return peerCreds{c.TransportCredentials.Clone()}
 }
 
-// destination is the node that a call is meant for. It is in the context of the call.
+// destination is the virtual node to which an RPC is addressed. It is stored in the RPC's context.
 type destination struct {
 	node        ring.ID
-	misdirected bool // somebody else is at its address
+	misdirected bool // a different server has the node's address, so the RPC was not sent
 }
 
 type destinationKey struct{}
 
-// destinationCheck holds back calls that would reach another process than that of their node. gRPC asks it for
-// credentials when a call has a connection, and nothing of it was sent.
+// destinationCheck blocks an RPC that would reach a server that does not host its destination. It implements
+// PerRPCCredentials because gRPC consults those at the right moment: after it has chosen a connection, and before it
+// sends anything.
 type destinationCheck struct{}
 
 var errElsewhere = errors.New("a different server now has this address")
@@ -131,8 +134,8 @@ func (destinationCheck) GetRequestMetadata(ctx context.Context, _ ...string) (ma
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (destinationCheck) RequireTransportSecurity() bool { return true }
 
-// InvokeOn is invoke for a node, or for whoever is at its address if it has no id: if that is another process than the
-// node's, the call is not sent.
+// InvokeOn is like Invoke for a virtual node. In an encrypted ring, the RPC is not sent if the server at the node's
+// address does not host the node. If the ID is zero, any server at the address is accepted.
 func InvokeOn[Q, A any](
 	ctx context.Context, to ring.Ref, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (answer A, err error) {
@@ -147,12 +150,13 @@ func InvokeOn[Q, A any](
 	return answer, err
 }
 
-// misdirectedError is that of a call that was held back.
+// misdirectedError returns the error for a call that was not sent because the server does not host its destination.
 func misdirectedError(addr string) error {
 	return fmt.Errorf("%s: %w: %w: %w", addr, wire.ErrNotSent, node.ErrNoNode, errElsewhere)
 }
 
-// streamTo is where a stream goes; its process stays the same.
+// streamTo identifies the server at the other end of a stream, which cannot change while the stream is open. The server
+// is nil if the connection does not identify it.
 type streamTo struct{ server *Hosted }
 
 func newStreamTo(ctx context.Context) streamTo {
@@ -163,5 +167,5 @@ func newStreamTo(ctx context.Context) streamTo {
 	return streamTo{}
 }
 
-// reaches reports whether a node is there. Zero stands for whoever is.
+// reaches reports whether calls for a virtual node may be sent on the stream. The zero ID matches any server.
 func (s streamTo) reaches(id ring.ID) bool { return s.server == nil || id.IsZero() || s.server.Has(id) }

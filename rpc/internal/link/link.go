@@ -15,9 +15,9 @@ type Link struct {
 	*grpc.ClientConn
 	addr     string
 	liveness *liveness
-	frames   *Frames // nil: all goes by gRPC
+	frames   *Frames // nil if all traffic uses gRPC
 
-	programs, replies transfers // large ones
+	programs, replies transfers // limit the large programs and replies in flight
 }
 
 // Dial returns a link to the server at addr. ask sends a probe that the server can answer immediately, or a Hello if

@@ -22,13 +22,13 @@ func WithPass(p *access.Pass) []grpc.DialOption {
 	return options
 }
 
-// TokenKey is the metadata in which calls carry a token, after bearerPrefix.
+// TokenKey is the metadata key of a call's access token. The value is bearerPrefix followed by the token.
 const (
 	TokenKey     = "authorization"
 	bearerPrefix = "Bearer "
 )
 
-// TokenOf returns what a call with this metadata shows.
+// TokenOf extracts the token from the metadata values under TokenKey. It returns "" if there is no token.
 func TokenOf(shown []string) string {
 	if len(shown) == 0 {
 		return ""
@@ -36,8 +36,8 @@ func TokenOf(shown []string) string {
 	return strings.TrimPrefix(shown[0], bearerPrefix)
 }
 
-// bearer is a token that is shown with each call. From the second on a connection, header compression makes a byte of
-// it.
+// bearer is a token that is sent with every RPC. After the first RPC on a connection, header compression reduces it to
+// one byte.
 type bearer string
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -45,5 +45,5 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{TokenKey: bearerPrefix + string(b)}, nil
 }
 
-// RequireTransportSecurity has gRPC refuse to show the token in plaintext.
+// RequireTransportSecurity prevents gRPC from sending the token in plaintext.
 func (bearer) RequireTransportSecurity() bool { return true }

@@ -26,6 +26,7 @@ const maxTransfers = 16
 // transfers is a counting semaphore.
 type transfers chan struct{}
 
+// enter acquires a slot. It reports false if ctx ends first.
 func (t transfers) enter(ctx context.Context) bool {
 	select {
 	case t <- struct{}{}:

@@ -12,17 +12,17 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// TestLiveness: the connection to a peer is closed if nothing comes from it while a call waits, and only then.
+// The connection to a peer is closed if and only if the peer sends nothing while a call waits.
 func TestLiveness(t *testing.T) {
 	const within = time.Second
 	for _, c := range []struct {
 		name    string
-		blocked bool          // the peer takes no message; a first call has been given up, and the second one waits behind it
-		sent    int64         // bytes under way
-		every   time.Duration // something comes from the peer; 0: never
-		answers bool          // the peer answers the question
-		stands  time.Duration // this process, while it asks
-		want    time.Duration // until the connection is closed; 0: it stays open
+		blocked bool          // the peer reads nothing; the first call was abandoned, and the second is queued after it
+		sent    int64         // bytes in flight
+		every   time.Duration // interval at which the peer sends data; 0 disables it
+		answers bool          // the peer responds to the probe
+		stands  time.Duration // how long this process is paused during the probe
+		want    time.Duration // time until the connection is closed; 0 if it stays open
 	}{
 		{name: "says nothing", want: stallInterval + within},
 		{name: "takes nothing", blocked: true, want: stallInterval + within},
@@ -95,7 +95,7 @@ func TestLiveness(t *testing.T) {
 	}
 }
 
-// TestSilentPeer: calls do not wait for long for another connection to a peer that has said nothing.
+// Calls wait only briefly for a new connection to a stalled peer.
 func TestSilentPeer(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g := newBatching()

@@ -11,7 +11,7 @@ type messages[C, R any, CP wire.Item[C], RP wire.Item[R]] struct {
 	streamTo
 	grpc.ClientStream
 	observe func(calls int)
-	out     wire.Batch[C, CP] // used again and again: a message is encoded when SendMsg returns
+	out     wire.Batch[C, CP] // reused, which is safe because SendMsg encodes the message before it returns
 }
 
 func (s *messages[C, R, CP, RP]) send(calls []CP) error {

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LimitUnacknowledged has a connection break if what was sent on it is not acknowledged for so long, if the machine at
-// the other end is gone, or if the other end has not read for so long and has no room for more. gRPC sees to that only
-// where connections are not wrapped.
+// LimitUnacknowledged sets TCP_USER_TIMEOUT, which breaks the connection if sent data remains unacknowledged for d.
+// That happens when the peer's machine is down, or when the peer has stopped reading and its receive buffer is full.
+// gRPC sets this option itself only on connections that are not wrapped.
 func LimitUnacknowledged(conn net.Conn, d time.Duration) error {
 	tcp, ok := conn.(tcpConn)
 	if !ok {

@@ -19,7 +19,7 @@ import (
 // A nil *Metrics records nothing.
 type Metrics struct {
 	requests  *prometheus.CounterVec   // unary calls and streams that ended, by method and code
-	opSeconds *prometheus.HistogramVec // client operations, by kind and whether they were forwarded to us
+	opSeconds *prometheus.HistogramVec // client operations, by kind and whether they were direct
 	opErrors  *prometheus.CounterVec   // client operations that failed, by kind and code
 	inFlight  prometheus.Gauge
 	batch     *prometheus.HistogramVec
@@ -33,8 +33,8 @@ type Metrics struct {
 	ops        [node.OpProgram + 1][2]prometheus.Observer // opSeconds, looked up once
 	readOnly   [2]prometheus.Observer                     // the same for read-only programs
 	collectors []prometheus.Collector
-	open       atomic.Int64 // client operations under way
-	held       atomic.Int64 // bytes for answers
+	open       atomic.Int64 // client operations in flight
+	held       atomic.Int64 // bytes held for unread responses
 }
 
 // readProgram is the label of a program that cannot write.
@@ -107,21 +107,22 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// Counter counts into Metrics, or nothing if there are none. Its methods are none of Metrics, because programs see
-// those.
+// Counter updates a Metrics, and does nothing if that is nil. It is a separate type because Metrics is part of the
+// public API, and these methods must not be.
 type Counter struct{ m *Metrics }
 
-// Into returns what counts into m, which may be nil.
+// Into returns a Counter that updates m, which may be nil.
 func Into(m *Metrics) Counter { return Counter{m} }
 
-// Request counts a call that ended.
+// Request counts a finished RPC.
 func (c Counter) Request(method string, code codes.Code) {
 	if c.m != nil {
 		c.m.requests.WithLabelValues(strings.TrimPrefix(method, "/chord.v1."), code.String()).Inc()
 	}
 }
 
-// StartOps counts client operations that begin now.
+// StartOps counts n client operations as in flight, and returns their start time. The time is zero if metrics are
+// disabled.
 func (c Counter) StartOps(n int) (start time.Time) {
 	if c.m == nil {
 		return time.Time{}
@@ -130,7 +131,7 @@ func (c Counter) StartOps(n int) (start time.Time) {
 	return time.Now()
 }
 
-// EndOp counts a client operation that ended, of those that StartOps counted.
+// EndOp records the end of an operation that StartOps has counted.
 func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error) {
 	if c.m == nil {
 		return
@@ -138,7 +139,7 @@ func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error
 	c.m.open.Add(-1)
 	kind := op.Kind
 	if kind < node.OpGet || kind > node.OpProgram {
-		return // refused before it was understood
+		return // an invalid kind has no histogram
 	}
 	by := 0
 	if direct {
@@ -155,7 +156,7 @@ func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error
 	}
 }
 
-// Batches returns what counts the calls of each message; nil if nothing is to be counted.
+// Batches returns a function that records the number of calls in a message, or nil if metrics are disabled.
 func (c Counter) Batches(service, direction string) func(calls int) {
 	if c.m == nil {
 		return nil
@@ -164,28 +165,28 @@ func (c Counter) Batches(service, direction string) func(calls int) {
 	return func(calls int) { o.Observe(float64(calls)) }
 }
 
-// Panicked counts a call that hit a bug.
+// Panicked counts an RPC that panicked.
 func (c Counter) Panicked() {
 	if c.m != nil {
 		c.m.panics.Inc()
 	}
 }
 
-// Holds counts bytes that are held for answers, or not any more.
+// Holds adds to the bytes held for unread responses. A negative number subtracts.
 func (c Counter) Holds(bytes int) {
 	if c.m != nil {
 		c.m.held.Add(int64(bytes))
 	}
 }
 
-// Slowed counts a call that had to wait for a caller to read.
+// Slowed counts a call that was delayed or canceled because its caller had not read earlier responses.
 func (c Counter) Slowed() {
 	if c.m != nil {
 		c.m.slow.Inc()
 	}
 }
 
-// Traffic returns what counts the bytes and connections of one side, "server" or "peer".
+// Traffic returns the counter of bytes and connections for one side, which is "server" or "peer".
 func (c Counter) Traffic(side string) *Traffic {
 	if c.m == nil {
 		return nil
@@ -193,8 +194,8 @@ func (c Counter) Traffic(side string) *Traffic {
 	return &Traffic{c.m.sent.WithLabelValues(side), c.m.received.WithLabelValues(side), c.m.conns.WithLabelValues(side)}
 }
 
-// Traffic counts bytes and connections: as a stats.Handler those of gRPC, and by its other methods those of frames. A
-// nil one counts nothing.
+// Traffic counts bytes and connections. It implements stats.Handler for gRPC, and frames.Traffic for frames streams. A
+// nil *Traffic counts nothing.
 type Traffic struct {
 	sent, received prometheus.Counter
 	conns          prometheus.Gauge
@@ -202,28 +203,28 @@ type Traffic struct {
 
 var _ stats.Handler = (*Traffic)(nil)
 
-// Opened counts a connection.
+// Opened counts a new connection.
 func (t *Traffic) Opened() {
 	if t != nil {
 		t.conns.Inc()
 	}
 }
 
-// Closed counts one less.
+// Closed counts a closed connection.
 func (t *Traffic) Closed() {
 	if t != nil {
 		t.conns.Dec()
 	}
 }
 
-// Sent counts bytes.
+// Sent counts sent bytes.
 func (t *Traffic) Sent(bytes int) {
 	if t != nil {
 		t.sent.Add(float64(bytes))
 	}
 }
 
-// Received counts bytes.
+// Received counts received bytes.
 func (t *Traffic) Received(bytes int) {
 	if t != nil {
 		t.received.Add(float64(bytes))
@@ -286,7 +287,7 @@ func (m *Metrics) Failures() (ops, panics float64) {
 	return total(m.opErrors), total(m.panics)
 }
 
-// total is the sum of the counters of a collector.
+// total returns the sum of a collector's counters.
 func total(c prometheus.Collector) (sum float64) {
 	all := make(chan prometheus.Metric)
 	go func() {

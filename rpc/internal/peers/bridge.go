@@ -44,7 +44,7 @@ func (rs *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, e
 // bridgedConn is a connection that connectVia has opened.
 type bridgedConn struct {
 	net.Conn
-	end context.CancelFunc // of the stream
+	end context.CancelFunc // cancels the stream
 }
 
 // Close implements net.Conn. It ends the stream itself, because a tunnel that is blocked by flow control would not
@@ -81,15 +81,16 @@ func (rs *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// checkDestination pings the destination of a bridge. If it has failed, this server then finds out almost as soon as
-// the one that asks, and a server that hangs is not flooded with connections.
+// checkDestination pings the destination of a bridge. If the destination has failed, this server then finds out almost
+// as soon as the server that requested the bridge. The ping also keeps a destination that hangs from being flooded with
+// connections.
 func (rs *routes) checkDestination(ctx context.Context, addr string) error {
 	if !rs.table.Bridges(addr) {
 		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
 	}
 	rs.table.Suspect(addr)
 	if _, err := rs.peers.Hello(ctx, addr); err != nil {
-		return fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // unwrapped, or it would seem to be about this server
+		return fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // not wrapped, or the error would seem to describe this server
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.ending.Load() != nil { // too late for the remote to close it
+	if r.ending.Load() != nil { // the remote was replaced meanwhile, and may have missed this connection when it closed the others
 		link.Reset(conn)
 		return nil, p.explain(r, wire.ErrNotSent)
 	}
@@ -114,8 +115,8 @@ func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
 	return &routedConn{Conn: conn, peers: p, addr: addr, unpin: sync.OnceFunc(func() { r.pins.Add(-1) })}, nil
 }
 
-// directConnect is how long open waits for a direct connection. It is shorter than slowConnect, so that the attempt
-// does not cost the server its established connections.
+// directConnect is how long open waits for a direct connection. It is shorter than slowConnect, so that a blocked
+// attempt is not reported as a failure, which would close the established connections.
 const directConnect = 600 * time.Millisecond
 
 // open opens another connection to r. A stateful firewall may block new connections while the established ones work.

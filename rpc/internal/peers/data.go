@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// callReplica makes a gathered call to a replica.
+// callReplica sends a call to a replica as part of a batch, and waits for the reply.
 func (p *Peers) callReplica(ctx context.Context, addr string, call *wire.ReplicaCall, bytes int) (*wire.ReplicaReply, error) {
 	r, err := p.acquire(addr)
 	if err != nil {
@@ -24,7 +24,7 @@ func (p *Peers) callReplica(ctx context.Context, addr string, call *wire.Replica
 	return reply, replyError(addr, reply)
 }
 
-// replyError returns the error with which the process at addr has replied, nil if there is none.
+// replyError returns the error in a reply from the server at addr, or nil.
 func replyError(addr string, reply *wire.ReplicaReply) error {
 	switch {
 	case reply.Error != nil:
@@ -64,7 +64,7 @@ func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Prom
 	return nil
 }
 
-// refOf returns a node of a member, to call it.
+// refOf returns the virtual node to which RPCs for a member of a replica set are addressed.
 func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr} }
 
 // Apply implements node.Peers. If the records do not fit in one message, Apply sends several messages in sequence. If a
@@ -93,7 +93,8 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 	return versions, nil
 }
 
-// applyCall returns a call that stores the first of some records, how many, and its size.
+// applyCall builds a call that stores as many of the records as fit in a message, and at least one. It also returns the
+// number of records in the call and the call's size.
 func applyCall(terms wire.Terms, records []node.Record) (call *wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(records) && n < wire.MaxItems {
@@ -107,7 +108,7 @@ func applyCall(terms wire.Terms, records []node.Record) (call *wire.ReplicaCall,
 	return &wire.ReplicaCall{Records: records[:n], Terms: terms}, n, bytes
 }
 
-// versionsIn reads the reply to a call that has stored n records.
+// versionsIn returns the versions in the reply to a call that stored n records.
 func versionsIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Version, error) {
 	if got := len(reply.Versions); got != n {
 		return nil, wire.Malformed(from.Addr, wire.BadField("versions", "the list has %d entries, but should have %d", got, n))
@@ -131,7 +132,8 @@ func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants
 	return foundIn(reply, to, n)
 }
 
-// fetchCall returns a call that reads the first of some wants, how many, and its size.
+// fetchCall builds a call that reads as many of the wanted keys as fit in a message, and at least one. It also returns
+// the number of keys in the call and the call's size.
 func fetchCall(terms wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(wants) && n < wire.MaxItems && (n == 0 || bytes < wire.MaxBatchBytes/2) {
@@ -141,7 +143,8 @@ func fetchCall(terms wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n, 
 	return &wire.ReplicaCall{Wants: wants[:n], Terms: terms}, n, bytes
 }
 
-// foundIn reads the reply to a call with n wants.
+// foundIn returns the results in the reply to a call that requested n keys. The replica may answer only a prefix of the
+// keys.
 func foundIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Found, error) {
 	if got := len(reply.Found); got < 1 || got > n {
 		return nil, wire.Malformed(from.Addr, wire.BadField("found", "the list has %d entries, but should have between 1 and %d", got, n))

@@ -75,20 +75,21 @@ func (r *remote) release() {
 	r.calls.Add(-1)
 }
 
-// close ends all calls and returns when no goroutine is left.
+// close fails all calls and waits for the remote's goroutines to exit.
 func (r *remote) close() {
 	r.replica.Close()
 	r.ops.Close()
-	_ = r.conn.Close() // its only error is that it was closed before
+	_ = r.conn.Close() // it fails only if the connection is closed already
 	r.watching.Wait()
-	r.conn.Discard() // the connections of Connect
+	r.conn.Discard() // closes the connections that Connect has opened
 }
 
-// errRerouted marks a call that ended because its route was replaced. The peer is alive, so the call counts as late.
+// errRerouted marks a call that ended because its route was replaced. The peer is alive, so the error counts as a
+// timeout.
 var errRerouted = fmt.Errorf("the connection was replaced: %w", context.DeadlineExceeded)
 
-// explain returns the error to report for a call to r that ended with err. The call may have been refused for lack of a
-// way back, or a change of the route may have ended it.
+// explain returns the error to report for a call to r that ended with err. It handles two cases: the peer refused the
+// call because it cannot connect back to this server, or a change of the route ended the call.
 func (p *Peers) explain(r *remote, err error) error {
 	if err == nil || p.routes == nil {
 		return err

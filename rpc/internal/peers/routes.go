@@ -27,7 +27,7 @@ type routes struct {
 
 	life  context.Context // ends when the Peers is closed
 	end   context.CancelFunc
-	mu    sync.Mutex // orders the start of tasks with the end of life
+	mu    sync.Mutex // ensures that no task starts after life has ended
 	tasks sync.WaitGroup
 }
 
@@ -70,9 +70,9 @@ func (rs *routes) Now() time.Duration { return time.Since(rs.began) }
 
 // After implements reach.Network.
 //
-// Go runs a timer's goroutine ahead of those that the network has woken. In an overloaded program, timers would thus be
-// on time while responses lie unread for seconds. Gosched puts f in the same queue as the readers, so that the table
-// sees how late this server really is.
+// Go runs a timer's goroutine ahead of those that the network has woken. In an overloaded program, timers would thus
+// fire on time while responses remain unread for seconds. Gosched puts f in the same queue as the readers, so that the
+// table sees how late this server really is.
 func (rs *routes) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() {
 		runtime.Gosched()
@@ -93,7 +93,7 @@ func (rs *routes) Traffic(addr string) (received int64, waiting bool) {
 
 // Ping implements reach.Network.
 func (rs *routes) Ping(addr string) {
-	rs.start(func() { _, _ = rs.peers.Hello(rs.life, addr) }) // any response counts, also an error
+	rs.start(func() { _, _ = rs.peers.Hello(rs.life, addr) }) // any response counts, even an error
 }
 
 // Probe implements reach.Network.
@@ -140,7 +140,8 @@ func (rs *routes) Reset(addr string, how reach.Ending) {
 // drainPoll is how often a replaced remote checks whether its calls have finished.
 const drainPoll = 10 * time.Millisecond
 
-// replace takes r out of use, so that the next call connects by the present route.
+// replace takes r out of use, so that the next call connects by the current route. It closes r in the background. If
+// how is reach.Drain, the calls in flight first get up to reach.DrainTime to finish.
 func (rs *routes) replace(r *remote, how reach.Ending) {
 	p := rs.peers
 	p.mu.Lock()
@@ -172,7 +173,7 @@ func (rs *routes) dialer(via string) func(ctx context.Context, addr string) (net
 // retransmits a lost SYN after one second.
 const slowConnect = 900 * time.Millisecond
 
-// reportingDialer is dialer for the connections that calls use. It reports failures to the table.
+// reportingDialer is like dialer, but reports failed attempts to the table. Ordinary calls use it, and probes do not.
 func (rs *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
 	dial := rs.dialer(via)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
@@ -189,7 +190,8 @@ func (rs *routes) reportingDialer(via string) func(ctx context.Context, addr str
 // ringMethods is the prefix of the methods that a server answers immediately.
 var ringMethods = "/" + chordv1.RingService_ServiceDesc.ServiceName + "/"
 
-// dialOptions name this server in every call to addr, and measure round trips. t may be nil.
+// dialOptions returns interceptors that add this server's address to every RPC to addr, and that measure round-trip
+// times. The receiver may be nil.
 func (rs *routes) dialOptions(addr string) []grpc.DialOption {
 	if rs == nil {
 		return nil

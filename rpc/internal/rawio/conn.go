@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// Read reads from a non-blocking socket. It returns syscall.EAGAIN if nothing has arrived, and 0 at the end.
+// Read reads from a non-blocking socket. It returns syscall.EAGAIN if no data is available, and 0 bytes at the end of
+// the stream.
 func Read(fd uintptr, b []byte) (int, error) {
 	for {
 		if n, err := read(fd, b); err != syscall.EINTR {
@@ -85,7 +86,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.transfer("write", &c.out, syscall.RawConn.Write, b)
 }
 
-// transfer repeats a direction's attempt whenever the socket is ready. Its errors are like those of package net.
+// transfer repeats a direction's attempt whenever the socket is ready, until the attempt finishes. It returns errors in
+// the same form as package net.
 func (c *conn) transfer(op string, d *direction, poll func(syscall.RawConn, func(uintptr) bool) error, b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,25 +12,27 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// clusterKey is the metadata in which a process names its cluster with every call (a stream: when it is opened), so
-// that two clusters whose addresses were mixed up can never merge, nor write into one another. It never changes, so
-// header compression makes it cost one byte a call. A process that belongs to no cluster yet sends none; a client names
-// the cluster that it has entered to those of whom it has heard there.
+// clusterKey is the metadata key by which each RPC names its cluster. A stream names it once, when it is opened. Two
+// clusters whose addresses were mixed up can therefore never merge or write into each other. The value never changes,
+// so header compression reduces it to one byte per RPC.
+//
+// A server that has not joined a cluster yet omits the key. A client sends it only to the servers that it has
+// discovered through the ring.
 const clusterKey = "chord-cluster"
 
-// Mark is the cluster to which calls belong that a process or client makes; the zero Mark is that of none. It is safe
-// for concurrent use.
+// Mark holds the cluster ID that a server or client attaches to its RPCs. The zero Mark attaches nothing. A Mark is
+// safe for concurrent use.
 type Mark struct {
-	tag atomic.Pointer[tag] // nil: none yet
+	tag atomic.Pointer[tag] // nil until a cluster is set
 }
 
-// tag is a cluster id and the metadata that carries it.
+// tag is a cluster ID and the metadata that carries it.
 type tag struct {
 	id node.ClusterID
 	md metadata.MD
 }
 
-// newTag returns nil if id stands for none.
+// newTag returns the tag for id, or nil if id is zero.
 func newTag(id node.ClusterID) *tag {
 	if id.IsZero() {
 		return nil
@@ -38,13 +40,13 @@ func newTag(id node.ClusterID) *tag {
 	return &tag{id: id, md: metadata.Pairs(clusterKey, id.String())}
 }
 
-// Set has calls belong to a cluster from now on.
+// Set sets the cluster for all future RPCs.
 func (m *Mark) Set(id node.ClusterID) { m.tag.Store(newTag(id)) }
 
-// SetFirst is Set, unless calls belong to a cluster already.
+// SetFirst is like Set, but does nothing if a cluster is already set.
 func (m *Mark) SetFirst(id node.ClusterID) { m.tag.CompareAndSwap(nil, newTag(id)) }
 
-// Cluster returns the cluster; false if there is none yet.
+// Cluster returns the cluster ID, or false if none is set.
 func (m *Mark) Cluster() (node.ClusterID, bool) {
 	if t := m.tag.Load(); t != nil {
 		return t.id, true
@@ -52,7 +54,7 @@ func (m *Mark) Cluster() (node.ClusterID, bool) {
 	return node.ClusterID{}, false
 }
 
-// Carried is what a call or stream carries for that.
+// Carried returns the metadata that names the cluster, or nil if none is set.
 func (m *Mark) Carried() metadata.MD {
 	if t := m.tag.Load(); t != nil {
 		return t.md
@@ -60,7 +62,7 @@ func (m *Mark) Carried() metadata.MD {
 	return nil
 }
 
-// on adds the cluster's id, if there is one yet, to what an outgoing call carries.
+// attach adds the cluster ID, if one is set, to the outgoing metadata of ctx.
 func (m *Mark) attach(ctx context.Context) context.Context {
 	carried := m.Carried()
 	if carried == nil {
@@ -72,7 +74,7 @@ func (m *Mark) attach(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, carried)
 }
 
-// DialOptions have every call on a connection carry the id of the cluster that there is at that time.
+// DialOptions returns interceptors that attach the current cluster ID to every RPC on a connection.
 func (m *Mark) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(
@@ -88,7 +90,7 @@ func (m *Mark) DialOptions() []grpc.DialOption {
 	}
 }
 
-// Admit refuses a call to a process that comes from another cluster.
+// Admit refuses an incoming RPC that names a different cluster than the server's.
 func Admit(ctx context.Context, l *Local) error {
 	md, _ := metadata.FromIncomingContext(ctx)
 	marks := md[clusterKey]
@@ -102,7 +104,7 @@ func Admit(ctx context.Context, l *Local) error {
 	return sameCluster(l, theirs)
 }
 
-// sameCluster refuses a process of another cluster. One that belongs to none yet may meet anyone.
+// sameCluster returns an error if theirs is not the server's cluster. A server that has no cluster yet accepts any.
 func sameCluster(l *Local, theirs node.ClusterID) error {
 	if ours, ok := l.Cluster(); ok && ours != theirs {
 		return fmt.Errorf("%w: %s belongs to cluster %v, but the caller belongs to %v", wire.ErrWrongCluster, l.Addr, ours, theirs)

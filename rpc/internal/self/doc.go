@@ -1,4 +1,5 @@
-// Package self holds what a server tells others about itself. [Local] contains its identity and addresses, hello.go
-// converts them to Hello messages, and [Mark] attaches the cluster ID to every RPC so that two clusters can never merge
-// by accident. Start reading at Local.
+// Package self holds what a server tells others about itself. [Local], in local.go, contains its identity and
+// addresses, and hello.go converts them to Hello messages. [Mark], in cluster.go, attaches the cluster ID to every RPC,
+// so that two clusters can never merge by accident. [Links], in links.go, connects the server's incoming side to its
+// outgoing side. Start reading at Local.
 package self

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// HelloRequest is what a process says when it calls another.
+// HelloRequest returns the request with which a server introduces itself to another.
 func HelloRequest(l *Local) *chordv1.HelloRequest {
 	var h node.Hello
 	l.assembly.Load().Tell(&h)
@@ -19,8 +19,9 @@ func HelloRequest(l *Local) *chordv1.HelloRequest {
 	}
 }
 
-// HelloResponse is what a process says when it is called, but for the protocol. Only newcomers want to know who has
-// founded the ring of a member.
+// HelloResponse returns the server's response to a Hello, without the fields that wire.SetPlacement sets. member
+// reports whether this server has joined a ring, and newcomer whether the caller is a server without a cluster. A
+// member lists the founders of its ring only to a newcomer.
 func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 	var h node.Hello
 	l.assembly.Load().Tell(&h)
@@ -51,13 +52,13 @@ func (l *Local) now() time.Time {
 	return time.Now()
 }
 
-// Waits reports whether a process waits for others to start a ring, and belongs to none.
+// Waits reports whether the server has no cluster yet, and is waiting for other servers to bootstrap a ring.
 func Waits(l *Local) bool {
 	_, member := l.Cluster()
 	return !member && l.assembly.Load() != nil
 }
 
-// Meet has a process take in what a caller of Hello says about itself.
+// Meet validates a Hello request, and passes the caller's bootstrap state to the server's node.Assembly.
 func Meet(l *Local, request *chordv1.HelloRequest) error {
 	if request.GetProtocol() != wire.ProtocolVersion {
 		return wire.OtherProtocol(request.GetProtocol())

@@ -8,8 +8,8 @@ import (
 // Links is what a server's incoming side needs from its outgoing side to handle partial network faults; see package
 // internal/reach.
 type Links interface {
-	// Admit returns wire.ErrNoWayBack for a call of the server at from, if this server cannot call it back. It may first
-	// wait briefly for the link to return.
+	// Admit returns wire.ErrNoWayBack for a call from the server at from, if this server cannot call it back. It may
+	// first wait briefly for the link to recover.
 	Admit(ctx context.Context, from string) error
 	// AdmitProbe is Admit for a probe, and never waits.
 	AdmitProbe(from string) error
@@ -17,7 +17,7 @@ type Links interface {
 	Bridge(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// Metadata of calls between servers. Clients and servers of earlier releases send neither key.
+// Metadata keys of RPCs between servers. Both are optional, and clients send neither.
 const (
 	FromKey  = "chord-from"  // the caller's advertised address
 	ProbeKey = "chord-probe" // present if the call is a probe

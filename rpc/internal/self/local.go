@@ -36,11 +36,11 @@ type Local struct {
 	// be nil.
 	Upgraded func() bool
 	Evict    string // see node.Hello.Evict
-	ZoneName string // the name of which Identity.Zone is the hash
+	ZoneName string // the zone's name; Identity.Zone is its hash
 
 	cluster  Mark
 	links    Links                         // nil if the server handles no partial network faults
-	assembly atomic.Pointer[node.Assembly] // of who waits, or has waited, for others to bootstrap a ring
+	assembly atomic.Pointer[node.Assembly] // the bootstrap state; nil unless Announce was called
 }
 
 // Cluster returns the ID of the server's cluster, or false if the server has not joined one yet.
@@ -54,10 +54,10 @@ func (l *Local) SetCluster(id node.ClusterID) {
 	l.cluster.Set(id)
 }
 
-// nodes returns the ring nodes that the process hosts.
+// nodes returns the server's virtual nodes.
 func (l *Local) nodes() []ring.Ref { return l.Identity.Refs(l.Addr) }
 
-// MarkOf returns what marks the calls that a process makes.
+// MarkOf returns the Mark for the server's outgoing RPCs.
 func MarkOf(l *Local) *Mark { return &l.cluster }
 
 // Announce makes the server include the bootstrap state a in every Hello message. The server keeps sending the state

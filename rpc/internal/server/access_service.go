@@ -11,14 +11,14 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// accessService implements AccessService for a process of an encrypted ring.
+// accessService implements AccessService, which exists only in an encrypted ring.
 type accessService struct {
 	chordv1.UnimplementedAccessServiceServer
 	s     *Server
 	guard *access.Guard
 }
 
-// Enter gives the ring's secrets to a process that is to join.
+// Enter returns the ring's secrets to a server that is about to join.
 func (a accessService) Enter(context.Context, *chordv1.EnterRequest) (*chordv1.EnterResponse, error) {
 	m := &chordv1.EnterResponse{}
 	for _, secret := range a.guard.Keys().Secrets() {
@@ -27,11 +27,12 @@ func (a accessService) Enter(context.Context, *chordv1.EnterRequest) (*chordv1.E
 	return m, nil
 }
 
-// Login gives a token that lasts in exchange for one that was made for this. It has the time of that one: else somebody
-// who was revoked could be newer than his revocation, at a process that has not heard of it. Other tokens last as long
-// as they say, and come back.
+// Login exchanges a login token for one that does not expire. Any other token is returned unchanged.
+//
+// The new token keeps the login token's creation time. Otherwise a revoked user could log in at a server that has not
+// yet learned of the revocation, and obtain a token that is newer than the revocation.
 func (a accessService) Login(ctx context.Context, _ *chordv1.LoginRequest) (*chordv1.LoginResponse, error) {
-	t := *gate.TokenOf(ctx) // nobody else may call this
+	t := *gate.TokenOf(ctx) // never nil, because the gate admits only callers with a token
 	if t.Grant.Login {
 		lasting := t.Grant
 		lasting.Login = false
@@ -43,7 +44,7 @@ func (a accessService) Login(ctx context.Context, _ *chordv1.LoginRequest) (*cho
 	return &chordv1.LoginResponse{Token: t.Text(), Ring: a.guard.Ring()}, nil
 }
 
-// Access says who has access.
+// Access lists the names of the ring's secrets, the revocations, and the token holders connected to this server.
 func (a accessService) Access(context.Context, *chordv1.AccessRequest) (*chordv1.AccessResponse, error) {
 	m := &chordv1.AccessResponse{Ring: a.guard.Ring(), Secrets: a.guard.Keys().Names(), Revocations: revocationsToProto(a.guard.Revoked())}
 	for _, v := range a.guard.Visits() {
@@ -54,8 +55,9 @@ func (a accessService) Access(context.Context, *chordv1.AccessRequest) (*chordv1
 	return m, nil
 }
 
-// Revoke ends the tokens of somebody that were made until now, or until another time in the past. Tokens know the
-// second in which they were made; so when it returns that second is over, and a token made from then on counts.
+// Revoke invalidates the tokens with a given name that were created until now, or until a given time in the past. A
+// token records its creation time in whole seconds. Revoke therefore waits until that second is over, so that a token
+// created after it returns is valid.
 func (a accessService) Revoke(ctx context.Context, m *chordv1.RevokeRequest) (*chordv1.RevokeResponse, error) {
 	now := a.guard.Now()
 	r := revocationFromProto(m.GetRevocation())
@@ -72,7 +74,7 @@ func (a accessService) Revoke(ctx context.Context, m *chordv1.RevokeRequest) (*c
 	if err != nil {
 		return nil, err
 	}
-	_ = client.Pause(ctx, r.Before.Add(time.Second).Sub(now)) // it has taken effect if the caller does not wait
+	_ = client.Pause(ctx, r.Before.Add(time.Second).Sub(now)) // the revocation holds even if the caller stops waiting
 	return &chordv1.RevokeResponse{Revocations: revocationsToProto(all)}, nil
 }
 

@@ -10,39 +10,40 @@ import (
 	"github.com/chordkv/chord/rpc/internal/gate"
 )
 
-// account is what a client of an encrypted ring uses of a process, on all its connections.
+// account tracks what one client of an encrypted ring uses on this server, across all its connections.
 type account struct {
 	*budget
 	streams int
-	of      [len(maxEach)]int // the same by kind
+	of      [len(maxEach)]int // the number of streams of each kind
 }
 
-// streamKind is what a stream is for.
+// streamKind is the purpose of a stream.
 type streamKind uint8
 
 const (
-	forCalls streamKind = iota
-	forWatch
-	forPrefix // a watch, too
+	forCalls  streamKind = iota // a batch stream
+	forWatch                    // a key watch
+	forPrefix                   // a prefix watch
 )
 
-// maxEach bounds the streams of a client by their kind: a process has a number of watches for all.
+// maxEach limits a client's streams of each kind, so that one client cannot use up the server's watches.
 var maxEach = [...]int{forCalls: math.MaxInt, forWatch: maxServedWatches / 2, forPrefix: 16}
 
-// accounts are those of all clients that have streams.
+// accounts holds the accounts of all clients that have open streams.
 type accounts struct {
-	load *load // of all calls under way
+	load *load // shared by the calls of all clients
 
 	mu     sync.Mutex
 	byName map[string]*account
 }
 
-// open notes one more stream of a client, until close. What processes do has no account: see load.
+// open counts a new stream against a client's account until close is called, and returns the budget for the stream's
+// calls. Other servers have no account; see load.
 func (a *accounts) open(by *access.Grant, kind streamKind) (b *budget, close func(), err error) {
 	switch {
 	case !gate.IsClient(by):
 		return newBudget(nil), func() {}, nil
-	case by == &gate.Anybody: // each is another one
+	case by == &gate.Anybody: // in a plaintext ring, clients cannot be told apart
 		return newBudget(a.load), func() {}, nil
 	}
 	a.mu.Lock()

@@ -16,8 +16,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/self"
 )
 
-// TestWindowsOfAClient: each stream may take half of what the others have left, so that one that is stuck does not stop
-// the others, and all together hold no more than two alone.
+// Each stream may use half of what the client's other streams have left. A stuck stream therefore does not block the
+// others, and all streams together hold at most twice the limit of one.
 func TestWindowsOfAClient(t *testing.T) {
 	all := accounts{load: newLoad(maxLoad, 0)}
 	open := func(name string) *window {
@@ -51,8 +51,8 @@ func TestWindowsOfAClient(t *testing.T) {
 	}
 }
 
-// TestLoad: the calls of all clients together hold no more than there is room for. Whoever waits has his turn when
-// others are answered, what is too much for the line is refused, and processes do not wait.
+// The calls of all clients together stay within the load limit. Waiting calls proceed as others finish, calls that
+// overflow the queue are refused, and calls from servers never wait.
 func TestLoad(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		const capacity, clients = 8, 100 // MiB
@@ -101,7 +101,7 @@ func TestLoad(t *testing.T) {
 	})
 }
 
-// TestWindowWaits: a full window waits for calls of the same client, on whatever stream, and for the end of its stream.
+// A full window waits until calls of the same client finish on any stream, or until its own stream ends.
 func TestWindowWaits(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		b := newBudget(nil)
@@ -129,7 +129,7 @@ func TestWindowWaits(t *testing.T) {
 	})
 }
 
-// TestWatchesOfAClient: one client does not take all watches that a process has.
+// One client cannot use up all of a server's watches.
 func TestWatchesOfAClient(t *testing.T) {
 	var all accounts
 	web := &access.Grant{Role: access.Client, Name: "web", All: access.ReadAll}
@@ -155,7 +155,7 @@ func TestWatchesOfAClient(t *testing.T) {
 	}
 }
 
-// One watch more than a process takes is refused at once.
+// A watch beyond the server's limit is refused immediately.
 func TestTooManyServedWatches(t *testing.T) {
 	s := NewServer(&self.Local{Config: node.DefaultConfig()}, nil, ServerOptions{})
 	s.watches.Store(maxServedWatches)

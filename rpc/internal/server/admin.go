@@ -62,15 +62,15 @@ func (s *Server) RegisterAdmin(reg grpc.ServiceRegistrar, opts AdminOptions) {
 	reg.RegisterService(withCheck(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
 }
 
-// adminService implements AdminService. Its errors are made statuses here, because the gRPC server that it runs on need
-// not be ours.
+// adminService implements AdminService. It converts its errors to gRPC statuses itself, because it may be registered on
+// a gRPC server that lacks this package's interceptors.
 type adminService struct {
 	chordv1.UnimplementedAdminServiceServer
 	s    *Server
 	opts AdminOptions
 }
 
-// Status describes the process. It answers even before there is a process to describe.
+// Status describes this server. It responds even before the Server has a Processor.
 func (a adminService) Status(ctx context.Context, request *chordv1.StatusRequest) (*chordv1.StatusResponse, error) {
 	l := a.s.local
 	id, _ := l.Cluster()
@@ -140,7 +140,7 @@ func closedToProto(ctx context.Context, p Processor, c *node.ClosedError) *chord
 	return m
 }
 
-// gossip returns what the process knows by gossip; nil without.
+// gossip returns the server's view of the membership, or nil if gossip is disabled.
 func (a adminService) gossip() *chordv1.GossipStatus {
 	if a.opts.Zones == nil {
 		return nil
@@ -156,7 +156,7 @@ func (a adminService) gossip() *chordv1.GossipStatus {
 	return m
 }
 
-// Ring walks the ring as a client would, entering it at this process.
+// Ring lists and checks the ring's virtual nodes. It uses an ordinary client that starts at this server.
 func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv1.RingResponse, error) {
 	ctx, cancel := a.s.bounded(ctx, 0)
 	defer cancel()
@@ -199,7 +199,7 @@ func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv
 	return m, nil
 }
 
-// Trace looks a key up from this process.
+// Trace looks up a key, starting at this server, and returns the hops.
 func (a adminService) Trace(ctx context.Context, request *chordv1.TraceRequest) (*chordv1.TraceResponse, error) {
 	ctx, cancel := a.s.bounded(ctx, 0)
 	defer cancel()
@@ -243,10 +243,10 @@ func (a adminService) Trace(ctx context.Context, request *chordv1.TraceRequest) 
 	return m, nil
 }
 
-// repairReports is how often a repair says how far it is.
+// repairReports is the interval between the progress reports of a repair.
 const repairReports = 250 * time.Millisecond
 
-// Repair compares arcs with their replicas and reports.
+// Repair synchronizes the replicas of the requested key ranges, and streams its progress.
 func (a adminService) Repair(request *chordv1.RepairRequest, stream grpc.ServerStreamingServer[chordv1.RepairProgress]) error {
 	within, err := withinFromProto(request.GetWithin())
 	if err != nil {
@@ -289,7 +289,7 @@ func (a adminService) Repair(request *chordv1.RepairRequest, stream grpc.ServerS
 	}
 }
 
-// withinFromProto reads an arc that may be left out: everything.
+// withinFromProto decodes an optional key range. The default is the whole ring.
 func withinFromProto(m *chordv1.Arc) (ring.Arc, error) {
 	if m == nil {
 		return ring.FullArc(), nil
@@ -297,7 +297,7 @@ func withinFromProto(m *chordv1.Arc) (ring.Arc, error) {
 	return wire.ArcFromProto("within", m)
 }
 
-// Recover opens what is closed with who is left.
+// Recover makes key ranges that have lost quorum available again, with their surviving replicas.
 func (a adminService) Recover(ctx context.Context, request *chordv1.RecoverRequest) (*chordv1.RecoverResponse, error) {
 	within, err := withinFromProto(request.GetWithin())
 	if err != nil {
@@ -358,7 +358,7 @@ func (a adminService) Backup(ctx context.Context, request *chordv1.BackupRequest
 	return &chordv1.BackupResponse{Records: p.Status().Store.Records, Warning: warning}, nil
 }
 
-// Dashboard returns where a browser sees the ring.
+// Dashboard returns a URL for the dashboard. The URL's access ends when the caller's token becomes invalid.
 func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest) (*chordv1.DashboardResponse, error) {
 	if a.opts.Dashboard == nil {
 		return nil, status.Error(codes.FailedPrecondition, "this server has no dashboard: start it with --admin 127.0.0.1:7402")
@@ -375,7 +375,7 @@ func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest
 	return &chordv1.DashboardResponse{Url: url}, nil
 }
 
-// Leave makes the process leave the ring and end, or lets it in again.
+// Leave makes the server leave the ring and stop. With undo, it allows a server that has left to rejoin.
 func (a adminService) Leave(ctx context.Context, request *chordv1.LeaveRequest) (*chordv1.LeaveResponse, error) {
 	if request.GetUndo() {
 		if a.opts.LetIn == nil {
@@ -395,7 +395,7 @@ func (a adminService) Leave(ctx context.Context, request *chordv1.LeaveRequest) 
 	return &chordv1.LeaveResponse{}, nil
 }
 
-// Drain makes the process refuse clients, or take them again.
+// Drain starts or stops draining; see Server.SetDraining.
 func (a adminService) Drain(_ context.Context, request *chordv1.DrainRequest) (*chordv1.DrainResponse, error) {
 	a.s.SetDraining(!request.GetUndo())
 	return &chordv1.DrainResponse{}, nil

@@ -15,7 +15,7 @@ type checkService struct {
 	tell Listener
 }
 
-// Tell takes notes of another process.
+// Tell receives self-check notes from another server.
 func (c checkService) Tell(_ context.Context, request *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 	return c.tell(request), nil
 }

@@ -1,8 +1,26 @@
 // Package server handles RPCs from servers, clients and operators, and executes them on a [Processor], normally a
-// node.Process. Each service has its own file. The Batch methods, which carry most of the traffic, are in kv_batch.go
-// and replica_batch.go, and framed.go accepts their streams without HTTP/2. Limits on calls in flight and on unread
-// responses are in window.go, load.go and unread.go.
+// node.Process. Package gate handles authentication, and the Processor handles ownership.
 //
-// Package gate handles authentication, and the Processor handles ownership. Start reading at NewServer, then follow a
-// put from kvService.Batch.
+// # Invariants
+//
+//   - When the server shuts down gracefully, it replies to every batched call that has started before it ends the
+//     stream. The caller can then treat the calls without a reply as not applied.
+//   - The memory for requests in flight and for unread responses is limited. At a limit, the server stops reading the
+//     stream, and flow control slows the caller down.
+//   - Requests from other servers never wait for capacity that clients can use up. Otherwise two overloaded servers
+//     could each wait for the other.
+//   - A panic in a handler fails only the calls that the handler was executing.
+//
+// # Files
+//
+// Start reading at NewServer in server.go, and then follow a put from kvService.Batch.
+//
+//   - Each service has a file named *_service.go. AdminService continues in admin_status.go and admin_repair.go, and
+//     target.go checks that its RPCs have reached the intended server.
+//   - kv_batch.go and replica_batch.go have the Batch methods, which carry most of the traffic. batch_stream.go runs
+//     their streams, replies.go batches their replies, and framed.go serves them without HTTP/2.
+//   - intercept.go wraps every RPC, and reachability.go refuses servers that cannot be called back.
+//   - window.go limits the calls in flight per stream, account.go per client, and load.go for all clients. unread.go
+//     limits unread responses. transfer.go and largereplies.go limit large programs and their replies.
+//   - list.go lists keys for scans, revocations.go keeps the revocation list, and activity.go feeds chord top.
 package server

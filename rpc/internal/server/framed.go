@@ -12,10 +12,10 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// framed carries out the streams that come without HTTP/2, like those of gRPC.
+// framed serves frames streams, which bypass gRPC, with the same interceptor and handlers as gRPC streams.
 type framed struct {
 	s       *Server
-	callers *callers // whose answers count
+	callers *callers // accounts for unread responses
 	mu      sync.Mutex
 	open    map[*frames.Stream]struct{} // nil once the server has stopped
 	tasks   sync.WaitGroup
@@ -25,7 +25,7 @@ func newFramed(s *Server, c *callers) *framed {
 	return &framed{s: s, callers: c, open: make(map[*frames.Stream]struct{})}
 }
 
-// enter notes a stream that has begun. It reports false if the server has stopped.
+// enter registers a new stream. It reports false if the server has stopped.
 func (f *framed) enter(stream *frames.Stream) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,14 +44,14 @@ func (f *framed) leave(stream *frames.Stream) {
 	f.tasks.Done()
 }
 
-// wait returns when all streams have ended. Further ones are refused.
+// wait waits until all streams have ended.
 func (f *framed) wait() {
 	if f != nil {
 		f.tasks.Wait()
 	}
 }
 
-// stop ends all streams at once.
+// stop closes all streams, and makes enter refuse new ones.
 func (f *framed) stop() {
 	if f == nil {
 		return
@@ -64,7 +64,7 @@ func (f *framed) stop() {
 	f.open = nil
 }
 
-// take begins a stream.
+// take starts serving a stream in the background.
 func (f *framed) take(stream *frames.Stream) {
 	entered := f.enter(stream)
 	if !entered {
@@ -99,7 +99,7 @@ func (f *framed) serve(stream *frames.Stream) error {
 	return wire.ErrorToStatus(wire.Invalid(wire.BadField("method", "%s is available only over HTTP/2", stream.Method)))
 }
 
-// identifiedStream is a stream whose context has what is known of the caller.
+// identifiedStream is a frames stream whose context identifies the caller.
 type identifiedStream struct {
 	*frames.Stream
 	ctx context.Context

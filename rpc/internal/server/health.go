@@ -12,14 +12,14 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// healthService is the standard health service. The whole server ("") and KVService are healthy while clients are
-// served, and not all keys of the process are closed.
+// healthService implements gRPC's standard health service. The server as a whole ("") and KVService are healthy if the
+// server accepts client operations, unless all its keys are unavailable.
 type healthService struct {
 	healthv1.UnimplementedHealthServer
 	s *Server
 }
 
-// watchInterval is how long a change of health may take to reach a watcher.
+// watchInterval is how often Watch checks for a change of health.
 const watchInterval = time.Second
 
 func (h healthService) state(service string) healthv1.HealthCheckResponse_ServingStatus {

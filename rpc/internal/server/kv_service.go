@@ -45,7 +45,7 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		}
 	}
 	if direct {
-		// Not even when draining is it refused: nobody else could serve it.
+		// A draining server still serves a direct operation, because no other server can.
 		return p.Serve(ctx, op)
 	}
 	if s.draining.Load() || !p.Ready() {
@@ -59,7 +59,7 @@ func deletesPage(by *access.Grant, op *node.Op) bool {
 	return collection.NeedsCheck(op) && gate.IsClient(by)
 }
 
-// checkOp refuses an operation that the caller may not do, or that is above the limits for keys and values.
+// checkOp rejects an operation that exceeds the size limits, or that the caller is not allowed to perform.
 func (s *Server) checkOp(by *access.Grant, op node.Op, valueKey []byte) error {
 	if err := s.checkSize(op); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chord
 	return wire.DeleteToProto(r, m.GetDirect()), nil
 }
 
-// Watch implements KVService. It has no deadline: what it waits for may never happen.
+// Watch implements KVService. It has no deadline, because the key may never change.
 func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_WatchServer) error {
 	by := k.s.gate.Caller(stream.Context())
 	if err := k.s.checkOp(by, node.Op{Kind: node.OpGet, Key: m.GetKey()}, nil); err != nil {
@@ -170,7 +170,8 @@ func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_Watch
 	})
 }
 
-// WatchPrefix implements KVService. Not even when draining is it refused: nobody else can tell what is stored here.
+// WatchPrefix implements KVService. A draining server still accepts it, because no other server can report what this
+// server stores.
 func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVService_WatchPrefixServer) error {
 	if n, limit := len(m.GetPrefix()), k.s.local.Config.MaxKeyBytes; n > limit {
 		return wire.Invalid(wire.BadField("prefix", "the field has %d bytes, but the limit is %d", n, limit))
@@ -218,7 +219,7 @@ func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p
 	}()
 	err = run(ctx, p)
 	if ctx.Err() != nil && stream.Context().Err() == nil {
-		return node.ErrNotReady // the server stops
+		return node.ErrNotReady // the server is stopping
 	}
 	return err
 }

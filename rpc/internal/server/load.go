@@ -11,19 +11,21 @@ import (
 	"github.com/chordkv/chord/rpc/internal/frames"
 )
 
-// maxLoad is what the calls of all clients of a process hold by default.
+// maxLoad is the default of ServerOptions.MaxLoad.
 const maxLoad = 1 << 30
 
-// load is the bytes of the calls of clients that a process carries out at a time. Further ones wait in line. What other
-// processes send does not count: it is bound by what their own clients may do, and those of two processes must not wait
-// for each other.
+// load limits the total bytes of the client requests that a server is executing. Further requests wait in line.
+//
+// Requests from other servers do not count. The load limits of those servers already bound them, and two overloaded
+// servers could otherwise each wait for the other.
 type load struct {
 	limit    int64
 	capacity *semaphore.Weighted
-	waiting  atomic.Int64 // bytes of single calls
+	waiting  atomic.Int64 // total size of the unary RPCs that are waiting
 }
 
-// newLoad returns the load of a process that is to have so many bytes, but has room for two messages in any case.
+// newLoad returns a load with the given limit in bytes. It raises the limit if two of the largest messages would not
+// fit.
 func newLoad(limit, longestMessage int) *load {
 	n := int64(max(limit, 2*longestMessage))
 	return &load{limit: n, capacity: semaphore.NewWeighted(n)}
@@ -50,8 +52,8 @@ func (l *load) release(bytes int) {
 	}
 }
 
-// enter waits until there is room for a single call. A client may send any number of them without waiting, so that they
-// are refused when too many wait.
+// enter waits until there is capacity for a unary RPC. Unlike a message on a stream, a waiting RPC does not keep the
+// client from sending more. enter therefore refuses the RPC if too many bytes are waiting.
 func (l *load) enter(ctx context.Context, bytes int) error {
 	acquired := l.capacity.TryAcquire(int64(bytes))
 	if acquired {

@@ -15,7 +15,7 @@ type observeService struct {
 	observe Observer
 }
 
-// Observe tells how the process is.
+// Observe returns the server's status and recent events.
 func (o observeService) Observe(_ context.Context, request *chordv1.ObserveRequest) (*chordv1.ObserveResponse, error) {
 	return o.observe(request), nil
 }

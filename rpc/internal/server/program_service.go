@@ -23,7 +23,8 @@ func requireDeadline(ctx context.Context) error {
 	return nil
 }
 
-// Run reads a program when there is memory for it. Until then, flow control holds the sender back.
+// Run receives a large program and executes it. It reads the program only once there is memory for it. Until then, flow
+// control blocks the sender.
 func (p programService) Run(stream chordv1.ProgramService_RunServer) error {
 	if err := requireDeadline(stream.Context()); err != nil {
 		return err

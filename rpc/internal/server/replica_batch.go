@@ -37,9 +37,9 @@ func splitBatch(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCa
 
 type replicaAnswer = pendingReply[wire.ReplicaReply]
 
-// Batch carries the reads and writes of another process.
+// Batch executes a stream of record reads and writes from another server.
 func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]) error {
-	var out wire.ReplicaReplies // used again and again: one message is sent at a time, and encoded when SendMsg returns
+	var out wire.ReplicaReplies // reused, which is safe because sends are sequential and SendMsg encodes before it returns
 	ctx := stream.Context()
 	open := newWindow(newBudget(nil))
 	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
@@ -78,7 +78,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	})
 }
 
-// start begins the calls. Reads do not queue behind the writes of the message, but see fetchAll.
+// start begins the calls. Reads do not wait for the writes of the same message, except as described at fetchAll.
 func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	if b.admission == ignoreCall {
 		for _, call := range calls {
@@ -98,7 +98,7 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		switch {
 		case err != nil:
 			b.replies.reply(b.failed(call, err))
-		case len(call.Ranges) > 0: // there is nothing to wait for
+		case len(call.Ranges) > 0: // a confirmation never blocks, so it runs inline
 			b.replies.reply(b.confirm(call)...)
 		case len(call.Records) > 0:
 			applies = append(applies, call)
@@ -109,7 +109,8 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	run := b.s.opts.Go
 	b.prompt = b.s.prompt()
 	if b.prompt {
-		// Whoever reads the stream also answers, and may wait until the caller has read earlier replies: processes always do.
+		// The goroutine that reads the stream also sends the replies, and may block until the caller has read earlier
+		// ones. That cannot deadlock, because the caller is a server, which always reads its replies.
 		run = func(f func()) { f() }
 	}
 	for len(applies) > 0 {
@@ -124,14 +125,14 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	}
 }
 
-// prompt reports whether calls about records never wait for a disk.
+// prompt reports whether reads and writes of records never wait for a disk.
 func (s *Server) prompt() bool {
 	p, err := s.process()
-	prompter, ok := p.(interface{ Prompt() bool }) // Processor was published without it
+	prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
 	return err == nil && ok && prompter.Prompt()
 }
 
-// confirm answers whether the process accepts the owners of ranges.
+// confirm answers a call that asks whether this replica still accepts the caller as the owner of some key ranges.
 func (b *replicaBatch) confirm(call *wire.ReplicaCall) (answers []replicaAnswer) {
 	defer b.recovered([]*wire.ReplicaCall{call}, &answers)
 	refused, err := b.s.confirm(b.ctx, call)
@@ -149,15 +150,15 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	confirmer, ok := p.(interface {
 		Confirm(ctx context.Context, to node.Member, ranges []node.OwnedRange) (refused []bool, err error)
 	})
-	if !ok { // Processor was published without it
+	if !ok { // optional, because the released Processor interface cannot grow
 		return nil, wire.Invalid(errors.New("this server does not support the RPC that checks whether the caller still owns its key ranges"))
 	}
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
-// fetchAll executes all calls that read, in sequence, and answers as many at once as fit into a message. If a quorum
-// read finds a record that is still being synced, the other reads of the message wait for that sync too. Answering
-// them separately would not isolate keys, because an owner puts the reads of several keys into one call.
+// fetchAll executes all reads in sequence, and sends their replies in as few messages as possible. If a quorum read
+// finds a record that is still being synced, the other reads of the message wait for that sync too. Answering them
+// separately would not isolate keys, because an owner puts the reads of several keys into one call.
 func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 	var ready []replicaAnswer
 	bytes := 0
@@ -208,7 +209,7 @@ func answerEach(items []*wire.ReplicaCall, answer func(item *wire.ReplicaCall) r
 	return answers
 }
 
-// recovered answers all items if the calling function panicked.
+// recovered turns a panic into an error reply for each item. It must be deferred.
 func (b *replicaBatch) recovered(items []*wire.ReplicaCall, answers *[]replicaAnswer) {
 	if r := recover(); r != nil {
 		err := b.s.panicked("ReplicaService/Batch", r)
@@ -221,12 +222,12 @@ func failsAloneToo(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, node.ErrNotReady)
 }
 
-// apply stores the records of items for the same member at once: in one batch of the store, with one sync. Each item
-// has its own answer.
+// apply stores the records of several calls for the same member in one store batch, with one sync. It returns one reply
+// per call.
 func (b *replicaBatch) apply(items []*wire.ReplicaCall) (answers []replicaAnswer) {
 	defer b.recovered(items, &answers)
 	ctx, cancel := b.ctx, context.CancelFunc(func() {})
-	if !b.prompt { // else there is nothing to wait for
+	if !b.prompt {
 		ctx, cancel = b.s.bounded(b.ctx, 0)
 	}
 	defer cancel()
@@ -268,13 +269,15 @@ type exchanger interface {
 
 var _ exchanger = (*node.Process)(nil)
 
-// fetch reads the records of the first items, all with the same terms, at least one: as many as fit into an answer of
-// the process. An item whose wants were reached in part gets a short answer, as it would alone. If reading fails, one
-// half is tried.
+// fetch reads the records for a prefix of items, which must all have the same terms. It answers at least one item, and
+// as many as fit in one result of Processor.Fetch. The last item may be answered only in part, which callers must
+// expect anyway.
+//
+// If the read fails, fetch retries with the first half of the items, so that one bad call does not fail the others.
 func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer) {
 	defer b.recovered(items, &answers)
 	ctx, cancel := b.ctx, context.CancelFunc(func() {})
-	if !b.prompt { // else there is nothing to wait for
+	if !b.prompt {
 		ctx, cancel = b.s.bounded(b.ctx, 0)
 	}
 	defer cancel()

@@ -47,7 +47,7 @@ func (r replicaService) Settle(ctx context.Context, m *chordv1.SettleRequest) (*
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	for i := range promises { // others may pass on who the groups are
+	for i := range promises { // any server may relay a replica set, but only a ballot's owner may report it as filled
 		if err := gate.SpeaksBy(ctx, promises[i].Filled); err != nil {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func (r replicaService) Name(ctx context.Context, m *chordv1.NameRequest) (*chor
 }
 
 func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chordv1.ListResponse, error) {
-	if err := r.s.gate.Caller(ctx).AllowRead(nil); err != nil { // an arc has keys of all prefixes
+	if err := r.s.gate.Caller(ctx).AllowRead(nil); err != nil { // a key range has keys of every prefix, so the caller needs access to all keys
 		return nil, err
 	}
 	p, err := r.s.process()
@@ -121,8 +121,8 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	if n := len(m.GetFromKey()); n > wire.MaxWireKey {
 		return nil, wire.Invalid(wire.BadField("from_key", "the field has %d bytes, but the limit is %d", n, wire.MaxWireKey))
 	}
-	// A longer list could not be told from the end of the arc if it were cut, and would not fit into a message with the
-	// longest keys.
+	// A larger page might not fit in a message if its keys are long. Truncating it silently is not an option, because
+	// the caller would take a short page for the end of the key range.
 	if n := m.GetLimit(); n < 1 || n > wire.MaxPage {
 		return nil, wire.Invalid(wire.BadField("limit", "the value must be between 1 and %d, but is %d", wire.MaxPage, n))
 	}

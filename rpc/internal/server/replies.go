@@ -7,10 +7,10 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// replier gathers the replies of a batch stream into messages: whatever was answered while the message before was being
-// sent. An idle one has no goroutine: whoever has a reply while nobody sends becomes the sender.
+// replier batches the replies of a stream. Each message carries the replies that were queued while the previous message
+// was being sent. An idle replier has no goroutine: the first goroutine to queue a reply becomes the sender.
 type replier[R any] struct {
-	open    *window // which the calls leave with their replies
+	open    *window // a call leaves this window when its reply has been sent
 	unread  *backlog
 	write   func(replies []*R) error
 	observe func(replies int)
@@ -18,21 +18,22 @@ type replier[R any] struct {
 	mu      sync.Mutex
 	changed sync.Cond // the queue became shorter, or the stream broke
 	queue   []pendingReply[R]
-	bytes   int  // of the queue
-	sending bool // someone is in flush
-	broken  bool // the stream is gone: what is written goes nowhere
+	bytes   int  // total size of the replies in queue
+	sending bool // a goroutine is running flush, or is about to
+	broken  bool // a write has failed, so enqueue no longer waits
 
-	// Owned by flush, kept for the next time.
+	// These buffers belong to flush, which reuses them.
 	batch   []pendingReply[R]
 	message []*R
 }
 
+// pendingReply is a reply, with the resources to release once it has been sent.
 type pendingReply[R any] struct {
 	reply    R
-	bytes    int // in a message, about
+	bytes    int // approximate encoded size
 	enter    admission
-	held     int // bytes of the window, given back when the reply is on its way, or cannot be sent any more
-	reserved int // bytes held of what is unread, in whose place the reply comes
+	held     int // the call's bytes in the window, released when the reply has been sent or dropped
+	reserved int // bytes reserved in the backlog, which the reply's actual size replaces
 }
 
 func newReplier[R any](open *window, unread *backlog, write func([]*R) error, observe func(int)) *replier[R] {
@@ -41,8 +42,8 @@ func newReplier[R any](open *window, unread *backlog, write func([]*R) error, ob
 	return r
 }
 
-// reply queues replies and, if nobody else does, sends. It waits while the queue is full because the caller at the
-// other end does not read.
+// reply queues replies, and sends them unless another goroutine is already sending. It blocks while the queue is full,
+// which happens if the caller does not read its replies.
 func (r *replier[R]) reply(list ...pendingReply[R]) {
 	mustFlush := r.enqueue(list, true)
 	if mustFlush {
@@ -72,11 +73,11 @@ func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	return flush
 }
 
-// flush sends one message. If there are more replies by then, another goroutine goes on: this one may have work of its
-// own.
+// flush sends one message. If more replies are queued afterward, a new goroutine sends them, because the current one
+// may have other work to do.
 func (r *replier[R]) flush() {
-	// Others are about to have replies too, most of all those whose calls came in the same message. Let them go first: it
-	// costs nothing if there are none.
+	// Other replies may be about to arrive, especially for calls from the same message. Yielding lets them join this
+	// message, and is nearly free if there are none.
 	runtime.Gosched()
 	r.mu.Lock()
 	n, bytes := 0, 0
@@ -99,7 +100,7 @@ func (r *replier[R]) flush() {
 		r.observe(n)
 	}
 	err := r.write(r.message)
-	r.unread.hold(-bytes) // what was written counts by itself until it is sent
+	r.unread.hold(-bytes) // if gRPC still buffers the message, countedPool now accounts for it
 	r.leave()
 	clear(r.batch)
 	clear(r.message)
@@ -116,7 +117,7 @@ func (r *replier[R]) flush() {
 	}
 }
 
-// leave gives back what the calls held whose replies were sent.
+// leave removes the calls whose replies have been sent from the window.
 func (r *replier[R]) leave() {
 	var calls, bytes [ignoreCall]int // by admission
 	for i := range r.batch {

@@ -12,15 +12,18 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// revokedKey is where the ring keeps who was revoked, as JSON: one entry a name, so it does not grow with the years.
+// revokedKey is the key under which the ring stores the revocation list, as JSON. The list has one entry per name, so
+// revoking a name repeatedly does not make it grow.
 const revokedKey = access.Reserved + "revoked"
 
 const (
-	// readRevoked is how often each process reads the list, so that a revocation counts everywhere within 10 s.
+	// revocationPoll is how often each server reads the list, so that a revocation takes effect everywhere within 10
+	// seconds.
 	revocationPoll = 9 * time.Second
-	// firstRevoked is how often it tries to until it has read it once: somebody may have been revoked while it was away.
+	// firstRevocationPoll is the interval until the first read succeeds. It is short, because tokens may have been
+	// revoked while the server was down.
 	firstRevocationPoll = 100 * time.Millisecond
-	// maxRevokeTries bounds how often operators who revoke at the same time get in each other's way.
+	// maxRevokeTries limits the retries when concurrent revocations conflict.
 	maxRevokeTries = 10
 )
 
@@ -55,7 +58,7 @@ func (s *Server) syncRevocations() {
 	}
 }
 
-// readRevocations returns the list of the ring, and what was read.
+// readRevocations returns the ring's revocation list, and the result of the read for use in a compare-and-set.
 func (s *Server) readRevocations(ctx context.Context, p Processor) (list []access.Revocation, r node.Result, err error) {
 	ctx, cancel := s.bounded(ctx, uint32(revocationPoll.Milliseconds()))
 	defer cancel()
@@ -63,7 +66,8 @@ func (s *Server) readRevocations(ctx context.Context, p Processor) (list []acces
 	if err != nil || !r.Found {
 		return nil, r, err
 	}
-	// While the ring was plaintext, everybody could write there.
+	// The value cannot be trusted to be valid, because any client could write it while the ring was in plaintext. For
+	// the same reason, entries far in the future are ignored.
 	if err := json.Unmarshal(r.Value, &list); err != nil {
 		s.opts.Logger.Warn().Err(err).Msg("the revocation list is corrupt; the next \"chord revoke\" will start a new list")
 		return nil, r, nil
@@ -72,8 +76,8 @@ func (s *Server) readRevocations(ctx context.Context, p Processor) (list []acces
 	return slices.DeleteFunc(list, func(r access.Revocation) bool { return r.Before.After(late) }), r, nil
 }
 
-// revoke adds to the list of the ring, and returns it. What this process knows and the ring does not, because it was
-// restored from a backup, is added too.
+// revoke adds an entry to the ring's revocation list, and returns the new list. It also adds the entries that this
+// server knows but the list lacks, as after a restore from a backup.
 func (s *Server) revoke(ctx context.Context, added access.Revocation) ([]access.Revocation, error) {
 	p, err := s.process()
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/self"
 )
 
-// callable is who may call each method: a process, an operator, a client, a newcomer with a process token, somebody
-// with a token to log in. Beside the table of the program it is a second one on purpose.
+// callable lists who may call each method: a server, an operator, a client, the holder of a join token, or the holder
+// of a login token. It deliberately duplicates the table in package gate, as an independent check.
 var callable = map[string]string{
 	"chord.v1.RingService/Hello": "poc", "chord.v1.RingService/Neighbors": "poc", "chord.v1.RingService/Route": "poc",
 	"chord.v1.RingService/Notify": "p", "chord.v1.RingService/Forward": "p", "chord.v1.RingService/Arrived": "p",
@@ -47,7 +47,7 @@ type noRoutes struct{ self.Links }
 
 func (noRoutes) Bridge(context.Context, string) (net.Conn, error) { return nil, node.ErrNoRoute }
 
-// TestRights calls every method that is registered as everybody.
+// TestRights calls every registered method in every role.
 func TestRights(t *testing.T) {
 	keys := access.NewKeys([]access.Secret{{1}})
 	certificates := func(of *access.Keys) *access.Certificates {
@@ -124,7 +124,7 @@ func firstAnswer(t *testing.T, conn *grpc.ClientConn, method string) error {
 	if err != nil {
 		return err
 	}
-	_ = stream.SendMsg(&emptypb.Empty{}) // what is wrong the answer says
+	_ = stream.SendMsg(&emptypb.Empty{}) // any error is reported by the receive
 	_ = stream.CloseSend()
 	return stream.RecvMsg(&emptypb.Empty{})
 }

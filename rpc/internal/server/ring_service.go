@@ -17,9 +17,10 @@ type ringService struct {
 	s *Server
 }
 
-// Hello always answers: it is how others find out that this process is not ready, or belongs elsewhere.
+// Hello responds even if this server is not ready, because that is how callers learn that it is not ready, or that it
+// belongs to a different ring.
 func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chordv1.HelloResponse, error) {
-	if m.GetSelf() != nil || len(m.GetGathered()) > 0 { // clients have no say in who begins a ring
+	if m.GetSelf() != nil || len(m.GetGathered()) > 0 { // only servers may take part in bootstrapping a ring
 		if err := gate.Introduces(ctx, r.s.gate.Caller(ctx), m.GetSelf()); err != nil {
 			return nil, err
 		}
@@ -30,13 +31,15 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	}
 	r.s.awaitReturn(ctx, m.GetSelf().GetAddr())
 	answer := self.HelloResponse(r.s.local, err == nil && p.Ready(), m.GetSelf() != nil && len(m.GetCluster()) == 0)
-	rule := placementOf(p) // not before the rest: who says that it waits to start a ring knows the placement of that
+	// The placement is read after the description. If the description says that this server is ready to bootstrap a
+	// ring, the placement is then already that ring's.
+	rule := placementOf(p)
 	if m.GetSelf() == nil && self.Waits(r.s.local) {
-		rule = ring.Unplaced // it may join another ring than the one it waits to start, and clients remember the answer
+		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement
 	}
 	wire.SetPlacement(answer, rule, m.GetNewest())
 	answer.Frames = r.s.framed != nil
-	if clock, ok := p.(interface{ RingTime() node.RingTime }); ok && err == nil { // optional, because Processor is released
+	if clock, ok := p.(interface{ RingTime() node.RingTime }); ok && err == nil { // optional, because the released Processor interface cannot grow
 		if t := clock.RingTime().Agreed; !t.IsZero() {
 			answer.RingTimeMs = uint64(t.UnixMilli())
 		}

@@ -10,10 +10,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// serveStream runs a batch stream: receive, again and again, starts the calls of one message, which enter the window
-// open. It returns when the caller has closed the stream and has all its replies, when the stream is broken, or when
-// the server stops: then every call that has begun is answered before the stream ends with ErrNotReady, so that the
-// caller knows that nothing that has no answer was applied.
+// serveStream runs a batch stream. It calls receive in a loop, which reads one message and starts its calls in the
+// window open. serveStream returns when the caller has closed the stream and all replies have been sent, when the
+// stream breaks, or when the server stops.
+//
+// When the server stops, every call that has started gets its reply before the stream ends with ErrNotReady. The caller
+// therefore knows that the calls without a reply were not applied.
 func (s *Server) serveStream(ctx context.Context, open *window, receive func() error) error {
 	ended := make(chan error, 1)
 	go func() {
@@ -40,15 +42,15 @@ func (s *Server) serveStream(ctx context.Context, open *window, receive func() e
 	}
 }
 
-// sharedDeadlines makes the contexts of the calls of one message. A context of its own for each call would cost about
-// as much as decoding the call; so calls that ask for nearly the same time share one.
+// sharedDeadlines creates the contexts for the calls of one message. Calls with nearly the same timeout share a
+// context, because one context per call would cost about as much as decoding the call.
 type sharedDeadlines struct {
 	s      *Server
-	ctx    context.Context // of the stream
+	ctx    context.Context // the stream's context
 	groups []*deadlineGroup
 }
 
-// deadlineGroup is one context. It is released when the last call that uses it has ended.
+// deadlineGroup is a context that several calls share. It is canceled when its last user releases it.
 type deadlineGroup struct {
 	context.Context
 	cancel context.CancelFunc
@@ -63,7 +65,8 @@ func (g *deadlineGroup) release() {
 	}
 }
 
-// get returns a context that ends after so many milliseconds, or up to a sixteenth sooner. The caller must release it.
+// get returns a context with a timeout of millis milliseconds, rounded down by up to a sixteenth. The caller must
+// release it.
 func (d *sharedDeadlines) get(millis uint32) *deadlineGroup {
 	shift := max(bits.Len32(millis)-5, 0)
 	millis = millis >> shift << shift
@@ -75,12 +78,12 @@ func (d *sharedDeadlines) get(millis uint32) *deadlineGroup {
 	}
 	g := &deadlineGroup{millis: millis}
 	g.Context, g.cancel = d.s.bounded(d.ctx, millis)
-	g.users.Store(2) // the call, and the message until all its calls have begun
+	g.users.Store(2) // one for the call, and one that the message holds until all its calls have started
 	d.groups = append(d.groups, g)
 	return g
 }
 
-// release gives up the hold of the message.
+// release drops the message's reference to each group.
 func (d *sharedDeadlines) release() {
 	for _, g := range d.groups {
 		g.release()

@@ -12,18 +12,17 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// processKey is the metadata in which an operator's call names the process that it is meant for: an address may lead
-// to another one from here than from there, and later than now.
+// processKey is the metadata key by which an operator's RPC names its intended server. The address is not enough,
+// because it can lead to different servers from different networks or at different times.
 const processKey = "chord-process"
 
 // ForProcess returns a context that restricts AdminService RPCs to the server with the given ID, as reported in its
-// StatusResponse and Hello. Any other server refuses them with ErrWrongProcess. Older versions ignore the restriction,
-// so also compare the ID in StatusResponse before changing anything.
+// StatusResponse and Hello. Any other server refuses them with ErrWrongProcess.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, processKey, hex.EncodeToString(process))
 }
 
-// checkTarget refuses a call that names another process.
+// checkTarget refuses an RPC that is intended for a different server.
 func (s *Server) checkTarget(ctx context.Context) error {
 	l := s.local
 	for _, process := range metadata.ValueFromIncomingContext(ctx, processKey) {
@@ -34,8 +33,8 @@ func (s *Server) checkTarget(ctx context.Context) error {
 	return nil
 }
 
-// withCheck returns a service of which every call has to pass check first. It is no interceptor, because the gRPC server
-// may be another program's.
+// withCheck returns a copy of service whose handlers run check first. An interceptor would not do, because the service
+// may be registered on a gRPC server that this package has not configured.
 func withCheck(service grpc.ServiceDesc, check func(ctx context.Context) error) *grpc.ServiceDesc {
 	service.Methods, service.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i, m := range service.Methods {

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// transferMemory limits the bytes of large programs or of large replies. One that exceeds the limit is admitted alone.
+// transferMemory limits the total bytes of large programs, or of large replies. A transfer that exceeds the limit by
+// itself is admitted when no other is in flight.
 type transferMemory struct {
 	size int
 	free *semaphore.Weighted

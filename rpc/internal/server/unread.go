@@ -16,13 +16,14 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// initialResponseSize is how long an answer is taken to be at most before a caller has had any.
+// initialResponseSize is the most that is reserved for a response before the connection has had any.
 const initialResponseSize = 256 << 10
 
-// unread is the answers of a service that its callers have not read. A caller, which is a connection, has to wait with
-// further calls when it holds half of what is free: so one that does not read stops itself, and however many of them
-// there are, they leave as much to the next caller as each of them has. ReplicaService has bytes of its own, because
-// what KVService answers may wait for it.
+// unread limits the total bytes of one service's responses that callers have not read yet.
+//
+// Each connection may hold at most half of the bytes that are still free, and its further reads wait. A caller that
+// stops reading therefore blocks only itself. However many callers do that, the next one can still get as much as the
+// last of them. ReplicaService has a separate limit, because the responses of KVService can depend on its responses.
 type unread struct {
 	limit int // bytes
 	count metrics.Counter
@@ -30,21 +31,25 @@ type unread struct {
 	bytes int
 }
 
-// backlog is the part of one caller. A nil one, of services whose answers are small, is not counted.
+// backlog is one connection's share of an unread. A nil backlog counts nothing, and is used for methods with small
+// responses.
 type backlog struct {
 	all      *unread
-	released sync.Cond // bytes. One who waits is woken, and wakes the next
+	released sync.Cond // signaled when bytes decreases; each waiter that wakes up signals the next
 	bytes    int
-	expected int  // that an answer has, by the latest ones
-	ended    bool // the connection is closed, and with it went whatever was not read
+	expected int  // estimated size of the next response, from the recent ones
+	ended    bool // the connection is closed, and its unread responses are gone
 }
 
-// available returns how many bytes more the caller may hold. The caller holds the lock.
+// available returns how many more bytes the connection may hold. The caller holds the lock.
 func (b *backlog) available() int { return (b.all.limit-b.all.bytes)/2 - b.bytes }
 
-// enter waits until there is room for the answers to the next calls, and returns how many of them may begin, at least
-// one, and how many bytes are held for each that reads until its answer is there. Who holds nothing need not wait, and
-// nobody for writes, whose answers are small.
+// enter waits until at least one of the next calls may start, and reserves room for the responses. reads reports
+// whether call i is a read. enter returns the number of calls that may start, and the bytes reserved for each read
+// among them.
+//
+// Writes reserve nothing, because their responses are small. A connection that holds nothing may always start one read,
+// so that it cannot starve.
 func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) (admitted, each int, err error) {
 	if b == nil {
 		return calls, 0, nil
@@ -73,7 +78,7 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 	return admitted, b.expected, nil
 }
 
-// admit returns how many calls there is room for, and holds that. The caller holds the lock.
+// admit reserves room for as many of the calls as fit, and returns their number. The caller holds the lock.
 func (b *backlog) admit(calls int, reads func(i int) bool) (admitted int) {
 	fit, held := b.available()/b.expected, 0
 	if b.bytes == 0 {
@@ -91,7 +96,8 @@ func (b *backlog) admit(calls int, reads func(i int) bool) (admitted int) {
 	return admitted
 }
 
-// reserve holds so many bytes for an answer that is there already. It reports whether there was room.
+// reserve reserves room for a response whose size is already known. It does not wait, and reports whether there was
+// room.
 func (b *backlog) reserve(bytes int) bool {
 	if b == nil {
 		return true
@@ -106,7 +112,7 @@ func (b *backlog) reserve(bytes int) bool {
 	return true
 }
 
-// hold counts so many bytes more, or less.
+// hold adds bytes to the backlog. A negative number releases bytes.
 func (b *backlog) hold(bytes int) {
 	if b == nil || bytes == 0 {
 		return
@@ -128,7 +134,8 @@ func (b *backlog) add(bytes int) {
 	}
 }
 
-// answered has answers, the longest of which is that long, take the place of what was held for them.
+// answered replaces a reservation of held bytes with the actual size of the responses. longest is the size of the
+// largest response, and updates the estimate for the next ones.
 func (b *backlog) answered(held, bytes, longest int) {
 	if b == nil {
 		return
@@ -148,12 +155,12 @@ func (b *backlog) end() {
 	b.ended = true
 }
 
-// caller is a connection.
+// caller holds the backlogs of one connection.
 type caller struct{ kv, replica backlog }
 
 type callerKey struct{}
 
-// backlogOf returns that of the caller for a method whose answers may be large, else nil.
+// backlogOf returns the connection's backlog for a method whose responses can be large, and nil for other methods.
 func backlogOf(ctx context.Context, method string) *backlog {
 	c, _ := ctx.Value(callerKey{}).(*caller)
 	if c == nil {
@@ -170,10 +177,10 @@ func backlogOf(ctx context.Context, method string) *backlog {
 	return nil
 }
 
-// callers is the stats.Handler that knows when connections begin and end.
+// callers is a stats.Handler that creates the backlogs of each connection, and releases them when it closes.
 type callers struct {
 	kv, replica unread
-	expected    int // bytes of an answer, before a caller has had any
+	expected    int // initial estimate of a response's size
 }
 
 func newCallers(opts ServerOptions, longestValue int) *callers {
@@ -201,14 +208,14 @@ func (c *callers) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Conte
 
 func (c *callers) HandleRPC(context.Context, stats.RPCStats) {}
 
-// countedAnswer is a message that counts in a backlog until it is sent.
+// countedAnswer is a response that counts toward a backlog until it has been sent.
 type countedAnswer struct {
 	message any
 	backlog *backlog
-	held    int // until it is encoded
+	held    int // bytes reserved for the response until it is encoded
 }
 
-// encoded counts the bytes that the message has now.
+// encoded replaces the response's reservation with its encoded size.
 func (a countedAnswer) encoded(bytes int) {
 	if a.held > 0 {
 		a.backlog.answered(a.held, bytes, bytes)
@@ -217,7 +224,7 @@ func (a countedAnswer) encoded(bytes int) {
 	}
 }
 
-// answerCodec is the codec of a server: it has answers count as soon as they are encoded.
+// answerCodec is the server's codec. It adds a countedAnswer to its backlog as soon as it is encoded.
 type answerCodec struct{ wire.Codec }
 
 // Marshal implements encoding.CodecV2.
@@ -228,8 +235,10 @@ func (c answerCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.Codec.Marshal(v)
 }
 
-// pool counts the message and returns where its buffer comes from. A message without a buffer of a pool has size 0 here
-// and does not count: nobody would say when it is sent, and gRPC takes no more than some 64 KiB of them a stream.
+// pool counts the response, and returns the pool for its buffer.
+//
+// size is 0 for a response that is too small for a pooled buffer. Such a response is not counted, because gRPC does not
+// report when it has been sent. That is safe, because gRPC buffers only about 64 KiB of them per stream.
 func (a countedAnswer) pool(size int) mem.BufferPool {
 	a.encoded(size)
 	if size == 0 {
@@ -238,7 +247,7 @@ func (a countedAnswer) pool(size int) mem.BufferPool {
 	return newCountedPool(a.backlog, size)
 }
 
-// countedStream is a stream whose answers count, also those for which nothing was held.
+// countedStream counts every response on a stream toward a backlog, including those without a reservation.
 type countedStream struct {
 	grpc.ServerStream
 	backlog *backlog
@@ -251,7 +260,7 @@ func (s countedStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// countedPool takes back the buffer of a message that was sent.
+// countedPool releases a response's bytes from its backlog when gRPC returns the buffer after sending.
 type countedPool struct {
 	mem.BufferPool
 	backlog   *backlog
@@ -259,8 +268,9 @@ type countedPool struct {
 	forgotten runtime.Cleanup
 }
 
-// newCountedPool returns the pool for the buffer of one message, which counts already. gRPC forgets the message,
-// without a Put, if the caller ends the stream at that moment: then it counts until the garbage is collected.
+// newCountedPool returns the pool for one response that has already been counted. If the caller ends the stream at the
+// wrong moment, gRPC drops the buffer without calling Put. A cleanup then releases the bytes at the next garbage
+// collection.
 func newCountedPool(b *backlog, bytes int) *countedPool {
 	p := &countedPool{BufferPool: mem.DefaultBufferPool(), backlog: b, bytes: bytes}
 	p.forgotten = runtime.AddCleanup(p, func(bytes int) { b.hold(-bytes) }, bytes)

@@ -8,8 +8,8 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// gRPC drops an answer without a word when the caller ends the stream while it is handed over. It does not count for
-// ever, or the caller's next calls would wait for nothing in the end.
+// gRPC silently drops a response if the caller ends the stream during the send. The response must not stay in the
+// backlog forever, or the caller's later calls would eventually block.
 func TestForgottenAnswerCountsNoMore(t *testing.T) {
 	conns := newCallers(ServerOptions{MaxUnread: 1 << 20}, 1<<20)
 	b := backlogOf(conns.TagConn(t.Context(), nil), chordv1.KVService_Get_FullMethodName)

@@ -9,11 +9,11 @@ import (
 	"github.com/chordkv/chord/rpc/internal/self"
 )
 
-// A server refuses the calls of a server that it cannot call back; see package internal/reach. Only callers that name
-// themselves are refused. Clients do not, and neither do servers that would not understand the refusal.
+// A server refuses the calls of another server that it cannot call back; see package internal/reach. This applies only
+// to callers that send their own address. Clients do not, and neither do servers that would not understand the refusal.
 
-// callerAddr returns the address by which the calling server has named itself, or "" if its calls are never refused. In
-// a secured ring, only a caller with a server's certificate is believed.
+// callerAddr returns the address that the calling server has sent as its own, or "" if its calls are never refused. In
+// an encrypted ring, the address is trusted only if the caller has a server's certificate.
 func (s *Server) callerAddr(ctx context.Context) string {
 	if s.links == nil {
 		return ""
@@ -25,7 +25,7 @@ func (s *Server) callerAddr(ctx context.Context) string {
 	return from[0]
 }
 
-// admit decides on a call, or on the next message of a stream, from the server that callerAddr has returned.
+// admit returns an error if a call, or the next message of a stream, must be refused. from is the result of callerAddr.
 func (s *Server) admit(ctx context.Context, from string) error {
 	if from == "" {
 		return nil
@@ -33,7 +33,7 @@ func (s *Server) admit(ctx context.Context, from string) error {
 	return s.links.Admit(ctx, from)
 }
 
-// admitUnary decides on a unary call, which may be a probe.
+// admitUnary is like admit for a unary RPC, which may be a probe.
 func (s *Server) admitUnary(ctx context.Context) error {
 	from := s.callerAddr(ctx)
 	if from != "" && len(metadata.ValueFromIncomingContext(ctx, self.ProbeKey)) > 0 {
@@ -42,8 +42,9 @@ func (s *Server) admitUnary(ctx context.Context) error {
 	return s.admit(ctx, from)
 }
 
-// awaitReturn handles a request that shows the sender's address, although the sender does not name itself in its calls.
-// If that server was down, awaitReturn probes it and waits briefly, so that the request finds it callable again.
+// awaitReturn handles a request whose body contains the sender's address, from a server that does not send its address
+// as metadata. If that server was down, awaitReturn probes it and waits briefly, so that the request's handler can call
+// it back.
 func (s *Server) awaitReturn(ctx context.Context, addr string) {
 	if s.links != nil && addr != "" && s.callerAddr(ctx) == "" {
 		_ = s.links.Admit(ctx, addr) // such a server is never refused

@@ -7,36 +7,37 @@ import (
 	"github.com/chordkv/chord/rpc/internal/frames"
 )
 
-// window bounds the calls of a stream that are under way, in number and in bytes. When it is full, the stream is not
-// read, and flow control holds the caller back.
+// window limits the number and total size of a stream's calls in flight. While the window is full, the stream is not
+// read, and flow control blocks the caller.
 type window struct {
 	*budget
-	phase    admission // what happens to calls that come now
-	calls    int       // under way
-	bytes    int       // that they hold
-	refusals int       // not sent yet
+	phase    admission // how new calls are treated
+	calls    int       // calls in flight
+	bytes    int       // total size of the calls in flight
+	refusals int       // refused calls whose replies have not been sent yet
 }
 
-// budget is what the windows of a client of an encrypted ring have together: each may take half of what the others have
-// left. So one that is not getting on does not stop the others. Any other stream has one of its own.
+// budget is shared by all windows of one client of an encrypted ring. Each window may use half of what the other
+// windows have left, so a stream that is stuck cannot block the client's other streams. Any other stream has a budget
+// of its own.
 type budget struct {
 	mu      sync.Mutex
 	changed sync.Cond
-	calls   int   // of all windows
-	bytes   int   // the same
-	load    *load // of all clients of the process; nil if it is none
+	calls   int   // calls in flight in all windows
+	bytes   int   // their total size
+	load    *load // shared by all clients; nil if the caller is a server
 }
 
-// admission is what is to be done with a call.
+// admission is how a call must be treated.
 type admission uint8
 
 const (
 	admitCall  admission = iota // execute it
-	refuseCall                  // answer that the process is not ready
-	ignoreCall                  // nothing: the end of the stream is the answer
+	refuseCall                  // reply with node.ErrNotReady
+	ignoreCall                  // send no reply, because the stream is about to end
 )
 
-// Bounds of a window that has no others beside it.
+// Limits of a window that is the only one in its budget.
 const (
 	maxOpenCalls = 4096
 	maxOpenBytes = 64 << 20
@@ -50,8 +51,8 @@ func newBudget(clients *load) *budget {
 
 func newWindow(b *budget) *window { return &window{budget: b} }
 
-// full reports whether so many more have to wait. A budget of which nothing is used has room for any message, so that
-// whoever waits does so for calls of its own client. The caller holds the lock.
+// full reports whether a message with the given calls and bytes must wait. An unused budget accepts any message, so a
+// message only ever waits here for calls of the same client. The caller holds the lock.
 func (w *window) full(calls, bytes int) bool {
 	b := w.budget
 	maxBytes := maxOpenBytes
@@ -64,7 +65,7 @@ func (w *window) full(calls, bytes int) bool {
 	return b.calls > 0 && (w.calls+calls > callShare || w.bytes+bytes > byteShare)
 }
 
-// use counts calls that are under way, or are no longer. The caller holds the lock.
+// use adds calls to the window and its budget. Negative numbers remove calls. The caller holds the lock.
 func (w *window) use(calls, bytes int) {
 	w.calls += calls
 	w.bytes += bytes
@@ -96,7 +97,7 @@ func (w *window) enter(ctx context.Context, calls, bytes int) admission {
 	return w.phase
 }
 
-// leave ends calls that entered together, or some of them: their answers have been sent.
+// leave removes calls whose replies have been sent. They must all have entered with admission a.
 func (w *window) leave(a admission, calls, bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,8 +110,8 @@ func (w *window) leave(a admission, calls, bytes int) {
 	w.changed.Broadcast()
 }
 
-// close refuses all further calls, waits until those that have begun are answered, and then ignores what comes, so that
-// the stream can end.
+// close drains the window so that the stream can end. It refuses new calls until those in flight have been answered. It
+// then ignores new calls, and waits until the refusals have been sent.
 func (w *window) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

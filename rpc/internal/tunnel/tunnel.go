@@ -19,10 +19,10 @@ type Conn struct {
 // Tunnel is the end that Run connects to the stream.
 type Tunnel struct {
 	pipe  io.ReadWriter
-	Close func() // makes the other end of the connection report its end
+	Close func() // closes the connection, so that its user sees the end of the data
 }
 
-// Over returns a tunnel that carries an existing connection, which end must close.
+// Over returns a tunnel that carries an existing connection. end must close that connection.
 func Over(conn net.Conn, end func()) Tunnel { return Tunnel{conn, end} }
 
 // New returns the two ends of a tunnel to the given address.
@@ -31,7 +31,7 @@ func New(remote string) (*Conn, Tunnel) {
 	return &Conn{Conn: outer, remote: address(remote)}, Over(inner, func() { _ = inner.Close() })
 }
 
-// partBytes is the largest message, which stays below every ring's message size limit.
+// partBytes is the maximum data in one message. It is below the message size limit of every ring.
 const partBytes = 32 << 10
 
 // Run copies bytes in both directions until the Conn is closed, the stream ends or Close is called. The caller must

@@ -5,17 +5,17 @@ import (
 	"errors"
 )
 
-// Item is what a batch has many of: a call or a reply.
+// Item is a call or a reply in a Batch.
 type Item[T any] interface {
 	*T
 	GetSeq() uint64
 	SetSeq(seq uint64)
 	appendTo(b []byte) []byte
 	read(message []byte) error
-	fail(err error) // notes why what was read makes no sense
+	fail(err error) // records that the item is invalid
 }
 
-// Batch is a message that consists of calls, or of replies to them, as a chordv1.OpBatch does.
+// Batch is a message that consists of calls or of replies, such as a chordv1.OpBatch.
 type Batch[T any, P Item[T]] struct {
 	Items []P
 }
@@ -30,12 +30,12 @@ func (m *Batch[T, P]) AppendTo(b []byte) []byte {
 	return b
 }
 
-// maxShared is how long a message may be of which all items share one copy: whichever of them ends last keeps all of
-// it.
+// maxShared is the largest message whose items share one copy of its bytes. In a larger message, each item gets its own
+// copy, because one slow call would otherwise keep the whole message in memory.
 const maxShared = 16 << 10
 
-// Decode implements Message. There may be MaxItems items: an empty one takes hundreds of times the memory that it takes
-// in the message.
+// Decode implements Message. It accepts at most MaxItems items, because a decoded empty item takes hundreds of times as
+// much memory as its encoding.
 func (m *Batch[T, P]) Decode(data []byte) error {
 	n := count(data, 1)
 	if err := checkCount("batch", n, MaxItems); err != nil {

@@ -9,14 +9,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Codec is the codec of protobuf messages. Ours carry generated code for it (proto/chord/v1), which is about three
-// times as fast as the reflection of package proto and allocates less; those of others (health, reflection, the status
-// of errors) are encoded as always.
+// Codec is the gRPC codec for protobuf messages. The messages in proto/chord/v1 have generated encoders, which are
+// about three times as fast as the reflection-based ones of package proto, and allocate less. All other messages, such
+// as those of the health and reflection services, use package proto.
 type Codec struct{}
 
 var _ encoding.CodecV2 = Codec{}
 
-// generated is a message with generated code.
+// generated is a message with a generated encoder.
 type generated interface {
 	SizeVT() int
 	MarshalToSizedBufferVT(buf []byte) (int, error)
@@ -26,10 +26,10 @@ type generated interface {
 // Message is a message that is encoded and decoded without generated code.
 type Message interface {
 	AppendTo(buf []byte) []byte
-	Decode(data []byte) error // keeps nothing of data
+	Decode(data []byte) error // must not retain data
 }
 
-// Name implements encoding.CodecV2: what goes over the wire is plain protobuf.
+// Name implements encoding.CodecV2. The wire format is standard protobuf.
 func (Codec) Name() string { return "proto" }
 
 // Marshal implements encoding.CodecV2.
@@ -37,7 +37,7 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	return EncodeIn(v, func(int) mem.BufferPool { return mem.DefaultBufferPool() })
 }
 
-// measure returns the size of a message, and what encodes it in a buffer of that size.
+// measure returns the encoded size of a message, and a function that encodes it into a buffer of that size.
 func measure(v any) (size int, encode func(buf []byte) error, err error) {
 	switch m := v.(type) {
 	case Message:
@@ -60,8 +60,8 @@ func measure(v any) (size int, encode func(buf []byte) error, err error) {
 	return 0, nil, fmt.Errorf("marshal %T: not a protobuf message", v)
 }
 
-// EncodeIn encodes a message in a buffer of the pool for a message of its size. One that is not worth a pool gets a
-// buffer of its own, which poolFor learns by the size 0.
+// EncodeIn encodes a message into a buffer from the pool that poolFor returns for the message's size. A message that is
+// too small for pooling gets an ordinary buffer. poolFor is then called with 0, and its result is ignored.
 func EncodeIn(v any, poolFor func(size int) mem.BufferPool) (mem.BufferSlice, error) {
 	size, encode, err := measure(v)
 	if err != nil {
@@ -84,7 +84,7 @@ func EncodeIn(v any, poolFor func(size int) mem.BufferPool) (mem.BufferSlice, er
 	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
 }
 
-// Append encodes a message behind what is in a buffer, and returns that with the message.
+// Append appends the encoding of a message to buf, and returns the extended buffer.
 func Append(buf []byte, v any) ([]byte, error) {
 	if m, ok := v.(Message); ok {
 		return m.AppendTo(buf), nil
@@ -105,7 +105,7 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return Decode(buf.ReadOnlyData(), v)
 }
 
-// Decode decodes a message, which keeps nothing of data.
+// Decode decodes data into the message v, which does not retain data.
 func Decode(data []byte, v any) error {
 	switch m := v.(type) {
 	case Message:

@@ -12,39 +12,39 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// What comes in may be hostile: every length is checked, and an error names the field.
+// Incoming messages are untrusted. Every length is checked, and each error names the invalid field.
 
-// Limits on what one message may list. They are far above what a sane peer sends, and low enough to make a hostile
-// message cheap.
+// Limits on the contents of a message. They are far above what a correct peer sends, and low enough that a malicious
+// message is cheap to process.
 const (
-	MaxRefs      = 1024            // nodes in a successor list, a route, an avoid set, a list of processes
-	MaxArcs      = 1024            // arcs in a Digest
+	MaxRefs      = 1024            // entries in a successor list, a route, an avoid set or a list of servers
+	MaxArcs      = 1024            // key ranges in a Digest
 	MaxItems     = 16 << 10        // records, wants or entries in a message
 	maxAddrBytes = 261             // a DNS name, a colon and a port
-	MaxWireKey   = node.LongestKey // bytes of a stored key, whatever the limit for new keys is
-	MaxVNodes    = 1 << 16         // nodes of one process
+	MaxWireKey   = node.LongestKey // bytes of a stored key, regardless of the configured limit for new keys
+	MaxVNodes    = 1 << 16         // virtual nodes of one server
 )
 
-// fieldError says which field of a message is wrong and why.
+// fieldError reports which field of a message is invalid, and why.
 type fieldError struct{ field, problem string }
 
 func (e *fieldError) Error() string { return e.field + ": " + e.problem }
 
-// BadField returns the error of a message in which a field is wrong; format says how.
+// BadField returns the error for an invalid field. format and args describe the problem.
 func BadField(field, format string, args ...any) error {
 	return &fieldError{field, fmt.Sprintf(format, args...)}
 }
 
-// inField puts the name of the surrounding field before that of the inner one.
+// inField prefixes the field name in err with the name of the enclosing field.
 func inField(err error, format string, args ...any) error {
 	outer := fmt.Sprintf(format, args...)
-	if e, ok := err.(*fieldError); ok { // only ever built here, never wrapped
+	if e, ok := err.(*fieldError); ok { // this package never wraps a fieldError before calling inField
 		return &fieldError{outer + "." + e.field, e.problem}
 	}
 	return &fieldError{outer, err.Error()}
 }
 
-// IdFromProto reads the identifier in a field.
+// IdFromProto decodes the ID in the named field.
 func IdFromProto(field string, b []byte) (ring.ID, error) {
 	if len(b) != len(ring.ID{}) {
 		return ring.ID{}, BadField(field, "the field must have %d bytes, but has %d", len(ring.ID{}), len(b))
@@ -52,10 +52,10 @@ func IdFromProto(field string, b []byte) (ring.ID, error) {
 	return ring.ID(b), nil
 }
 
-// IdToProto returns the bytes of an identifier.
+// IdToProto encodes an ID.
 func IdToProto(id ring.ID) []byte { return id[:] }
 
-// OptionalID reads an identifier that may be left out, which stands for the zero ID.
+// OptionalID decodes an optional ID. An empty field is the zero ID.
 func OptionalID(field string, b []byte) (ring.ID, error) {
 	if len(b) == 0 {
 		return ring.ID{}, nil
@@ -63,7 +63,7 @@ func OptionalID(field string, b []byte) (ring.ID, error) {
 	return IdFromProto(field, b)
 }
 
-// IdsFromProto reads the identifiers in a field.
+// IdsFromProto decodes the IDs in the named field.
 func IdsFromProto(field string, list [][]byte) ([]ring.ID, error) {
 	if err := checkCount(field, len(list), MaxRefs); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func IdsFromProto(field string, list [][]byte) ([]ring.ID, error) {
 	return ids, nil
 }
 
-// IdsToProto returns the bytes of each identifier.
+// IdsToProto encodes IDs.
 func IdsToProto(ids []ring.ID) [][]byte {
 	list := make([][]byte, len(ids))
 	for i := range ids {
@@ -99,13 +99,13 @@ func checkAddr(field, addr string) error {
 	if len(addr) > maxAddrBytes {
 		return BadField(field, "the field has %d bytes, but the limit is %d", len(addr), maxAddrBytes)
 	}
-	if !utf8.ValidString(addr) { // generated code does not look
+	if !utf8.ValidString(addr) { // the generated decoder does not check this
 		return BadField(field, "%q is not UTF-8", addr)
 	}
 	return nil
 }
 
-// RefToProto returns nil for the zero Ref.
+// RefToProto encodes a virtual node. It returns nil for the zero Ref.
 func RefToProto(r ring.Ref) *chordv1.Ref {
 	if r.IsZero() {
 		return nil
@@ -113,7 +113,7 @@ func RefToProto(r ring.Ref) *chordv1.Ref {
 	return &chordv1.Ref{Id: IdToProto(r.ID), Zone: uint32(r.Zone), Addr: r.Addr}
 }
 
-// RefFromProto reads the node in a field, which must be there.
+// RefFromProto decodes the virtual node in a required field.
 func RefFromProto(field string, m *chordv1.Ref) (ring.Ref, error) {
 	if m == nil {
 		return ring.Ref{}, BadField(field, "missing, although the field is required")
@@ -128,7 +128,7 @@ func RefFromProto(field string, m *chordv1.Ref) (ring.Ref, error) {
 	return ring.Ref{ID: id, Zone: ring.Zone(m.Zone), Addr: m.Addr}, nil
 }
 
-// optionalRef reads a node that may be left out, which stands for the zero Ref.
+// optionalRef decodes an optional virtual node. A missing field is the zero Ref.
 func optionalRef(field string, m *chordv1.Ref) (ring.Ref, error) {
 	if m == nil {
 		return ring.Ref{}, nil
@@ -136,7 +136,7 @@ func optionalRef(field string, m *chordv1.Ref) (ring.Ref, error) {
 	return RefFromProto(field, m)
 }
 
-// RefsToProto makes a message of each node, of the zero Ref too.
+// RefsToProto encodes virtual nodes. Unlike RefToProto, it also encodes the zero Ref.
 func RefsToProto(refs []ring.Ref) []*chordv1.Ref {
 	list := make([]*chordv1.Ref, len(refs))
 	for i := range refs {
@@ -160,12 +160,12 @@ func refsFromProto(field string, list []*chordv1.Ref) ([]ring.Ref, error) {
 	return refs, nil
 }
 
-// ArcToProto makes the message for an arc.
+// ArcToProto encodes a key range.
 func ArcToProto(a ring.Arc) *chordv1.Arc {
 	return &chordv1.Arc{After: IdToProto(a.After), Through: IdToProto(a.Through)}
 }
 
-// ArcFromProto reads the arc in a field, which must be there.
+// ArcFromProto decodes the key range in a required field.
 func ArcFromProto(field string, m *chordv1.Arc) (ring.Arc, error) {
 	if m == nil {
 		return ring.Arc{}, BadField(field, "missing, although the field is required")
@@ -181,7 +181,7 @@ func ArcFromProto(field string, m *chordv1.Arc) (ring.Arc, error) {
 	return ring.Arc{After: after, Through: through}, nil
 }
 
-// ArcsToProto makes a message of each arc.
+// ArcsToProto encodes key ranges.
 func ArcsToProto(arcs []ring.Arc) []*chordv1.Arc {
 	list := make([]*chordv1.Arc, len(arcs))
 	for i, a := range arcs {
@@ -190,7 +190,7 @@ func ArcsToProto(arcs []ring.Arc) []*chordv1.Arc {
 	return list
 }
 
-// ArcsFromProto reads the arcs in a field.
+// ArcsFromProto decodes the key ranges in the named field.
 func ArcsFromProto(field string, list []*chordv1.Arc) ([]ring.Arc, error) {
 	if err := checkCount(field, len(list), MaxArcs); err != nil {
 		return nil, err
@@ -206,12 +206,12 @@ func ArcsFromProto(field string, list []*chordv1.Arc) ([]ring.Arc, error) {
 	return arcs, nil
 }
 
-// ViewToProto makes the answer to Neighbors, but for its hash.
+// ViewToProto encodes a Neighbors response, except for its hash.
 func ViewToProto(v ring.View) *chordv1.NeighborsResponse {
 	return &chordv1.NeighborsResponse{Addr: v.Self.Addr, Zone: uint32(v.Self.Zone), Predecessor: RefToProto(v.Pred), Successors: RefsToProto(v.Succs)}
 }
 
-// ViewFromProto reads the answer to Neighbors from the node with this identifier.
+// ViewFromProto decodes a Neighbors response from the virtual node with the given ID.
 func ViewFromProto(id ring.ID, m *chordv1.NeighborsResponse) (ring.View, error) {
 	if err := checkAddr("addr", m.Addr); err != nil {
 		return ring.View{}, err
@@ -227,12 +227,12 @@ func ViewFromProto(id ring.ID, m *chordv1.NeighborsResponse) (ring.View, error) 
 	return ring.View{Self: ring.Ref{ID: id, Zone: ring.Zone(m.Zone), Addr: m.Addr}, Pred: pred, Succs: succs}, nil
 }
 
-// StepToProto makes the answer to Route.
+// StepToProto encodes a Route response.
 func StepToProto(s ring.Step) *chordv1.RouteResponse {
 	return &chordv1.RouteResponse{Covered: s.Covered, Nodes: RefsToProto(s.Nodes), Fingers: uint32(s.Fingers), Successors: uint32(s.Successors)}
 }
 
-// StepFromProto reads the answer to Route.
+// StepFromProto decodes a Route response.
 func StepFromProto(m *chordv1.RouteResponse) (ring.Step, error) {
 	nodes, err := refsFromProto("nodes", m.Nodes)
 	return ring.Step{Covered: m.Covered, Nodes: nodes, Fingers: uint8(m.Fingers), Successors: uint8(m.Successors)}, err
@@ -265,14 +265,14 @@ func hopsFromProto(field string, list []*chordv1.PassedHop) ([]node.Hop, error) 
 	return hops, nil
 }
 
-// QueryToProto makes the request that forwards a query to a node.
+// QueryToProto encodes the request that forwards a recursive lookup to a virtual node.
 func QueryToProto(to ring.ID, q node.Query) *chordv1.ForwardRequest {
 	return &chordv1.ForwardRequest{
 		Node: IdToProto(to), Number: q.Number, Id: IdToProto(q.ID), Asker: q.Asker, Last: q.Last, Hops: hopsToProto(q.Hops),
 	}
 }
 
-// QueryFromProto reads what QueryToProto writes.
+// QueryFromProto decodes the output of QueryToProto.
 func QueryFromProto(m *chordv1.ForwardRequest) (to ring.ID, q node.Query, err error) {
 	q = node.Query{Number: m.GetNumber(), Asker: m.GetAsker(), Last: m.GetLast()}
 	if to, err = IdFromProto("node", m.GetNode()); err != nil {
@@ -291,7 +291,7 @@ func QueryFromProto(m *chordv1.ForwardRequest) (to ring.ID, q node.Query, err er
 	return to, q, err
 }
 
-// ArrivalToProto makes the request that tells the asker what a forwarded query has found.
+// ArrivalToProto encodes the request that returns the result of a recursive lookup to its originator.
 func ArrivalToProto(a node.Arrival) *chordv1.ArrivedRequest {
 	m := &chordv1.ArrivedRequest{Number: a.Number, Hops: hopsToProto(a.Hops)}
 	if !a.Owner.Self.IsZero() {
@@ -300,7 +300,7 @@ func ArrivalToProto(a node.Arrival) *chordv1.ArrivedRequest {
 	return m
 }
 
-// ArrivalFromProto reads what ArrivalToProto writes.
+// ArrivalFromProto decodes the output of ArrivalToProto.
 func ArrivalFromProto(m *chordv1.ArrivedRequest) (a node.Arrival, err error) {
 	a.Number = m.GetNumber()
 	if a.Hops, err = hopsFromProto("hops", m.GetHops()); err != nil || m.GetOwner() == nil {
@@ -316,7 +316,7 @@ func ArrivalFromProto(m *chordv1.ArrivedRequest) (a node.Arrival, err error) {
 	return a, err
 }
 
-// StyleFromProto reads how a lookup is to go.
+// StyleFromProto decodes a lookup style.
 func StyleFromProto(m chordv1.LookupStyle) (node.Style, error) {
 	switch m {
 	case chordv1.LookupStyle_LOOKUP_STYLE_ITERATIVE:
@@ -327,12 +327,12 @@ func StyleFromProto(m chordv1.LookupStyle) (node.Style, error) {
 	return 0, BadField("style", "%d is not a known lookup style", m)
 }
 
-// IdentityToProto describes a process and where it listens.
+// IdentityToProto encodes a server's identity and address.
 func IdentityToProto(id node.Identity, addr string) *chordv1.Process {
 	return &chordv1.Process{Id: id.Process[:], Vnodes: uint32(id.VNodes), Addr: addr, Incarnation: id.Incarnation, Zone: uint32(id.Zone)}
 }
 
-// IdentityFromProto reads who a process is and where it listens.
+// IdentityFromProto decodes a server's identity and address.
 func IdentityFromProto(field string, m *chordv1.Process) (node.Identity, string, error) {
 	if m == nil {
 		return node.Identity{}, "", BadField(field, "missing, although the field is required")
@@ -351,10 +351,10 @@ func IdentityFromProto(field string, m *chordv1.Process) (node.Identity, string,
 	return id, m.Addr, checkAddr(field+".addr", m.Addr)
 }
 
-// viewSeed makes the hashes of this run of the program: a hash that a caller has from an earlier run matches nothing.
+// viewSeed is random for each run of the program, so a hash that a caller has cached before a restart matches nothing.
 var viewSeed = maphash.MakeSeed()
 
-// HashView returns a hash of a view that is never 0.
+// HashView returns a hash of a view. The hash is never 0, which stands for no cached view.
 func HashView(v ring.View) uint64 {
 	var h maphash.Hash
 	h.SetSeed(viewSeed)

@@ -7,13 +7,14 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// Conditional operations on the wire, and those with an expiry. They have messages of their own: a process that does
-// not know these refuses the operation, where it would ignore a condition in a field that it does not know.
+// Conditional operations and operations with an expiry have their own message, ChangeRequest. A server that does not
+// know an operation must reject it. If the condition were an extra field of a put, such a server would ignore the field
+// and apply the put unconditionally.
 
 // needsChangeRequest reports whether an operation is sent as a ChangeRequest.
 func needsChangeRequest(op *node.Op) bool { return op.Conditional() || op.Expiring() }
 
-// changeKinds is which kind of operation a ChangeKind stands for.
+// changeKinds maps each ChangeKind to its kind of operation.
 var changeKinds = [...]node.Kind{
 	chordv1.ChangeKind_CHANGE_KIND_PUT:       node.OpPut,
 	chordv1.ChangeKind_CHANGE_KIND_DELETE:    node.OpDelete,
@@ -41,7 +42,7 @@ func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
 	return m
 }
 
-// ChangeFromProto reads a conditional operation, or one with an expiry.
+// ChangeFromProto decodes a ChangeRequest.
 func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 	if k := m.GetKind(); k < chordv1.ChangeKind_CHANGE_KIND_PUT || int(k) >= len(changeKinds) {
 		return node.Op{}, BadField("kind", "%d is not a known kind of change", int32(k))
@@ -74,7 +75,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 	return op, err
 }
 
-// ChangeToProto makes the answer to Change. known: the caller knows who has served it.
+// ChangeToProto encodes a Change response. If omitOwner is true, the response does not name the key's owner.
 func ChangeToProto(r node.Result, omitOwner bool) *chordv1.ChangeResponse {
 	return &chordv1.ChangeResponse{
 		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner), Number: r.Number,
@@ -83,7 +84,7 @@ func ChangeToProto(r node.Result, omitOwner bool) *chordv1.ChangeResponse {
 	}
 }
 
-// conflictToProto returns nil for an error that is no conflict.
+// conflictToProto encodes a failed condition. It returns nil if e is nil.
 func conflictToProto(e *node.ConditionError) *chordv1.Conflict {
 	if e == nil {
 		return nil

@@ -7,7 +7,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// ClosureToProto returns nil for nil.
+// ClosureToProto encodes the details of an unavailable key range. It returns nil if e is nil.
 func ClosureToProto(e *node.ClosedError) *chordv1.ClosedArc {
 	if e == nil {
 		return nil
@@ -15,8 +15,8 @@ func ClosureToProto(e *node.ClosedError) *chordv1.ClosedArc {
 	return &chordv1.ClosedArc{Arc: ArcToProto(e.Arc), Keep: addressesOf(e.Keep), Missed: addressesOf(e.Missed), OpensMs: e.Opens.Milliseconds()}
 }
 
-// closureFromProto returns the ClosedError that another process has answered with, or just that keys are closed if it
-// does not say which.
+// closureFromProto decodes the output of ClosureToProto. It returns plain node.ErrKeysClosed if the details are missing
+// or invalid.
 func closureFromProto(m *chordv1.ClosedArc) error {
 	arc, err := ArcFromProto("arc", m.GetArc())
 	if err != nil {
@@ -37,7 +37,7 @@ func closureFromProto(m *chordv1.ClosedArc) error {
 	return e
 }
 
-// maxOpensMs keeps a duration from overflowing: a hundred years.
+// maxOpensMs is a hundred years. The limit keeps a time.Duration from overflowing.
 const maxOpensMs = 100 * 365 * 24 * 60 * 60 * 1000
 
 func addressesOf(members []node.Member) []string {

@@ -19,7 +19,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// ErrorToStatus makes the error that a gRPC handler returns of one of ours.
+// ErrorToStatus converts an error to the gRPC status that a handler returns.
 func ErrorToStatus(err error) error {
 	if err == nil {
 		return nil
@@ -55,7 +55,7 @@ func ErrorToStatus(err error) error {
 	return st.Err()
 }
 
-// ErrorToItem makes the error of one item of a batch.
+// ErrorToItem converts an error to the reply for one call in a batch.
 func ErrorToItem(err error) *chordv1.ItemError {
 	code, reason, also := Classify(err)
 	m := &chordv1.ItemError{
@@ -68,7 +68,7 @@ func ErrorToItem(err error) *chordv1.ItemError {
 	return m
 }
 
-// ItemErrorFromProto reads the error with which the process at addr has answered one call of a batch.
+// ItemErrorFromProto decodes the error with which the server at addr has replied to one call in a batch.
 func ItemErrorFromProto(addr string, m *chordv1.ItemError) error {
 	hint, err := optionalRef("hint", m.GetHint())
 	if err != nil {
@@ -110,8 +110,8 @@ func Answered(addr string, err error) *RemoteError {
 	return &RemoteError{Addr: addr, Message: st.Message(), causes: causes}
 }
 
-// ErrorFromStatus makes one of our errors of what a gRPC call to addr returned. sent says whether the request may have
-// left this process.
+// ErrorFromStatus converts the error of a gRPC call to addr into an error that wraps this project's sentinels. sent
+// reports whether the request may have left this process.
 func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) error {
 	if answer := Answered(addr, err); answer != nil {
 		return answer
@@ -123,8 +123,8 @@ func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) err
 	st := status.Convert(err)
 	switch st.Code() {
 	case codes.ResourceExhausted:
-		return fmt.Errorf("%s: %w: %s", addr, node.ErrInvalid, st.Message()) // a message above the limit of either side
-	case codes.Unauthenticated: // that is how a port of an encrypted ring refuses plaintext
+		return fmt.Errorf("%s: %w: %s", addr, node.ErrInvalid, st.Message()) // a message exceeded the size limit of one side
+	case codes.Unauthenticated: // an encrypted ring has refused a plaintext connection
 		return &RemoteError{Addr: addr, Message: st.Message(), causes: []error{access.ErrLogin, node.ErrUnreachable}}
 	case codes.Unimplemented:
 		return Unreachable(addr, "not a Chord server, or an incompatible version: "+st.Message(), false)
@@ -141,8 +141,8 @@ func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) err
 	return Unreachable(addr, transportText(st.Message()), sent)
 }
 
-// clockText says what it means that a certificate counts as expired, here or there: they are renewed each day. It
-// returns nothing of other failures.
+// clockText returns an explanation if text reports that either side considers a certificate expired, and "" otherwise.
+// Certificates are renewed daily, so the cause is a wrong clock.
 func clockText(text string) string {
 	const what = " as expired: the local date is %s. One of the two clocks is wrong."
 	today := time.Now().Format(time.DateOnly)
@@ -158,7 +158,7 @@ func clockText(text string) string {
 func hintFromMetadata(md map[string]string) ring.Ref {
 	id, err := ring.ParseID(md["hint-id"])
 	if err != nil || len(md["hint-addr"]) > maxAddrBytes {
-		return ring.Ref{} // a hint is no more than that
+		return ring.Ref{} // the hint is optional, so an invalid one is ignored
 	}
 	return ring.Ref{ID: id, Addr: md["hint-addr"]}
 }
@@ -170,8 +170,8 @@ func ballotFromMetadata(md map[string]string) (t node.Ballot) {
 	return t
 }
 
-// transportText digs out of gRPC's nested text what a person can act on: `dial tcp 127.0.0.1:7400: connect: connection
-// refused`. Only people read it; nothing is decided by it.
+// transportText extracts the useful part from gRPC's nested error text, such as `dial tcp 127.0.0.1:7400: connect:
+// connection refused`. The result is only displayed, and no logic depends on it.
 func transportText(text string) string {
 	if at := strings.LastIndex(text, `desc = "`); at >= 0 {
 		if quoted, err := strconv.QuotedPrefix(text[at+len(`desc = `):]); err == nil {
@@ -184,7 +184,8 @@ func transportText(text string) string {
 	return strings.TrimPrefix(text, "Error while dialing: ")
 }
 
-// OwnStatus makes a status of an error of ours, and leaves alone what gRPC (reflection, health, unknown methods) made.
+// OwnStatus is like ErrorToStatus, but returns err unchanged if it is already a gRPC status, as from the reflection and
+// health services.
 func OwnStatus(err error) error {
 	if _, ok := status.FromError(err); ok {
 		return err
@@ -197,8 +198,8 @@ type WrongRingError struct{ Err error }
 
 func (e *WrongRingError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the error itself.
+// Unwrap returns the underlying error.
 func (e *WrongRingError) Unwrap() error { return e.Err }
 
-// GRPCStatus is what the package status takes it for.
+// GRPCStatus makes package status treat the error as Unavailable.
 func (e *WrongRingError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }

@@ -9,7 +9,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// HelloFromProto reads the introduction of the process that was called at addr.
+// HelloFromProto decodes the Hello response of the server at addr.
 func HelloFromProto(addr string, m *chordv1.HelloResponse) (node.Hello, error) {
 	if m.GetProtocol() < ProtocolVersion || m.GetProtocol() > BallotProtocol {
 		return node.Hello{}, fmt.Errorf("%s: %w", addr, OtherProtocol(m.GetProtocol()))
@@ -75,7 +75,8 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 	return h, err
 }
 
-// GatheredFromProto reads what a process says, asked or not, of those with whom it waits to start a ring, or has.
+// GatheredFromProto decodes the bootstrap state in a Hello request or response into h. That state lists the servers
+// with which the sender is forming a new ring, or has formed one.
 func GatheredFromProto(h *node.Hello, m interface {
 	GetGathered() []*chordv1.Process
 	GetExpect() uint32
@@ -99,10 +100,10 @@ func GatheredFromProto(h *node.Hello, m interface {
 	return err
 }
 
-// maxTimeMs is what a time.Duration can say, some three centuries.
+// maxTimeMs is the largest time.Duration in milliseconds, about three centuries.
 const maxTimeMs = uint64(math.MaxInt64 / time.Millisecond)
 
-// ClusterToProto returns the bytes of a cluster id, nil for none.
+// ClusterToProto encodes a cluster ID. It returns nil for the zero ID.
 func ClusterToProto(c node.ClusterID) []byte {
 	if c.IsZero() {
 		return nil
@@ -110,7 +111,7 @@ func ClusterToProto(c node.ClusterID) []byte {
 	return c[:]
 }
 
-// ClusterFromProto reads the cluster id in a field; no bytes are none.
+// ClusterFromProto decodes the cluster ID in the named field. An empty field is the zero ID.
 func ClusterFromProto(field string, b []byte) (node.ClusterID, error) {
 	switch len(b) {
 	case 0:
@@ -121,7 +122,7 @@ func ClusterFromProto(field string, b []byte) (node.ClusterID, error) {
 	return node.ClusterID{}, BadField(field, "the field must be empty or have %d bytes, but has %d", len(node.ClusterID{}), len(b))
 }
 
-// CandidatesToProto makes a message of each process that is about to start a ring.
+// CandidatesToProto encodes the servers that are about to bootstrap a ring.
 func CandidatesToProto(list []node.Candidate) []*chordv1.Process {
 	processes := make([]*chordv1.Process, len(list))
 	for i, c := range list {

@@ -7,10 +7,10 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// VersionToProto returns nil for the zero Version.
+// VersionToProto encodes a version. It returns nil for the zero Version.
 func VersionToProto(v node.Version) *chordv1.Version { return setVersion(new(chordv1.Version), v) }
 
-// setVersion is VersionToProto with a message at hand.
+// setVersion is like VersionToProto, but fills in an existing message.
 func setVersion(m *chordv1.Version, v node.Version) *chordv1.Version {
 	if v.IsZero() {
 		return nil
@@ -19,7 +19,7 @@ func setVersion(m *chordv1.Version, v node.Version) *chordv1.Version {
 	return m
 }
 
-// VersionFromProto reads what VersionToProto writes: nil is the zero Version.
+// VersionFromProto decodes a version. nil is the zero Version.
 func VersionFromProto(m *chordv1.Version) node.Version {
 	return node.Version{Time: m.GetTime(), Origin: m.GetOrigin()}
 }
@@ -42,7 +42,7 @@ func requestFromProto(field string, b []byte) (node.RequestID, error) {
 	return node.RequestID{}, BadField(field, "the field must be empty or have %d bytes, but has %d", len(node.RequestID{}), len(b))
 }
 
-// maxWireTime is the last time that a version can have, in milliseconds since 1970.
+// maxWireTime is the latest time that a version can hold, in Unix milliseconds.
 const maxWireTime = 1<<48 - 1
 
 func checkWireKey(field string, key []byte) error {
@@ -59,7 +59,7 @@ func formFromProto(field string, form uint32) (node.Form, error) {
 	return node.Form(form), nil
 }
 
-// valueFromProto tells an empty value from none: both are the same on the wire.
+// valueFromProto restores the difference between an empty value and no value, which protobuf encodes identically.
 func valueFromProto(b []byte, present bool) []byte {
 	switch {
 	case !present:
@@ -70,7 +70,7 @@ func valueFromProto(b []byte, present bool) []byte {
 	return b
 }
 
-// SummariesToProto makes a message of each summary.
+// SummariesToProto encodes summaries.
 func SummariesToProto(summaries []node.Summary) []*chordv1.Summary {
 	list := make([]*chordv1.Summary, len(summaries))
 	for i, s := range summaries {
@@ -79,7 +79,7 @@ func SummariesToProto(summaries []node.Summary) []*chordv1.Summary {
 	return list
 }
 
-// SummariesFromProto reads the summaries of a message.
+// SummariesFromProto decodes summaries.
 func SummariesFromProto(list []*chordv1.Summary) []node.Summary {
 	summaries := make([]node.Summary, len(list))
 	for i, m := range list {
@@ -88,7 +88,7 @@ func SummariesFromProto(list []*chordv1.Summary) []node.Summary {
 	return summaries
 }
 
-// EntriesToProto makes a message of each key and its version.
+// EntriesToProto encodes keys and their versions.
 func EntriesToProto(entries []node.Entry) []*chordv1.Entry {
 	list := make([]*chordv1.Entry, len(entries))
 	for i, e := range entries {
@@ -97,7 +97,7 @@ func EntriesToProto(entries []node.Entry) []*chordv1.Entry {
 	return list
 }
 
-// EntriesFromProto reads the keys and versions of a message.
+// EntriesFromProto decodes keys and their versions.
 func EntriesFromProto(list []*chordv1.Entry) ([]node.Entry, error) {
 	if err := checkCount("entries", len(list), MaxItems); err != nil {
 		return nil, err
@@ -112,5 +112,5 @@ func EntriesFromProto(list []*chordv1.Entry) ([]node.Entry, error) {
 	return entries, nil
 }
 
-// VersionBytes is what a version takes in a message, with the bytes around it.
+// VersionBytes is the encoded size of a version, including its framing.
 const VersionBytes = 24

@@ -18,7 +18,7 @@ func levelFromProto(l chordv1.Level) (node.Level, error) {
 	return node.Level(l), nil
 }
 
-// servedToProto says who served an operation, unless that is known to the caller.
+// servedToProto encodes the owner that served an operation. It returns nil if omitOwner is true.
 func servedToProto(r node.Result, omitOwner bool) *chordv1.Served {
 	if omitOwner || r.Owner.IsZero() {
 		return nil
@@ -37,11 +37,12 @@ func servedFromProto(m *chordv1.Served) (owner ring.Ref, arc ring.Arc, err error
 	return owner, arc, err
 }
 
-// defaultRetryAge is what a request may be old that comes again, and does not say how old it is: clients of earlier versions
-// give up by then.
+// defaultRetryAge is the age assumed for a retry that does not state its age. The clients that omit the age give up
+// within this time.
 const defaultRetryAge = time.Minute
 
-// ageToProto rounds up: a request is taken for too old rather than for too young.
+// ageToProto converts a request's age to milliseconds. It rounds up, because only an underestimate is unsafe: the owner
+// could conclude that it would still remember a first attempt, and apply the retry a second time.
 func ageToProto(age time.Duration) uint32 {
 	return uint32(min((age+time.Millisecond-1)/time.Millisecond, math.MaxUint32))
 }
@@ -53,13 +54,13 @@ func ageFromProto(retry bool, ms uint32) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// GetFromProto reads the request of Get.
+// GetFromProto decodes a Get request.
 func GetFromProto(m *chordv1.GetRequest) (node.Op, error) {
 	level, err := levelFromProto(m.GetLevel())
 	return node.Op{Kind: node.OpGet, Key: m.GetKey(), Level: level, Bare: m.GetBare()}, err
 }
 
-// PutFromProto reads the request of Put.
+// PutFromProto decodes a Put request.
 func PutFromProto(m *chordv1.PutRequest) (node.Op, error) {
 	level, err := levelFromProto(m.GetLevel())
 	if err != nil {
@@ -77,7 +78,7 @@ func PutFromProto(m *chordv1.PutRequest) (node.Op, error) {
 	}, err
 }
 
-// DeleteFromProto reads the request of Delete.
+// DeleteFromProto decodes a Delete request.
 func DeleteFromProto(m *chordv1.DeleteRequest) (node.Op, error) {
 	level, err := levelFromProto(m.GetLevel())
 	if err != nil {
@@ -90,7 +91,7 @@ func DeleteFromProto(m *chordv1.DeleteRequest) (node.Op, error) {
 	}, err
 }
 
-// GetToProto makes the answer to Get. known: the caller knows who has served it.
+// GetToProto encodes a Get response. If omitOwner is true, the response does not name the key's owner.
 func GetToProto(r node.Result, omitOwner bool) *chordv1.GetResponse {
 	return setGet(new(chordv1.GetResponse), new(chordv1.Version), r, omitOwner)
 }
@@ -106,7 +107,7 @@ func setGet(m *chordv1.GetResponse, v *chordv1.Version, r node.Result, omitOwner
 	return m
 }
 
-// PutToProto makes the answer to Put. known: the caller knows who has served it.
+// PutToProto encodes a Put response. If omitOwner is true, the response does not name the key's owner.
 func PutToProto(r node.Result, omitOwner bool) *chordv1.PutResponse {
 	return setPut(new(chordv1.PutResponse), new(chordv1.Version), r, omitOwner)
 }
@@ -117,7 +118,7 @@ func setPut(m *chordv1.PutResponse, v *chordv1.Version, r node.Result, omitOwner
 	return m
 }
 
-// DeleteToProto makes the answer to Delete. known: the caller knows who has served it.
+// DeleteToProto encodes a Delete response. If omitOwner is true, the response does not name the key's owner.
 func DeleteToProto(r node.Result, omitOwner bool) *chordv1.DeleteResponse {
 	return &chordv1.DeleteResponse{
 		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner),
@@ -125,7 +126,7 @@ func DeleteToProto(r node.Result, omitOwner bool) *chordv1.DeleteResponse {
 	}
 }
 
-// GetResult reads the answer to Get from the process at addr; bare: the value was not asked for.
+// GetResult decodes a Get response from the server at addr. bare is true if the request did not ask for the value.
 func GetResult(addr string, bare bool, m *chordv1.GetResponse) (node.Result, error) {
 	owner, arc, err := servedFromProto(m.GetServed())
 	if err != nil {

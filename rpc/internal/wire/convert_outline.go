@@ -6,8 +6,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Arcs in an Outline are blocks, all but a few, and a message can have a thousand: blocks go as numbers of some three
-// bytes.
+// An Outline request can name a thousand key ranges, nearly all of which are blocks (see ring.Arc.Block). A block is
+// sent as its number, which takes about three bytes. The number 0 stands for the next entry of a separate list of other
+// ranges.
 
 func blocksToProto(arcs []ring.Arc) (blocks []uint64, rest []*chordv1.Arc) {
 	blocks = make([]uint64, len(arcs))
@@ -46,13 +47,13 @@ func blocksFromProto(blocks []uint64, rest []*chordv1.Arc) ([]ring.Arc, error) {
 	return arcs, nil
 }
 
-// OutlineRequestToProto makes the request of Outline.
+// OutlineRequestToProto encodes an Outline request.
 func OutlineRequestToProto(arcs []ring.Arc, d node.Detail) *chordv1.OutlineRequest {
 	blocks, rest := blocksToProto(arcs)
 	return &chordv1.OutlineRequest{Blocks: blocks, Arcs: rest, Bits: uint32(d.Bits), Records: uint32(d.Records)}
 }
 
-// OutlineRequestFromProto reads the request of Outline.
+// OutlineRequestFromProto decodes an Outline request.
 func OutlineRequestFromProto(m *chordv1.OutlineRequest) (arcs []ring.Arc, d node.Detail, err error) {
 	if arcs, err = blocksFromProto(m.GetBlocks(), m.GetArcs()); err != nil {
 		return nil, d, err
@@ -60,14 +61,14 @@ func OutlineRequestFromProto(m *chordv1.OutlineRequest) (arcs []ring.Arc, d node
 	if b := m.GetBits(); b != 2 && b != 4 {
 		return nil, d, BadField("bits", "the value must be 2 or 4, but is %d", b)
 	}
-	// What comes back must fit into a message.
+	// The response must fit in one message.
 	if n := uint64(m.GetRecords()) * uint64(len(arcs)); n > MaxItems || m.GetRecords() < 1 {
 		return nil, d, BadField("records", "the request asks for %d records from each of %d key ranges, but must ask for at least 1 per range and at most %d in total", m.GetRecords(), len(arcs), MaxItems)
 	}
 	return arcs, node.Detail{Bits: int(m.GetBits()), Records: int(m.GetRecords())}, nil
 }
 
-// OutlinesToProto makes the answer to Outline.
+// OutlinesToProto encodes an Outline response.
 func OutlinesToProto(outlines []node.Outline) *chordv1.OutlineResponse {
 	m := &chordv1.OutlineResponse{Counts: make([]uint32, len(outlines))}
 	for i, o := range outlines {
@@ -80,7 +81,7 @@ func OutlinesToProto(outlines []node.Outline) *chordv1.OutlineResponse {
 	return m
 }
 
-// OutlinesFromProto reads the answer to Outline.
+// OutlinesFromProto decodes an Outline response.
 func OutlinesFromProto(m *chordv1.OutlineResponse) ([]node.Outline, error) {
 	outlines := make([]node.Outline, len(m.GetCounts()))
 	hashes := m.GetHashes()
@@ -98,7 +99,7 @@ func OutlinesFromProto(m *chordv1.OutlineResponse) ([]node.Outline, error) {
 	return outlines, nil
 }
 
-// NameRequestToProto makes the request of Name.
+// NameRequestToProto encodes a Name request.
 func NameRequestToProto(unnamed []node.Unnamed) *chordv1.NameRequest {
 	arcs := make([]ring.Arc, len(unnamed))
 	m := &chordv1.NameRequest{Counts: make([]uint32, len(unnamed))}
@@ -110,7 +111,7 @@ func NameRequestToProto(unnamed []node.Unnamed) *chordv1.NameRequest {
 	return m
 }
 
-// NameRequestFromProto reads the request of Name.
+// NameRequestFromProto decodes a Name request.
 func NameRequestFromProto(m *chordv1.NameRequest) ([]node.Unnamed, error) {
 	arcs, err := blocksFromProto(m.GetBlocks(), m.GetArcs())
 	if err != nil {

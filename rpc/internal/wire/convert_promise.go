@@ -11,7 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// maxEpoch leaves room above any epoch, so that nobody can claim something for ever.
+// maxEpoch is the largest epoch that a message may carry. It leaves room for higher epochs, because a ballot with the
+// largest possible epoch could never be superseded.
 const maxEpoch = 1<<63 - 1
 
 // Terms are the target replica of a call on records and the ballot of the calling owner. They are packed, because every
@@ -26,7 +27,7 @@ const (
 	termsBytes  = len(ring.ID{}) + 8 + ballotBytes
 )
 
-// appendTerms packs terms; nothing stands for none.
+// appendTerms appends packed terms. It appends nothing for the zero Terms.
 func appendTerms(b []byte, field protowire.Number, t Terms) []byte {
 	t.To.Addr = ""
 	if t == (Terms{}) {
@@ -37,7 +38,7 @@ func appendTerms(b []byte, field protowire.Number, t Terms) []byte {
 	return end(appendBallot(binary.BigEndian.AppendUint64(b, t.To.Birth), t.By), at)
 }
 
-// readTerms reads what appendTerms writes.
+// readTerms decodes the output of appendTerms.
 func readTerms(b []byte) (t Terms, err error) {
 	if len(b) == 0 {
 		return t, nil
@@ -75,7 +76,7 @@ func checkBallot(field string, t node.Ballot) error {
 	return nil
 }
 
-// ballotToProto returns nil for the zero ballot.
+// ballotToProto encodes a ballot. It returns nil for the zero ballot.
 func ballotToProto(t node.Ballot) *chordv1.Title {
 	if t.IsZero() {
 		return nil
@@ -94,7 +95,7 @@ func ballotFromProto(field string, m *chordv1.Title) (t node.Ballot, err error) 
 	return t, checkBallot(field, t)
 }
 
-// MemberToProto makes the message for a member of a group.
+// MemberToProto encodes a member of a replica set.
 func MemberToProto(m node.Member) *chordv1.Member {
 	sent := &chordv1.Member{Birth: m.Birth, Addr: m.Addr}
 	if !m.Process.IsZero() {
@@ -103,7 +104,7 @@ func MemberToProto(m node.Member) *chordv1.Member {
 	return sent
 }
 
-// MemberFromProto reads the member in a field.
+// MemberFromProto decodes the member in the named field.
 func MemberFromProto(field string, m *chordv1.Member) (node.Member, error) {
 	process, err := OptionalID(field+".process", m.GetProcess())
 	if err != nil {
@@ -120,7 +121,7 @@ func groupToProto(group []node.Member) []*chordv1.Member {
 	return list
 }
 
-// groupFromProto reads members, who have addresses and remember something.
+// groupFromProto decodes a replica set. Each member must have a server ID, a replica ID and an address.
 func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error) {
 	if len(list) == 0 {
 		return nil, nil
@@ -206,7 +207,7 @@ func GrantRequestToProto(to node.Member, ballot node.Ballot, arcs []ring.Arc) *c
 	return &chordv1.GrantRequest{To: MemberToProto(to), Title: ballotToProto(ballot), Arcs: ArcsToProto(arcs)}
 }
 
-// GrantRequestFromProto reads what GrantRequestToProto writes.
+// GrantRequestFromProto decodes the output of GrantRequestToProto.
 func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, ballot node.Ballot, arcs []ring.Arc, err error) {
 	if to, err = MemberFromProto("to", m.GetTo()); err != nil {
 		return to, ballot, nil, err
@@ -218,7 +219,7 @@ func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, ballot node
 	return to, ballot, arcs, err
 }
 
-// GrantedToProto makes the answer to Grant.
+// GrantedToProto encodes a Grant response.
 func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	g.Member.Addr = ""
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
@@ -230,7 +231,7 @@ func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	return m
 }
 
-// GrantedFromProto reads what the process at an address has granted.
+// GrantedFromProto decodes a Grant response from the server at addr.
 func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, err error) {
 	if g.Member, err = MemberFromProto("member", m.GetMember()); err != nil {
 		return g, err

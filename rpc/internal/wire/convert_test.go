@@ -151,7 +151,7 @@ func (g generator) op() node.Op {
 	return op
 }
 
-// result makes an answer to an operation.
+// result returns a random result for an operation.
 func (g generator) result(op node.Op) node.Result {
 	r := node.Result{Found: g.IntN(2) == 0, Version: g.version(), Acks: g.IntN(4)}
 	if op.Kind == node.OpGet && g.IntN(3) == 0 {
@@ -256,7 +256,7 @@ func TestConvertRoundTrip(t *testing.T) {
 	}
 }
 
-// crossed returns what arrives of an item. Its bytes are those that generated code makes of the same message.
+// crossed round-trips an item, and checks that its encoding equals that of the generated message.
 func crossed[T any, P Item[T]](t *testing.T, generated proto.Message, item P) P {
 	t.Helper()
 	sent, arrived := Batch[T, P]{Items: []P{item}}, Batch[T, P]{}
@@ -273,12 +273,12 @@ func crossed[T any, P Item[T]](t *testing.T, generated proto.Message, item P) P 
 	return arrived.Items[0]
 }
 
-// come returns what is made of an item that somebody else has encoded.
+// come decodes an item that generated code has encoded.
 func come[T any, P Item[T]](batch proto.Message) P {
 	data, err := proto.Marshal(batch)
 	var arrived Batch[T, P]
 	if err = cmp.Or(err, arrived.Decode(data)); err != nil {
-		panic(err) // the test makes no damaged messages
+		panic(err) // the test builds no corrupt messages
 	}
 	return arrived.Items[0]
 }
@@ -410,7 +410,7 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// again decodes b, and what the result is encoded to; each item has to be the same.
+// again decodes b, encodes the result, and decodes that again. The items must be equal both times.
 func again[T any, P Item[T]](t *testing.T, b []byte, first, second *Batch[T, P], same func(a, b P) bool) {
 	t.Helper()
 	if first.Decode(b) != nil {
@@ -434,7 +434,7 @@ func decode(t *testing.T, b []byte, m proto.Message) bool {
 		return false
 	}
 	if known.Unmarshal(b, want) != nil {
-		return true // a string that is not UTF-8: whoever reads it looks
+		return true // a string that is not UTF-8, which the FromProto functions check
 	}
 	again, err := proto.Marshal(m)
 	if err == nil {
@@ -446,7 +446,7 @@ func decode(t *testing.T, b []byte, m proto.Message) bool {
 	return true
 }
 
-// normal makes no difference between an empty and a missing key.
+// normal treats an empty key and a missing key as equal.
 func normal(op node.Op) node.Op {
 	op.Key = bytes.Clone(op.Key)
 	if len(op.Key) == 0 {
@@ -455,7 +455,7 @@ func normal(op node.Op) node.Op {
 	return op
 }
 
-// A message of nothing but empty calls takes no more memory than any other of its length.
+// A message that consists of empty calls takes no more memory than any other message of the same length.
 func TestEmptyCalls(t *testing.T) {
 	empty := bytes.Repeat([]byte{0x0a, 0}, 1<<19)
 	for name, m := range map[string]Message{"operations": new(OpCalls), "records": new(ReplicaCalls)} {

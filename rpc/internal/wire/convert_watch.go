@@ -5,7 +5,8 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// StoredToProto makes the message that tells the watcher of a prefix what is stored in a process of this cluster.
+// StoredToProto encodes a message of a prefix watch. A message that names the server's neighbors also names its
+// cluster.
 func StoredToProto(s node.Stored, cluster node.ClusterID) *chordv1.WatchPrefixResponse {
 	m := &chordv1.WatchPrefixResponse{Entries: EntriesToProto(s.Entries), Listed: s.Listed, Around: s.Around}
 	if len(s.Around) > 0 {
@@ -14,7 +15,7 @@ func StoredToProto(s node.Stored, cluster node.ClusterID) *chordv1.WatchPrefixRe
 	return m
 }
 
-// StoredFromProto reads what StoredToProto writes.
+// StoredFromProto decodes the output of StoredToProto, except for the cluster.
 func StoredFromProto(m *chordv1.WatchPrefixResponse) (s node.Stored, err error) {
 	if s.Entries, err = EntriesFromProto(m.GetEntries()); err != nil {
 		return node.Stored{}, err

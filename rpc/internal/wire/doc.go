@@ -1,11 +1,23 @@
-// Package wire converts between Go types and protobuf messages, and between Go errors and gRPC statuses. It treats all
-// input as untrusted: every incoming message is validated and bounded here, and no other package builds a node or ring
-// type from a message.
+// Package wire converts between Go types and protobuf messages, and between Go errors and gRPC statuses. A type X has
+// the functions XToProto and XFromProto.
 //
-// A type X has the functions XToProto and XFromProto. The messages of the Batch methods are encoded without generated
-// code, for the reason given in fields.go. The error table in errors.go is used in both directions, so errors.Is works
-// across the network and a caller can tell whether a failed call may have taken effect. [Codec] is the gRPC codec, and
-// limits.go defines the message size limits.
+// # Invariants
 //
-// Start reading at convert.go for ring messages, ops.go for client operations, or [Wire], which round-trips every call.
+//   - All input is untrusted. The FromProto functions validate and bound every incoming message, so that a malformed
+//     one cannot crash the server or put an invalid record in its store.
+//   - Errors are encoded and decoded with the same table. errors.Is therefore works across the network, and a caller
+//     can tell whether a failed call may have taken effect. An unknown error counts as possibly applied.
+//   - The handwritten encoders use the format that the .proto files describe, so clients in other languages can use
+//     generated code.
+//
+// # Files
+//
+// Start reading at convert.go for ring messages, or at ops.go for client operations.
+//
+//   - convert.go and convert_*.go convert the generated message types.
+//   - batch.go, ops.go, program.go, replica.go and records.go encode the messages of the Batch methods by hand, with
+//     the helpers in fields.go.
+//   - errors.go has the error table, and convert_error.go applies it to gRPC statuses.
+//   - codec.go is the gRPC codec, limits.go has the size limits, and protocol.go the protocol versions.
+//   - roundtrip.go and roundtrip_data.go define [Wire], with which the simulator encodes and decodes every call.
 package wire

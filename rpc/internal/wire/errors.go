@@ -31,25 +31,27 @@ var (
 	ErrClosed = errors.New("the client has been closed")
 )
 
-// errorDomain is the ErrorInfo domain of everything that our handlers return. An error without it was made by something
-// in between.
+// errorDomain is the ErrorInfo domain of every error that a Chord handler returns. A status without it comes from the
+// transport or a proxy.
 const errorDomain = "chord"
 
-// reasonInternal is the reason of errors that are none of the table: bugs, mostly.
+// reasonInternal is the reason for errors that are not in errorTable, which are mostly bugs.
 const reasonInternal = "INTERNAL"
 
-// The error table, used in both directions. An error is carried by the first entry that it wraps, which therefore goes
-// from the specific to the general: what is known about the outcome before what caused it.
+// errorTable maps sentinel errors to gRPC statuses and back. The first entry that an error wraps determines its code
+// and primary reason, and whether it may have been applied. The order therefore matters: entries that describe the
+// outcome come before those that describe the cause. If a cause came first, an unknown outcome could be reported as not
+// applied.
 var errorTable = []struct {
 	err        error
 	code       codes.Code
 	reason     string
-	notApplied bool // whoever returns this has applied nothing, nor has anyone on its behalf
-	dead       bool // Peers: the node counts as dead. Never carried beside another entry: it is said of the callee itself
+	notApplied bool // neither the server that returns this error, nor any server that it called, has applied anything
+	dead       bool // the callee counts as failed; never sent as a secondary reason, where it would describe another server
 }{
 	{node.ErrUnknown, codes.Unknown, "OUTCOME_UNKNOWN", false, false},
 	{node.ErrForgotten, codes.Unknown, "FORGOTTEN", false, false},
-	{node.ErrKeysClosed, codes.Unavailable, "CLOSED", true, false}, // beside which goes CONSISTENCY, for who does not know it
+	{node.ErrKeysClosed, codes.Unavailable, "CLOSED", true, false}, // also sent as CONSISTENCY, for callers that do not know CLOSED
 	{node.ErrNotOwner, codes.FailedPrecondition, "NOT_OWNER", true, false},
 	{node.ErrSuperseded, codes.Unavailable, "SUPERSEDED", true, false},
 	{node.ErrNotFilled, codes.Unavailable, "NOT_FILLED", true, false},
@@ -64,7 +66,7 @@ var errorTable = []struct {
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},
 	{node.ErrConsistency, codes.Unavailable, "CONSISTENCY", false, false},
-	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false}, // beside which goes NO_ROUTE
+	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false}, // also sent as NO_ROUTE
 	{node.ErrNoRoute, codes.Unavailable, "NO_ROUTE", true, false},
 	{node.ErrMinority, codes.Unavailable, "MINORITY", true, false},
 	{node.ErrTooManyWatches, codes.ResourceExhausted, "TOO_MANY_WATCHES", true, false},
@@ -102,7 +104,7 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string {
 	if strings.HasPrefix(e.Message, e.Addr+" ") {
-		return e.Message // it says itself who speaks
+		return e.Message // the message already names the server
 	}
 	return e.Addr + ": " + e.Message
 }
@@ -111,8 +113,8 @@ func (e *RemoteError) Error() string {
 // ConditionError or ClosedError, Unwrap returns that typed error instead of the corresponding sentinel.
 func (e *RemoteError) Unwrap() []error { return e.causes }
 
-// Classify finds the entries of the table that an error wraps: the one that carries it (code and reason), and the
-// reasons of the others.
+// Classify returns the code and reason of the first entry of errorTable that err wraps, and the reasons of the other
+// entries that it wraps.
 func Classify(err error) (code codes.Code, reason string, also []string) {
 	for _, e := range errorTable {
 		switch {
@@ -129,7 +131,7 @@ func Classify(err error) (code codes.Code, reason string, also []string) {
 	return code, reason, also
 }
 
-// causesOf is the reverse of classify.
+// causesOf is the inverse of Classify. It returns the error for each known reason, with the given details attached.
 func causesOf(reasons []string, hint ring.Ref, condition *node.ConditionError, closed error, newer node.Ballot) []error {
 	var causes []error
 	for _, reason := range reasons {
@@ -160,7 +162,7 @@ func hintOf(err error) ring.Ref {
 	return ring.Ref{}
 }
 
-// newerBallot returns that of the SupersededError in an error, zero if there is none.
+// newerBallot returns the ballot of the SupersededError in err, or zero if there is none.
 func newerBallot(err error) node.Ballot {
 	var superseded *node.SupersededError
 	if errors.As(err, &superseded) {
@@ -169,13 +171,13 @@ func newerBallot(err error) node.Ballot {
 	return node.Ballot{}
 }
 
-// conditionOf returns the ConditionError in an error, nil if there is none.
+// conditionOf returns the ConditionError in err, or nil.
 func conditionOf(err error) (e *node.ConditionError) {
 	errors.As(err, &e)
 	return e
 }
 
-// closedOf returns the ClosedError in an error that is about closed keys, nil if there is none.
+// closedOf returns the ClosedError in err if err reports unavailable keys, and nil otherwise.
 func closedOf(err error) (e *node.ClosedError) {
 	if errors.Is(err, node.ErrKeysClosed) {
 		errors.As(err, &e)
@@ -185,16 +187,16 @@ func closedOf(err error) (e *node.ClosedError) {
 
 const maxErrorText = 4 << 10 // bytes; HTTP/2 trailers are limited
 
-// Clip shortens a text for people, so that it fits into an answer, and makes it UTF-8.
+// Clip truncates a human-readable text so that it fits in a response, and replaces invalid UTF-8.
 func Clip(text string) string {
 	if len(text) > maxErrorText {
 		text = strings.ToValidUTF8(text[:maxErrorText], "") + "..."
 	}
-	return strings.ToValidUTF8(text, "\uFFFD") // protobuf strings and HTTP/2 trailers want UTF-8; keys need not be
+	return strings.ToValidUTF8(text, "\uFFFD") // protobuf strings and HTTP/2 trailers require UTF-8, but keys may be binary
 }
 
-// Late is the error of a call whose context ended before the answer came. If the caller gave up, that says nothing
-// about the peer; if the deadline passed, the peer counts as unreachable.
+// Late returns the error for a call whose context ended before the response arrived. If the deadline has passed, the
+// peer counts as unreachable. If the caller has canceled the call, the error says nothing about the peer.
 func Late(ctx context.Context, addr string, sent bool) error {
 	if cause := ctx.Err(); cause == context.Canceled { // contexts return the sentinels themselves
 		if !sent {
@@ -208,7 +210,8 @@ func Late(ctx context.Context, addr string, sent bool) error {
 	return fmt.Errorf("%s: %w: no response in time: %w", addr, node.ErrUnreachable, context.DeadlineExceeded)
 }
 
-// Unreachable is the error of a call that found nobody, or no answer. sent: the request may have left this process.
+// Unreachable returns the error for a call that could not connect, or got no response. sent reports whether the request
+// may have left this process.
 func Unreachable(addr, text string, sent bool) error {
 	if !sent {
 		return fmt.Errorf("%s: %w: %w: %s", addr, node.ErrUnreachable, ErrNotSent, text)
@@ -216,7 +219,7 @@ func Unreachable(addr, text string, sent bool) error {
 	return fmt.Errorf("%s: %w: %s", addr, node.ErrUnreachable, text)
 }
 
-// Interrupted is the error of a call that the closing of this side ended: it says nothing about the peer.
+// Interrupted returns the error for a call that ended because this side was closed. It says nothing about the peer.
 func Interrupted(addr string, sent bool) error {
 	if !sent {
 		return fmt.Errorf("%s: %w: %w", addr, ErrNotSent, ErrClosed)
@@ -224,10 +227,10 @@ func Interrupted(addr string, sent bool) error {
 	return fmt.Errorf("%s: %w", addr, ErrClosed)
 }
 
-// Invalid is the error of a request that makes no sense.
+// Invalid returns the error for an invalid request.
 func Invalid(err error) error { return fmt.Errorf("%w: %w", node.ErrInvalid, err) }
 
-// Malformed is the error of an answer that makes no sense: whoever sends it is not to be talked to.
+// Malformed returns the error for an invalid response. The server that sent it counts as unreachable.
 func Malformed(addr string, err error) error {
 	return fmt.Errorf("%s: %w: malformed response: %w", addr, node.ErrUnreachable, err)
 }

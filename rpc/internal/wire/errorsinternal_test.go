@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Programs that do not know that keys can be closed take the error for too few replicas, whatever else it wraps: they
-// go by the reasons that they know.
+// A program that does not know the reason CLOSED must decode the error as ErrConsistency, whatever else the error
+// wraps.
 func TestClosedIsTooFewReplicas(t *testing.T) {
 	for _, why := range []error{nil, node.ErrUnreachable, node.ErrNotReady} {
 		m := ErrorToItem(&node.ClosedError{Err: errors.Join(why)})

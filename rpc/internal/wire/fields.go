@@ -6,11 +6,11 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// The messages that carry records are encoded and decoded here, without the generated types of package chordv1: these
-// would take an allocation for nearly every field of every record. The bytes are the same, and the .proto files
-// describe them.
+// The messages that carry records are encoded and decoded by hand, because the generated types of package chordv1 would
+// need an allocation for nearly every field of every record. The wire format is the same, and the .proto files describe
+// it.
 
-// appendUint appends a field with a number, also a bool or an enum, unless it is 0.
+// appendUint appends a varint field, which may also be a bool or an enum. It omits the field if v is 0.
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
@@ -39,13 +39,15 @@ func appendBytes[T []byte | ~string](b []byte, field protowire.Number, v T) []by
 	return append(protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
 }
 
-// begin begins a field with a message, which end ends.
+// begin starts a nested message, and reserves one byte for its length. The caller appends the contents, and then passes
+// at to end.
 func begin(b []byte, field protowire.Number) (_ []byte, at int) {
 	b = append(protowire.AppendTag(b, field, protowire.BytesType), 0)
 	return b, len(b)
 }
 
-// end puts the length before the message that begin has begun. There is room for a length of one byte.
+// end writes the length of the nested message that starts at offset at. If the length needs more than one byte, end
+// moves the contents to make room.
 func end(b []byte, at int) []byte {
 	n := len(b) - at
 	if more := protowire.SizeVarint(uint64(n)) - 1; more > 0 {
@@ -56,30 +58,30 @@ func end(b []byte, at int) []byte {
 	return b
 }
 
-// appendGenerated appends a field with a message of a generated type.
+// appendGenerated appends a nested message of a generated type.
 func appendGenerated(b []byte, field protowire.Number, m generated) []byte {
 	n := m.SizeVT()
 	b = protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(n))
 	b = append(b, make([]byte, n)...)
-	_, _ = m.MarshalToSizedBufferVT(b[len(b)-n:]) // there is room, and nothing else can fail
+	_, _ = m.MarshalToSizedBufferVT(b[len(b)-n:]) // fails only if the buffer is too small
 	return b
 }
 
-// fields reads the fields of a message, one after the other.
+// fields iterates over the fields of a message.
 type fields struct {
 	rest   []byte
 	number protowire.Number
-	uint   uint64 // the value of a number
-	bytes  []byte // that of anything else
+	uint   uint64 // the value of a varint or fixed64 field
+	bytes  []byte // the value of a length-delimited field
 	err    error
 }
 
-// next goes on to the next field. It returns false at the end, and if the message is damaged.
+// next advances to the next field. It returns false at the end of the message, or if the message is corrupt.
 func (f *fields) next() bool {
 	if len(f.rest) == 0 || f.err != nil {
 		return false
 	}
-	if b := f.rest; len(b) >= 2 && b[0] >= 1<<3 && b[0]|b[1] < 0x80 { // the tag and the next byte are whole varints
+	if b := f.rest; len(b) >= 2 && b[0] >= 1<<3 && b[0]|b[1] < 0x80 { // fast path: the tag and the next varint have one byte each
 		number, end := protowire.Number(b[0]>>3), 2+int(b[1])
 		switch kind := protowire.Type(b[0] & 7); {
 		case kind == protowire.VarintType:
@@ -116,7 +118,7 @@ func (f *fields) next() bool {
 	return true
 }
 
-// count returns how often a field comes.
+// count returns the number of occurrences of a field.
 func count(message []byte, number protowire.Number) (n int) {
 	for f := (fields{rest: message}); f.next(); {
 		if f.number == number {
@@ -126,7 +128,7 @@ func count(message []byte, number protowire.Number) (n int) {
 	return n
 }
 
-// countAll returns how often each of the first fields comes.
+// countAll returns the number of occurrences of each field whose number is below 8.
 func countAll(message []byte) (n [8]int) {
 	for f := (fields{rest: message}); f.next(); {
 		if int(f.number) < len(n) {
@@ -143,7 +145,8 @@ func appendVersion(b []byte, field protowire.Number, v node.Version) []byte {
 	return appendVersionAlways(b, field, v)
 }
 
-// appendVersionAlways is for lists, in which the zero version has its place, too.
+// appendVersionAlways is like appendVersion, but also encodes the zero version, because list entries are identified by
+// position.
 func appendVersionAlways(b []byte, field protowire.Number, v node.Version) []byte {
 	b, at := begin(b, field)
 	return end(appendFixed(appendFixed(b, 1, v.Time), 2, v.Origin), at)

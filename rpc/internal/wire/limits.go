@@ -2,21 +2,21 @@ package wire
 
 import "github.com/chordkv/chord/node"
 
-// Bounds of the messages that carry many calls, or the replies to them.
+// Limits on batches of calls and replies.
 const (
-	MaxBatchCalls  = 1000    // in one message
-	MaxBatchBytes  = 1 << 20 // in one message, unless a single call or reply is larger
-	MaxQueuedBytes = 8 << 20 // of calls or replies that wait to be sent; more wait for room
+	MaxBatchCalls  = 1000    // calls or replies in one message
+	MaxBatchBytes  = 1 << 20 // size of a message, unless a single call or reply is larger
+	MaxQueuedBytes = 8 << 20 // size of the calls or replies that wait to be sent; further ones block
 )
 
-// MaxPage bounds the entries in one answer to List, so that it fits into a message whatever the length of the keys.
+// MaxPage limits the entries in a List response, so that it fits in a message even with the longest keys.
 const MaxPage = 1024
 
-// ItemOverhead is what a call or record takes in a message besides its key and value, generously.
+// ItemOverhead is a generous estimate of the encoded size of a call or record, excluding its key and value.
 const ItemOverhead = 64
 
-// MessageLimit returns how long a message between processes of this configuration may be: a full batch and the values
-// that change together on top, or as many of the longest keys as an answer lists, whichever is longer.
+// MessageLimit returns the maximum size of a message between servers with this configuration. It allows for a full
+// batch plus the largest transaction, and for a full listing of the longest keys.
 func MessageLimit(cfg node.Config) int {
 	const slack = 256 << 10
 	batch := MaxBatchBytes + node.MaxTxnBytes(cfg.MaxValueBytes) + cfg.MaxKeyBytes + cfg.BatchBytes

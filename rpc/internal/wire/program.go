@@ -9,7 +9,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// A program travels as a ChangeRequest. A server of an earlier release does not know its kind, and rejects that one
+// A program is sent as a ChangeRequest with its own kind. A server that does not know the kind rejects that one
 // operation with ErrInvalid.
 
 func (c *OpCall) appendProgram(b []byte) []byte {

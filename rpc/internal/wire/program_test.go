@@ -64,7 +64,7 @@ func TestWireOfProgramReply(t *testing.T) {
 	}
 }
 
-// TestUnknownKindFailsAlone: an earlier release treats a program like this, and a rolling upgrade depends on it.
+// A ChangeRequest of an unknown kind fails only its own call. Rolling upgrades depend on that.
 func TestUnknownKindFailsAlone(t *testing.T) {
 	message, err := proto.Marshal(&chordv1.OpBatch{Calls: []*chordv1.OpCall{
 		{Seq: 1, Op: &chordv1.OpCall_Change{Change: &chordv1.ChangeRequest{Kind: 99, Key: []byte("a")}}},

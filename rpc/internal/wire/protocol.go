@@ -20,7 +20,8 @@ const (
 	BallotProtocol  = 3
 )
 
-// SetPlacement fills in what the answer to a Hello says of the protocol, to a caller who knows versions up to newest.
+// SetPlacement sets the protocol version and the key placement in a Hello response. newest is the newest version that
+// the caller supports.
 func SetPlacement(answer *chordv1.HelloResponse, rule ring.Placement, newest uint32) {
 	answer.Protocol = ProtocolVersion
 	if newest >= slotProtocol {
@@ -34,7 +35,7 @@ func SetPlacement(answer *chordv1.HelloResponse, rule ring.Placement, newest uin
 	}
 }
 
-// placementFromProto reads what SetPlacement has filled in.
+// placementFromProto decodes the placement that SetPlacement has set.
 func placementFromProto(m *chordv1.HelloResponse) (ring.Placement, error) {
 	if m.GetPlacement() > uint32(ring.Unplaced) {
 		return 0, BadField("placement", "%d is not a known placement", m.GetPlacement())
@@ -69,7 +70,7 @@ func CheckLookup(newest uint32, rule ring.Placement) error {
 		"but must be upgraded to look up, scan, export or watch keys", node.ErrInvalid)
 }
 
-// OtherProtocol is the error of a process that speaks a version of the protocol which this one does not know.
+// OtherProtocol returns the error for a peer that uses an unsupported protocol version.
 func OtherProtocol(theirs uint32) error {
 	return errlike.New(node.ErrInvalid, "the peer uses protocol version %d, but this program supports only up to version %d", theirs, BallotProtocol)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// What is decoded here points into the message.
+// The slices that this file's decoders return point into the message.
 
 func appendRecord(b []byte, field protowire.Number, r *node.Record) []byte {
 	b, at := begin(b, field)
@@ -26,7 +26,8 @@ func appendRecord(b []byte, field protowire.Number, r *node.Record) []byte {
 	return end(appendBytes(b, 11, r.Receipts), at)
 }
 
-// readRecord reads a record. mayBeKey: it may be no more than a key, to be removed.
+// readRecord decodes a record. If mayBeKey is true, the record may consist of only a key, which asks the replica to
+// remove that key.
 func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 	f := fields{rest: message}
 	var form uint64
@@ -70,7 +71,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 	return checkRecord(r)
 }
 
-// checkRecord returns an error if a record that came from elsewhere makes no sense.
+// checkRecord returns an error if a received record is invalid.
 func checkRecord(r *node.Record) error {
 	switch {
 	case r.Tombstone && r.Manifest:
@@ -127,7 +128,8 @@ func readWant(message []byte, w *node.Want) (err error) {
 	return cmp.Or(f.err, err, checkWireKey("wants.key", w.Key))
 }
 
-// appendFound leaves the record out where there is none: the asker has it, or does not want it.
+// appendFound appends the result of reading one key. It omits the record if there is none, as when the caller already
+// has it or did not ask for it.
 func appendFound(b []byte, field protowire.Number, found *node.Found) []byte {
 	b, at := begin(b, field)
 	b = appendVersion(b, 1, found.Version)

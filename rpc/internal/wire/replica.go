@@ -10,26 +10,27 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ReplicaCall is a chordv1.ReplicaCall: it stores records, if it has any, or reads what it wants.
+// ReplicaCall is a chordv1.ReplicaCall. It does exactly one of three things: it stores Records, reads Wants, or
+// confirms Ranges.
 type ReplicaCall struct {
 	Seq      uint64
 	Terms    Terms
 	Records  []node.Record
 	Replaces []node.Version
 	Wants    []node.Want
-	Ranges   []node.OwnedRange // that are to be confirmed
-	Err      error             // why a call that has come makes no sense
-	Bytes    int               // that a call that has come holds in memory
+	Ranges   []node.OwnedRange // key ranges whose ownership the caller wants confirmed
+	Err      error             // set by the decoder if the call is invalid
+	Bytes    int               // set by the decoder: the approximate memory that the call uses
 }
 
-// ReplicaReply is a chordv1.ReplicaReply: what a call has asked for, or an error.
+// ReplicaReply is a chordv1.ReplicaReply: the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
 	Seq      uint64
 	Versions []node.Version
 	Found    []node.Found
-	Refused  []bool // ranges; nil: none
+	Refused  []bool // for each of the call's Ranges, whether it was refused; nil if none was
 	Error    *chordv1.ItemError
-	Err      error // why a reply that has come makes no sense
+	Err      error // set by the decoder if the reply is invalid
 }
 
 type (
@@ -39,7 +40,7 @@ type (
 	ReplicaReplies = Batch[ReplicaReply, *ReplicaReply]
 )
 
-// minRecord is what a record takes in a message at least: a key and a version.
+// minRecord is the minimum encoded size of a record, which has at least a key and a version.
 const minRecord = 16
 
 // GetSeq implements Item.
@@ -48,7 +49,7 @@ func (c *ReplicaCall) GetSeq() uint64 { return c.Seq }
 // SetSeq implements Item.
 func (c *ReplicaCall) SetSeq(seq uint64) { c.Seq = seq }
 
-// For returns the node that the call is meant for.
+// For returns the virtual node to which the call is addressed.
 func (c *ReplicaCall) For() ring.ID { return c.Terms.To.Process }
 
 // GetSeq implements Item.
@@ -88,7 +89,7 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 	counts := countAll(message)
 	fills := counts[5] > 0
 	if n := counts[2]; n > 0 {
-		c.Records = make([]node.Record, 0, min(n, len(message)/minRecord+1)) // n is only what somebody says
+		c.Records = make([]node.Record, 0, min(n, len(message)/minRecord+1)) // n comes from the peer, so it must not determine the allocation alone
 	}
 	if n := counts[3]; n > 0 {
 		c.Wants = make([]node.Want, 0, min(n, MaxItems))

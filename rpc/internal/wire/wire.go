@@ -25,10 +25,10 @@ import (
 // The zero Wire is ready to use and safe for concurrent use.
 type Wire struct{}
 
-// wireAddr is who answers in errors that have crossed.
+// wireAddr is the server address in errors that Wire has decoded.
 const wireAddr = "peer"
 
-// roundTrip encodes a message and decodes it into a new one.
+// roundTrip encodes a message, and decodes it into a new one.
 func roundTrip[M proto.Message](m M) (arrived M, size int, err error) {
 	data, err := Codec{}.Marshal(m)
 	if err != nil {
@@ -166,7 +166,7 @@ func (Wire) Failure(answer error) (got error, size int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	// The context of a live call matters only for statuses that the network made, and these come from a handler.
+	// The context matters only for statuses from the transport, and this status comes from a handler.
 	got = ErrorFromStatus(context.Background(), wireAddr, status.ErrorProto(st), true)
 	inBatch := ItemErrorFromProto(wireAddr, item)
 	for _, e := range errorTable {

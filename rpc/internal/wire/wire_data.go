@@ -8,9 +8,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file is Wire for the calls about records.
+// This file has the methods of Wire for RPCs on records and ballots.
 
-// parts sends a list in as many messages as its length needs.
+// parts splits a list into messages of at most limit entries, and round-trips each with send. It returns the
+// reassembled list and the total size.
 func parts[T, U any](list []T, limit int, send func(part []T) ([]U, int, error)) (got []U, size int, err error) {
 	got = make([]U, 0, len(list))
 	for part := range slices.Chunk(list, limit) {
@@ -27,7 +28,7 @@ func parts[T, U any](list []T, limit int, send func(part []T) ([]U, int, error))
 	return got, size, nil
 }
 
-// roundTripItem sends a call that Peers gathers, or the reply to one, as a batch of one.
+// roundTripItem round-trips a batched call or reply as a batch of one.
 func roundTripItem[T any, P Item[T]](item P) (P, int, error) {
 	item.SetSeq(1)
 	sent, arrived := Batch[T, P]{Items: []P{item}}, Batch[T, P]{}
@@ -239,6 +240,8 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 
 // DoResponse round-trips a Do response. The encoding depends on the kind of operation, which DoResponse infers from the
 // fields of r. The first case that matches applies:
+//
+//   - A program, if r has a value in a combination that no get returns.
 //   - A get, if r has a field that only a get sets, or has only an expiry.
 //   - An increment, if r has a number or an expiry.
 //   - A put, in all other cases.

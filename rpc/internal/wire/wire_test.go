@@ -67,7 +67,7 @@ func TestWireOfRing(t *testing.T) {
 		c.message("changed response", size, err, &chordv1.NotifyResponse{})
 
 		if seed%2 == 0 {
-			to.ID = ring.ID{} // any node of the process
+			to.ID = ring.ID{} // any virtual node of the server
 		}
 		id, avoid := g.id(), []ring.ID{g.id(), g.id()}
 		gotTo, gotID, gotAvoid, size, err := w.RouteRequest(to, id, avoid)
@@ -92,7 +92,7 @@ func TestWireOfRing(t *testing.T) {
 
 		arrival := node.Arrival{Number: g.Uint64(), Owner: view, Hops: g.hops()}
 		if seed%4 == 0 {
-			arrival.Owner = ring.View{} // no way was known
+			arrival.Owner = ring.View{} // the lookup found no route
 		}
 		gotTo, gotArrival, size, err := w.ArrivedRequest(ring.Ref{Addr: from.Addr}, arrival)
 		c.message("arrived request", size, err, ArrivalToProto(arrival))
@@ -225,7 +225,7 @@ func TestWireOfOperations(t *testing.T) {
 	}
 }
 
-// TestWireOfLongLists: what does not fit into one message arrives all the same, or is left to the next call.
+// A list that does not fit in one message either arrives in several, or is truncated for the next call to continue.
 func TestWireOfLongLists(t *testing.T) {
 	var w Wire
 	g, c := generator{rand.New(rand.NewPCG(5, 5))}, checker{t, 5}
@@ -252,7 +252,7 @@ func TestWireOfLongLists(t *testing.T) {
 	c.value("avoid", gotAvoid, avoid[:MaxRefs])
 }
 
-// TestWireCopies: what arrives shares no memory with what was sent.
+// Decoded values share no memory with the originals.
 func TestWireCopies(t *testing.T) {
 	var w Wire
 	g, c := generator{rand.New(rand.NewPCG(6, 6))}, checker{t, 6}
@@ -271,7 +271,7 @@ func TestWireCopies(t *testing.T) {
 	}
 }
 
-// TestWireRefuses: what has no form on the network is an error that names the field.
+// A value that cannot be encoded yields an error that names the field.
 func TestWireRefuses(t *testing.T) {
 	var w Wire
 	g := generator{rand.New(rand.NewPCG(7, 7))}
@@ -301,8 +301,7 @@ func TestWireRefuses(t *testing.T) {
 func third[A, B any](_ A, _ B, err error) error          { return err }
 func fourth[A, B, C any](_ A, _ B, _ C, err error) error { return err }
 
-// TestWireOfErrors: errors.Is says the same on both sides, for each error of the table alone and in pairs, and the hint
-// survives.
+// errors.Is gives the same results on both sides, for each error of the table and for each pair. The hint is preserved.
 func TestWireOfErrors(t *testing.T) {
 	var w Wire
 	var answers []error
