@@ -123,8 +123,8 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 	return hello, err
 }
 
-// ZoneName returns the name of the zone of the server at addr. The name is empty if the server has no zone, or runs a
-// release that does not report the name.
+// ZoneName returns the name of the zone of the server at addr. The name is empty if the server has no zone, or does
+// not report the name.
 func (c *Client) ZoneName(ctx context.Context, addr string) (name string, err error) {
 	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		m, err := link.Greeting(ctx, addr, s.conn)

@@ -7,7 +7,8 @@
 //     token therefore cannot make the server buffer or decode a message.
 //   - A method that is not listed in rights is denied to everyone, so a new method is never open by accident.
 //   - In an encrypted ring, a server may act only for its own virtual nodes and their ballots.
-//   - Connections from servers do not count toward the limit on clients, so clients cannot break up the ring.
+//   - Connections from servers do not count toward the limit on clients, so a full server stays reachable for the rest
+//     of the ring.
 //
 // # Files
 //

@@ -105,7 +105,7 @@ func roleOf(g *access.Grant) roles {
 	return nobody
 }
 
-// allowed returns an error that wraps access.ErrDenied unless the role who may call the method.
+// allowed returns an error that wraps access.ErrDenied unless the given role may call the method.
 func allowed(method string, who roles, by *access.Grant) error {
 	may := rights[method]
 	if may&who != nobody {
@@ -128,7 +128,7 @@ func allowed(method string, who roles, by *access.Grant) error {
 }
 
 // Anybody and somePeer are the grants of clients and servers in a plaintext ring. Both have all the permissions of a
-// server, and differ only in their addresses.
+// server, so IsClient tells them apart by comparing pointers.
 var Anybody, somePeer = access.Grant{Role: access.Process}, access.Grant{Role: access.Process}
 
 // IsClient reports whether the caller with this grant is not a server.

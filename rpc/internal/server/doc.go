@@ -7,8 +7,8 @@
 //     stream. The caller can then treat the calls without a reply as not applied.
 //   - The memory for requests in flight and for unread responses is limited. At a limit, the server stops reading the
 //     stream, and flow control slows the caller down.
-//   - Requests from other servers never wait for capacity that clients can use up. Otherwise two overloaded servers
-//     could each wait for the other.
+//   - Requests from other servers do not count toward the load limit of clients, and ReplicaService has its own limit
+//     on unread responses. Otherwise two overloaded servers could each wait for the other.
 //   - A panic in a handler fails only the calls that the handler was executing.
 //
 // # Files

@@ -51,8 +51,8 @@ func (r *replier[R]) reply(list ...pendingReply[R]) {
 	}
 }
 
-// enqueue queues replies. If wait is true, it first waits for room in the queue. If it returns true, nobody is sending
-// and the caller must run flush.
+// enqueue queues replies. If wait is true, it first waits for room in the queue. If it returns true, the caller has
+// become the sender and must run flush.
 func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	reserved, bytes, longest := 0, 0, 0
 	for i := range list {

@@ -31,8 +31,8 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	}
 	r.s.awaitReturn(ctx, m.GetSelf().GetAddr())
 	answer := self.HelloResponse(r.s.local, err == nil && p.Ready(), m.GetSelf() != nil && len(m.GetCluster()) == 0)
-	// The placement is read after the description. If the description says that this server is ready to bootstrap a
-	// ring, the placement is then already that ring's.
+	// The placement must be read after the description. If the description says that this server is waiting to
+	// bootstrap a ring, the placement has then already been set to that ring's.
 	rule := placementOf(p)
 	if m.GetSelf() == nil && self.Waits(r.s.local) {
 		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement
