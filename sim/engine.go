@@ -44,7 +44,14 @@ func (w *World) Fail(err error) {
 	}
 }
 
-// loop executes the steps that are due up to a virtual time, until enough, if not nil, says that it is.
+// A world fails after this many steps at one instant, because it would otherwise hang and could not be interrupted. The
+// limit grows with the hosts, since all of them may act at once.
+const (
+	maxSimultaneous        = 1_000_000
+	maxSimultaneousPerHost = 1000
+)
+
+// loop executes the steps that are due up to a virtual time. It stops early once enough, if not nil, returns true.
 func (w *World) loop(until time.Duration, enough func() bool) {
 	if w.busy {
 		panic("sim: a task must not call the methods that run the simulation, such as World.Run")
@@ -58,6 +65,7 @@ func (w *World) loop(until time.Duration, enough func() bool) {
 			w.Fail(&PanicError{Value: recover(), At: w.now, Where: where, Stack: debug.Stack()})
 		}
 	}()
+	simultaneous := 0 // steps since virtual time last advanced
 	for w.err == nil && w.queue.len() > 0 && (enough == nil || !enough()) {
 		first := 0
 		if w.options.Choose != nil {
@@ -67,8 +75,15 @@ func (w *World) loop(until time.Duration, enough func() bool) {
 			return
 		}
 		e := w.queue.remove(first)
-		w.now = max(w.now, e.at)
+		if e.at > w.now {
+			w.now, simultaneous = e.at, 0
+		}
 		w.step(e)
+		simultaneous++
+		if simultaneous > maxSimultaneous+maxSimultaneousPerHost*len(w.hosts) {
+			w.Fail(fmt.Errorf("sim: livelock at %v: %d steps have run without time passing, the last at %s",
+				w.now, simultaneous, hostName(int(e.host))))
+		}
 	}
 }
 

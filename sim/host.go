@@ -154,12 +154,13 @@ func (h *Host) Now() time.Time {
 	return epoch.Add(now)
 }
 
-// truly returns how long d by the host's clock is.
+// truly converts a duration on the host's clock to virtual time. A positive duration stays positive. Otherwise, code
+// that waits for the last nanosecond before a deadline would wait again and again without time passing.
 func (h *Host) truly(d time.Duration) time.Duration {
-	if h.traits == nil || h.traits.drift == 0 {
+	if h.traits == nil || h.traits.drift == 0 || d <= 0 {
 		return d
 	}
-	return time.Duration(float64(d) / (1 + h.traits.drift))
+	return max(time.Duration(float64(d)/(1+h.traits.drift)), 1)
 }
 
 // SetClock sets the host's clock to the true time plus offset. The second argument is the drift, which is the rate at
