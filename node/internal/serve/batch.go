@@ -38,9 +38,11 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 			refused = append(refused, kv.Answer{Index: i, Err: err})
 			continue
 		}
-		if o.index = i; o.Kind == kv.OpProgram {
+		o.index = i
+		if o.Kind == kv.OpProgram {
 			if from == nil {
-				from, programs = &caller{ctx, answer}, make([]job, 0, len(ops)-i)
+				from = &caller{ctx, answer}
+				programs = make([]job, 0, len(ops)-i)
 			}
 			programs = append(programs, job{owned: o, from: from})
 			continue
@@ -139,8 +141,14 @@ func (b *batch) mayHold(o *owned, value []byte) bool {
 // several ranges.
 func (b *batch) suits(o *owned, exchanges bool) bool {
 	first := &b.ops[0]
-	return first.Kind != kv.OpTxn && o.Kind != kv.OpTxn && first.Reads() == o.Reads() && first.Conditional() == o.Conditional() && first.Level == o.Level &&
-		(b.e == o.e || exchanges && kv.SameMembers(b.e.Group, o.e.Group, slices.Contains))
+	if first.Kind == kv.OpTxn || o.Kind == kv.OpTxn {
+		return false
+	}
+	sameKind := first.Reads() == o.Reads() && first.Conditional() == o.Conditional()
+	if !sameKind || first.Level != o.Level {
+		return false
+	}
+	return b.e == o.e || (exchanges && kv.SameMembers(b.e.Group, o.e.Group, slices.Contains))
 }
 
 func (b *batch) run() {
@@ -171,8 +179,10 @@ func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *own
 	alone := len(b.ops) == 1 && !b.ops[0].Reads() // its caller waits for it
 	kept := b.ops[:0]
 	for i := range b.ops {
-		switch o := &b.ops[i]; {
-		case enter(b.server, o):
+		o := &b.ops[i]
+		entered := enter(b.server, o)
+		switch {
+		case entered:
 			kept = append(kept, *o)
 		case alone:
 			if err := await(b.server, o); err != nil {
@@ -202,7 +212,8 @@ func (b *batch) answer(o *owned, r kv.Result, err error) {
 		err = errStuck
 	}
 	if err != nil {
-		r, err = kv.Result{}, fmt.Errorf("%s %q: %w", o.Kind, o.Name(), err)
+		r = kv.Result{}
+		err = fmt.Errorf("%s %q: %w", o.Kind, o.Name(), err)
 	} else {
 		r.Owner, r.Arc = o.node.Self, o.e.Arc
 	}

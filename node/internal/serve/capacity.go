@@ -17,11 +17,13 @@ const fullFor = 500 * time.Millisecond
 // store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
 func (b *batch) fit() {
 	s := b.server
-	full, packed := s.replica.Store.Writable(), error(nil)
+	full := s.replica.Store.Writable()
+	var packed error
 	if full != nil {
 		s.replica.ExpireSome()
 		s.OnStoreFull()
-		full, packed = s.replica.Store.Writable(), s.replica.Store.Deletable()
+		full = s.replica.Store.Writable()
+		packed = s.replica.Store.Deletable()
 	}
 	if full == nil {
 		full = b.crowded()
@@ -31,7 +33,8 @@ func (b *batch) fit() {
 	}
 	b.ops = slices.DeleteFunc(b.ops, func(o owned) bool {
 		err := full
-		if o.Kind == kv.OpDelete || o.Kind == kv.OpTouch || o.Shrinks && s.canShrink() {
+		mayUseReserve := o.Kind == kv.OpDelete || o.Kind == kv.OpTouch || (o.Shrinks && s.canShrink())
+		if mayUseReserve {
 			err = packed
 		}
 		if err != nil {

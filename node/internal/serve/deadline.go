@@ -26,7 +26,8 @@ func (s *Server) stampMissing(ctx context.Context, op *kv.Op) {
 	if op.Deadline != 0 || op.Reads() {
 		return
 	}
-	t, issued := s.RingTime(), op.Issued
+	t := s.RingTime()
+	issued := op.Issued
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
 		deadline = time.Time{}
@@ -70,7 +71,10 @@ func (b *batch) rejectOverdue() {
 		o := &b.ops[i]
 		if err := o.checkArrival(now); err != nil {
 			b.answer(o, kv.Result{}, err)
-		} else if kept = kept[:len(kept)+1]; len(kept) <= i {
+			continue
+		}
+		kept = kept[:len(kept)+1]
+		if len(kept) <= i {
 			kept[len(kept)-1] = *o
 		}
 	}

@@ -39,7 +39,10 @@ func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 	var closed *kv.ClosedError
 	if errors.As(err, &closed) {
 		outdated := errors.Is(err, kv.ErrNotFilled) // a replica with an outdated disk responds, but does not count
-		return !outdated && f.disputeElection(ctx, owner, closed)
+		if outdated {
+			return false
+		}
+		return f.disputeElection(ctx, owner, closed)
 	}
 	return f.disputeOperation(ctx, owner)
 }
@@ -50,7 +53,11 @@ func (f *routed) disputeElection(ctx context.Context, owner ring.Ref, closed *kv
 	if len(closed.Keep) == 0 {
 		return f.disputeUnknownGroup()
 	}
-	if len(closed.Missed) == 0 || !f.server.reachesQuorum(ctx, &f.op, closed.Keep, closed.Arc) {
+	if len(closed.Missed) == 0 {
+		return false
+	}
+	reached := f.server.reachesQuorum(ctx, &f.op, closed.Keep, closed.Arc)
+	if !reached {
 		return false
 	}
 	f.last = errlike.New(kv.ErrNoRoute, "%s cannot reach the other replicas, and has not been replaced as the owner yet", owner.Addr)
@@ -78,8 +85,14 @@ func (f *routed) disputeOperation(ctx context.Context, owner ring.Ref) bool {
 	at := ring.Arc{After: f.walk.ID.Prev(), Through: f.walk.ID} // a larger arc would make the replicas summarize it
 	g, err := s.replica.CallGrant(ctx, kv.Member{Addr: owner.Addr}, kv.Ballot{}, []ring.Arc{at})
 	replaced := kv.Dead(err) // an owner that has failed meanwhile is about to be replaced
-	if !replaced && (len(g.Holdings) == 0 || !s.reachesQuorum(ctx, &f.op, g.Holdings[0].Deed.Group, at)) {
-		return false
+	if !replaced {
+		if len(g.Holdings) == 0 {
+			return false
+		}
+		reached := s.reachesQuorum(ctx, &f.op, g.Holdings[0].Deed.Group, at)
+		if !reached {
+			return false
+		}
 	}
 	f.disputeEnds = s.Steady().Add(s.Config.RingTimeout)
 	return true

@@ -18,15 +18,19 @@ import (
 // The reads of a batch first ask just as many members as they need, together, which is nearly always enough. A read
 // that needs more goes on by itself and holds up no other.
 func (b *batch) gather(need int) {
-	reads, n := make([]quorumRead, len(b.ops)), 0
+	reads := make([]quorumRead, len(b.ops))
+	n := 0
 	asking := make([]*quorumRead, 0, len(b.ops))
 	for i := range b.ops {
 		q := &reads[n]
-		if q.begin(&b.ops[i]); !b.mayHold(q.owned, q.newest.Value) {
+		q.begin(&b.ops[i])
+		held := b.mayHold(q.owned, q.newest.Value)
+		if !held {
 			*q = quorumRead{}
 			continue
 		}
-		if n++; len(q.answers) < need {
+		n++
+		if len(q.answers) < need {
 			asking = append(asking, q)
 		}
 	}
@@ -43,7 +47,8 @@ func (b *batch) gather(need int) {
 func (b *batch) finish(reads []quorumRead, need int) {
 	for i := range reads {
 		q := &reads[i]
-		if len(reads) == 1 && q.unsynced.IsZero() || q.complete(need) {
+		delaysNoOther := len(reads) == 1 && q.unsynced.IsZero()
+		if delaysNoOther || q.complete(need) {
 			r, err := q.finish(need)
 			b.answer(q.owned, r, err)
 			continue
@@ -81,14 +86,16 @@ type answer struct {
 // the other replicas can be asked in the meantime.
 func (q *quorumRead) begin(o *owned) {
 	q.owned = o
-	q.answers, q.unsynced = q.inline[:0], kv.Version{}
+	q.answers = q.inline[:0]
+	q.unsynced = kv.Version{}
 	own, err := o.server.replica.ReadBy(o.e.Ballot, o.place, o.Key)
 	if err != nil {
 		q.corrupt = errors.Is(err, kv.ErrCorrupt)
 		q.fail(o.e.Group[0], err)
 		return
 	}
-	if q.expiryClock = 0; own.Expires != 0 {
+	q.expiryClock = 0
+	if own.Expires != 0 {
 		q.expiryClock = o.server.replica.Clock.ExpiryTime()
 	}
 	q.add(o.e.Group[0], own)
@@ -123,11 +130,13 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 			q.askRest(need)
 		}
 		err := q.enough(need)
-		if again = false; err == nil && need > 1 && !mutant.ReadUnrepaired.On() {
+		again = false
+		if err == nil && need > 1 && !mutant.ReadUnrepaired.On() {
 			again, err = q.repair(need)
 		}
 		if !again && q.newest.Expires != 0 && q.expiryClock == 0 { // the local store did not have the record when begin read it, or cannot read it
-			if q.expiryClock = s.replica.Clock.ExpiryTime(); q.expired() {
+			q.expiryClock = s.replica.Clock.ExpiryTime()
+			if q.expired() {
 				q.answers, again = q.answers[:0], need > 1 // asks again, so that the other members learn the clock
 			}
 		}
@@ -149,7 +158,8 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 
 // expired reports whether the newest record has expired.
 func (q *quorumRead) expired() bool {
-	return q.newest.Expires != 0 && !q.newest.Tombstone && int64(q.expiryClock>>16) >= q.newest.Expires && !mutant.ExpiryIgnored.On()
+	expires := q.newest.Expires != 0 && !q.newest.Tombstone
+	return expires && int64(q.expiryClock>>16) >= q.newest.Expires && !mutant.ExpiryIgnored.On()
 }
 
 func (q *quorumRead) add(from kv.Member, r kv.Record) {
@@ -229,7 +239,10 @@ func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 	var parts []kv.Part
 	wants := make([]kv.Want, len(reads))
 	for i, q := range reads {
-		wants[i] = kv.Want{Key: q.Key, Have: q.newest.Version, Request: q.Request, Age: q.Age, Issued: q.Issued, Clock: q.expiryClock}
+		wants[i] = kv.Want{
+			Key: q.Key, Have: q.newest.Version, Clock: q.expiryClock,
+			Request: q.Request, Age: q.Age, Issued: q.Issued,
+		}
 		part := kv.PartBy(&parts, q.e.Ballot)
 		part.Wants = wants[i-len(part.Wants) : i+1]
 	}
@@ -269,7 +282,8 @@ func (a *poll) add(i int, err error) (enough bool) {
 				q.fail(a.members[i], errlike.New(kv.ErrCorrupt, "the replica expired the key too early, probably because a server's clock was ahead"))
 				continue
 			}
-			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {
+			older := !f.Given.IsZero() && q.given.Newer(f.Given)
+			if q.given.IsZero() || older {
 				q.given = f.Given
 			}
 			if !f.Young {
@@ -307,7 +321,9 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 			unasked = append(unasked, m)
 		}
 	}
-	s, records, by := q.server, []kv.Record{q.newest}, q.e.Ballot
+	s := q.server
+	records := []kv.Record{q.newest}
+	by := q.e.Ballot
 	if slices.ContainsFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address }) {
 		versions, err := s.replica.ApplyDecidedBy(by, records)
 		if err != nil {
@@ -323,7 +339,8 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
 	latch := s.replica.Requests().Latch(q.Key) // takeBack may be about to remove a record that only the local store has
-	if !latch.Enter() {
+	entered := latch.Enter()
+	if !entered {
 		return false, owner.ErrElecting
 	}
 	defer latch.Leave()

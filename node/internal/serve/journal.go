@@ -45,7 +45,8 @@ func (c *txn) journalOp() kv.Op {
 	for i := range c.parts {
 		size += len(c.parts[i].Key) + len(c.parts[i].Value) + 40
 	}
-	return kv.Op{Kind: kv.OpPut, Key: c.journal, Value: kv.AppendParts(append(make([]byte, 0, size), c.request[:]...), c.parts)}
+	value := append(make([]byte, 0, size), c.request[:]...)
+	return kv.Op{Kind: kv.OpPut, Key: c.journal, Value: kv.AppendParts(value, c.parts)}
 }
 
 // write applies the changes to the keys. Each write has its own request ID, so that a retry recognizes it. A full store
@@ -58,7 +59,9 @@ func (c *txn) write() error {
 		if part.Reads() {
 			continue
 		}
-		part.If, part.Version, part.Request = kv.Always, kv.Version{}, partOf(c.request, i)
+		part.If = kv.Always
+		part.Version = kv.Version{}
+		part.Request = partOf(c.request, i)
 		if ordered && part.Kind == kv.OpDelete {
 			rounds[1] = append(rounds[1], part)
 		} else {
@@ -113,7 +116,8 @@ func (c *txn) finish() error {
 			return err
 		}
 		table.loseReplies(1)
-		by.receipts, by.setsReceipts = table.encode(), true
+		by.receipts = table.encode()
+		by.setsReceipts = true
 	} else {
 		if err := left.note(0); err != nil { // maybe not most members have it
 			return err
@@ -158,7 +162,10 @@ func (c *txn) forget() {
 	// Bound: the range. With another ballot, whoever comes next finds the journal, and that all is done.
 	for {
 		_, err := c.do(kv.Op{Kind: kv.OpDelete, Key: c.journal})
-		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) || s.Runtime.Sleep(s.Context, s.Jitter(pause)) != nil {
+		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) {
+			return
+		}
+		if err := s.Runtime.Sleep(s.Context, s.Jitter(pause)); err != nil {
 			return
 		}
 		pause = min(2*pause, s.Config.ReplicaTimeout)

@@ -75,14 +75,17 @@ func (b *nearBatch) run(indexes []int) {
 	var rest []int
 	for _, i := range indexes {
 		b.reads = append(b.reads, nearRead{index: i})
-		if !b.begin(&b.reads[len(b.reads)-1]) {
-			b.reads, rest = b.reads[:len(b.reads)-1], append(rest, i)
+		ok := b.begin(&b.reads[len(b.reads)-1])
+		if !ok {
+			b.reads = b.reads[:len(b.reads)-1]
+			rest = append(rest, i)
 		}
 	}
 	if len(rest) > 0 {
 		b.fallBack(rest)
 	}
-	if b.undecided = len(b.reads); b.undecided == 0 {
+	b.undecided = len(b.reads)
+	if b.undecided == 0 {
 		b.end()
 		return
 	}
@@ -111,10 +114,15 @@ func (b *nearBatch) begin(r *nearRead) bool {
 	switch {
 	case d == nil:
 		r.group = s.presumedGroup(r.place)
-	case ok && b.hold(&r.record):
-		r.group, r.ballot, r.votes, r.hasRecord = d.Group, d.Filled, 1, true
-	default:
+	case !ok:
 		return false
+	default:
+		held := b.hold(&r.record)
+		if !held {
+			return false
+		}
+		r.group, r.ballot = d.Group, d.Filled
+		r.votes, r.hasRecord = 1, true
 	}
 	// The local store must not vote twice. The replica set may still list this server under an earlier address.
 	self := s.replica.ID()
@@ -152,7 +160,9 @@ func (b *nearBatch) vote(r *nearRead, w *kv.Want, f *kv.Found) bool {
 		return false
 	case r.votes == 0:
 		r.ballot, r.record.Version = f.Title, f.Version
-	case f.Title != r.ballot && !mutant.NearAnyBallot.On(), f.Version != r.record.Version && !mutant.NearAnyVersion.On():
+	case f.Title != r.ballot && !mutant.NearAnyBallot.On():
+		return false
+	case f.Version != r.record.Version && !mutant.NearAnyVersion.On():
 		return false
 	}
 	r.votes++
@@ -173,7 +183,8 @@ func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
 			disputed = append(disputed, r.index)
 			continue
 		}
-		op, result := &b.ops[r.index], kv.Result{Acks: r.votes}
+		op := &b.ops[r.index]
+		result := kv.Result{Acks: r.votes}
 		result.Show(now, &r.record, op.Bare)
 		s.Saw(r.began, r.place, op, &result, nil)
 		b.answer(r.index, result, nil)
@@ -186,7 +197,10 @@ func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
 // showable reports whether a near read may return a record. It may not if the record has expired by the local clock, or
 // has lost its value before that time: only the owner can say whether such a key has a value.
 func (s *Server) showable(r *kv.Record) bool {
-	return r.Expires == 0 || !s.replica.Early(r) && s.replica.Lapsed(*r).Tombstone == r.Tombstone
+	if r.Expires == 0 {
+		return true
+	}
+	return !s.replica.Early(r) && s.replica.Lapsed(*r).Tombstone == r.Tombstone
 }
 
 // hold counts a large value against the server's limit until the batch ends. It reports false if there is no room.
@@ -194,7 +208,8 @@ func (b *nearBatch) hold(r *kv.Record) bool {
 	if len(r.Value) < largeValue {
 		return true
 	}
-	if !b.server.largeReads.tryHold(len(r.Value)) {
+	held := b.server.largeReads.tryHold(len(r.Value))
+	if !held {
 		r.Value = nil
 		return false
 	}

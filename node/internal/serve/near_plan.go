@@ -48,12 +48,20 @@ func (b *nearBatch) nearest(calls *[]nearCall, r *nearRead) (best, member int) {
 		if at == known {
 			c.distance = b.server.distance(kv.RefOf(c.to))
 		}
-		if best < 0 || c.distance < (*calls)[best].distance ||
-			c.distance == (*calls)[best].distance && len(c.wants) > len((*calls)[best].wants) {
+		if best < 0 || c.preferredTo(&(*calls)[best]) {
 			best, member = at, m
 		}
 	}
 	return best, member
+}
+
+// preferredTo reports whether a read should rather join c than other. At equal distance the larger call wins, so that
+// the batch needs few messages.
+func (c *nearCall) preferredTo(other *nearCall) bool {
+	if c.distance != other.distance {
+		return c.distance < other.distance
+	}
+	return len(c.wants) > len(other.wants)
 }
 
 // distance ranks a peer by its round-trip time. Suspected peers come last.
@@ -79,7 +87,8 @@ func callTo(calls *[]nearCall, m *kv.Member) int {
 func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	if c.wants == nil {
 		room := min(len(b.reads), 256) // in a large ring, most calls stay short
-		c.wants, c.reads = make([]kv.Want, 0, room), make([]*nearRead, 0, room)
+		c.wants = make([]kv.Want, 0, room)
+		c.reads = make([]*nearRead, 0, room)
 	}
 	if c.to.IsZero() { // the peer checks its identity if the call names one
 		c.to = r.group[member]
@@ -89,7 +98,8 @@ func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 		w.Have = r.record.Version // the peer need not read the record to check its expiry
 	}
 	r.asked |= 1 << member
-	c.wants, c.reads = append(c.wants, w), append(c.reads, r)
+	c.wants = append(c.wants, w)
+	c.reads = append(c.reads, r)
 }
 
 // presumed returns the nodes whose servers store the keys at id according to gossip, the owner first. It returns none

@@ -53,11 +53,13 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 			b.end(w, err)
 			continue
 		}
-		switch err = w.decide(latest); {
+		err = w.decide(latest)
+		switch {
 		case before != nil && (err != nil || w.known):
 			again = append(again, w) // when it is certain that the local store has the record of the write before
 		case err != nil || w.known:
-			if b.answerUnchanged(w, latest.Version, err) {
+			outdated := b.answerUnchanged(w, latest.Version, err)
+			if outdated {
 				again = append(again, w)
 			}
 		default:
@@ -65,7 +67,8 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 				w.chain = 1
 			}
 			made[string(w.Key)] = w
-			storing, stored = append(storing, w), append(stored, latest.Version)
+			storing = append(storing, w)
+			stored = append(stored, latest.Version)
 		}
 	}
 	if len(storing) == 0 {
@@ -75,7 +78,8 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 	for i, w := range storing {
 		switch {
 		case errs[i] != nil:
-			if w.node.Refused(w.e, errs[i]); kv.Refusal(errs[i]) {
+			w.node.Refused(w.e, errs[i])
+			if kv.Refusal(errs[i]) {
 				b.server.replica.Requests().Forget(w.Request, w.record.Version)
 			} else {
 				w.node.Doubt(true) // the local store may have the record
@@ -96,11 +100,15 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 // accepts their ballots. Check and change are one step: see Replica.ReplaceBy.
 func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool, errs []error) {
 	defer s.replica.Promises.Inflight.Leave(s.replica.Promises.Inflight.Enter())
-	done, errs = make([]bool, len(writes)), make([]error, len(writes))
-	records, was := make([]kv.Record, 0, len(writes)), make([]kv.Version, 0, len(writes))
+	done = make([]bool, len(writes))
+	errs = make([]error, len(writes))
+	records := make([]kv.Record, 0, len(writes))
+	was := make([]kv.Version, 0, len(writes))
 	for i, w := range writes {
-		if errs[i] = s.replica.Accepts(w.e.Ballot, w.place); errs[i] == nil {
-			records, was = append(records, w.record), append(was, stored[i])
+		errs[i] = s.replica.Accepts(w.e.Ballot, w.place)
+		if errs[i] == nil {
+			records = append(records, w.record)
+			was = append(was, stored[i])
 		}
 	}
 	replaced, err := s.replica.Replace(records, was)
@@ -108,7 +116,8 @@ func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool,
 		if errs[i] != nil {
 			continue
 		}
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			done[i], replaced = replaced[0], replaced[1:]
 		}
 	}
@@ -143,13 +152,19 @@ func (w *write) decide(latest kv.Record) error {
 		latest.History = ""
 	}
 	known, err := w.tookEffect(latest)
-	if w.known = known; known || err != nil {
+	w.known = known
+	if known || err != nil {
 		w.record = latest
 		return err
 	}
 	s.replica.Requests().Outcomes.Add(&latest)
-	w.was, latest = latest, s.replica.Lapsed(latest)
-	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request, History: latest.History, Receipts: w.nextReceipts(&latest), Manifest: w.Kind == kv.OpManifest}
+	w.was = latest
+	latest = s.replica.Lapsed(latest)
+	w.record = kv.Record{
+		Place: w.place, Key: w.Key, Request: w.Request,
+		Tombstone: w.Kind == kv.OpDelete, Manifest: w.Kind == kv.OpManifest,
+		History: latest.History, Receipts: w.nextReceipts(&latest),
+	}
 	w.answer = kv.Outcome{Request: w.Request, Existed: latest.Exists()}
 	if err := w.CheckCondition(&latest); err != nil {
 		return err
@@ -157,7 +172,8 @@ func (w *write) decide(latest kv.Record) error {
 	if w.record.Value, w.answer.Number, err = w.Combine(&latest); err != nil {
 		return err
 	}
-	if w.record.Flags, w.record.Form = w.Flags, w.Form; w.Kind.Builds() && latest.Exists() {
+	w.record.Flags, w.record.Form = w.Flags, w.Form
+	if w.Kind.Builds() && latest.Exists() {
 		w.record.Flags, w.record.Form = latest.Flags, latest.Form
 	}
 	if n := len(w.record.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(w.Key) { // txn.resolve limits a journal
@@ -169,7 +185,8 @@ func (w *write) decide(latest kv.Record) error {
 	}
 	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) { // no History would show an earlier message of the request
 		var given bool // to the earlier message, whose version this is then
-		if w.record.Version, given = s.replica.Requests().Claim(w.Request, w.record.Version); !w.record.Version.Newer(latest.Version) {
+		w.record.Version, given = s.replica.Requests().Claim(w.Request, w.record.Version)
+		if !w.record.Version.Newer(latest.Version) {
 			return kv.ErrUnknown // its record may have been overwritten
 		}
 		if given {
@@ -177,7 +194,8 @@ func (w *write) decide(latest kv.Record) error {
 		}
 	}
 	w.answer.Version = w.record.Version
-	if w.record.Expires = w.Expiry(w.record.Version); w.KeepsExpiry() && !w.record.Tombstone && latest.Exists() {
+	w.record.Expires = w.Expiry(w.record.Version)
+	if w.KeepsExpiry() && !w.record.Tombstone && latest.Exists() {
 		w.record.Expires = latest.Expires
 	}
 	// A record with blocks or pages always has a History, so every write that replaces one is decided here.
@@ -190,7 +208,8 @@ func (w *write) decide(latest kv.Record) error {
 		w.record.History = kv.HistoryOf(w.answer)
 	default:
 		if latest.History == "" { // begin it with the write before
-			w.record.History = w.record.History.With(kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: latest.Exists()})
+			previous := kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: latest.Exists()}
+			w.record.History = w.record.History.With(previous)
 		}
 		w.record.History = w.record.History.With(w.answer)
 	}
@@ -229,9 +248,11 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 		b.end(w, readErr)
 	case newest != read:
 		return true
-	case err != nil && !w.refuse():
-		b.end(w, fmt.Errorf("%w: an earlier attempt of this request may still take effect", kv.ErrUnknown))
 	case err != nil:
+		recorded := w.refuse()
+		if !recorded {
+			err = fmt.Errorf("%w: an earlier attempt of this request may still take effect", kv.ErrUnknown)
+		}
 		b.end(w, err)
 	default: // members that have answered show the record, but may not have synced it yet
 		w.stage = storedLocally

@@ -64,7 +64,8 @@ func (s *Server) enqueue(jobs []job) {
 		if journal := s.journalOf(j.Key); journal != nil {
 			name, tagged = journal, true
 		}
-		switch q, ok := s.queues.add(name, tagged, j); {
+		q, ok := s.queues.add(name, tagged, j)
+		switch {
 		case !ok:
 			refused.fail(j, errlike.New(kv.ErrConsistency, "%d programs are already waiting for this key or hash tag", maxQueued))
 		case q == nil:
@@ -100,7 +101,8 @@ func (r *replies) add(j *job, a kv.Answer) {
 		r.flush()
 	}
 	a.Index = j.index
-	r.to, r.answers = j.from, append(r.answers, a)
+	r.to = j.from
+	r.answers = append(r.answers, a)
 }
 
 // succeed answers a program with its reply. fresh is false if the reply comes from a receipt.
@@ -111,7 +113,9 @@ func (r *replies) succeed(j *job, reply []byte, acks int, fresh bool) {
 // fail answers a program with an error. Senders take ErrInvalid and ErrCondition as proof that no attempt of a request
 // has had an effect, but the first attempt of a retried program may still be in flight.
 func (r *replies) fail(j *job, err error) {
-	if j.Retry && j.Floor != 0 && !errors.Is(err, kv.ErrUnknown) && (errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)) {
+	retriedWrite := j.Retry && j.Floor != 0
+	claimsNoEffect := errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)
+	if retriedWrite && claimsNoEffect && !errors.Is(err, kv.ErrUnknown) {
 		err = fmt.Errorf("%w: %w", kv.ErrUnknown, err)
 	}
 	r.add(j, kv.Answer{Err: fmt.Errorf("%s on %q: %w", j.Kind, j.Key, err)})

@@ -61,18 +61,23 @@ func (s *Server) runKeyTurn(q *queue) *turn {
 		q.latch.open()
 	}
 	// Bound: each iteration answers programs, or counts toward maxConflicts.
-	for !q.release() {
-		if !s.shutFor(q, &q.latch) {
+	for {
+		released := q.release()
+		if released {
+			return nil
+		}
+		locked := s.shutFor(q, &q.latch)
+		if !locked {
 			continue
 		}
 		t := s.newTurn(q)
-		if t.run(nil) {
+		ready := t.run(nil)
+		if ready {
 			return t
 		}
 		t.end()
 		q.latch.open()
 	}
-	return nil
 }
 
 // shutFor shuts a latch for the next turn of a queue. If that takes too long, it fails the programs of that turn.

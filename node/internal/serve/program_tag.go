@@ -15,8 +15,13 @@ import (
 func (s *Server) drainTag(q *queue) {
 	latch := s.tags.at(q.place)
 	// Bound: each iteration answers programs, or counts toward maxConflicts.
-	for !q.release() {
-		if !s.shutFor(q, latch) {
+	for {
+		released := q.release()
+		if released {
+			return
+		}
+		locked := s.shutFor(q, latch)
+		if !locked {
 			continue
 		}
 		applied := s.runTagTurn(q, nil)
@@ -75,9 +80,11 @@ func (t *turn) commitKey(applied *txn) (*txn, error) {
 func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	s := t.server
 	c := &txn{server: s, journal: t.queue.name, ballot: t.by.ballot, request: s.newRequest(), shrinks: t.shrinks()}
-	parts, found := make([]kv.Op, len(t.cells)), make([]kv.Answer, len(t.cells))
+	parts := make([]kv.Op, len(t.cells))
+	found := make([]kv.Answer, len(t.cells))
 	for i, cell := range t.cells {
-		parts[i], found[i].Result = cell.conditional(), cell.Result
+		parts[i] = cell.conditional()
+		found[i].Result = cell.Result
 	}
 	if err := c.resolve(parts, found); err != nil {
 		return applied, err
@@ -87,9 +94,11 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	note.Deadline = t.deadline()
 	t.by.brief = true
 	if !mutant.Unjournaled.On() {
-		if _, err := c.doAs(&t.by, note); errors.Is(err, kv.ErrUnknown) {
+		_, err := c.doAs(&t.by, note)
+		if errors.Is(err, kv.ErrUnknown) {
 			return nil, err
-		} else if err != nil {
+		}
+		if err != nil {
 			return applied, err
 		}
 	}
@@ -103,8 +112,12 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 // readJournal reads the journal's record for its receipts. They are valid only once the journal's keys have been
 // written, so readJournal first finishes a journal that an earlier owner or a failed turn has left.
 func (t *turn) readJournal(applied *txn) (err error) {
-	if t.journal, err = t.read(t.queue.name); err != nil || !t.journal.Found || applied != nil && applied.ballot == t.e.Ballot {
+	t.journal, err = t.read(t.queue.name)
+	if err != nil || !t.journal.Found {
 		return err
+	}
+	if applied != nil && applied.ballot == t.e.Ballot {
+		return nil
 	}
 	left := txn{server: t.server, journal: t.queue.name, ballot: t.e.Ballot}
 	if err := left.finish(); err != nil {

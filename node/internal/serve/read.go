@@ -19,9 +19,13 @@ func (b *batch) read() {
 	reads := make([]seen, 0, len(b.ops))
 	var rest []owned
 	for i := range b.ops {
-		if read, ok := b.ops[i].look(); !ok {
+		read, ok := b.ops[i].look()
+		if !ok {
 			rest = append(rest, b.ops[i])
-		} else if b.mayHold(read.owned, read.Value) {
+			continue
+		}
+		held := b.mayHold(read.owned, read.Value)
+		if held {
 			reads = append(reads, read)
 		}
 	}

@@ -17,7 +17,8 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 	if here := slices.IndexFunc(refs, kv.At(s.Address)); here > 0 {
 		refs = append([]ring.Ref{refs[here]}, slices.Delete(slices.Clone(refs), here, here+1)...)
 	}
-	wants, found := []kv.Want{{Key: op.Key}}, make([][]kv.Found, len(refs))
+	wants := []kv.Want{{Key: op.Key}}
+	found := make([][]kv.Found, len(refs))
 	var record *kv.Record
 	ask := func(i int) (err error) {
 		found[i], err = s.replica.FetchFrom(kv.Member{Addr: refs[i].Addr}, kv.Ballot{}, wants)
@@ -30,7 +31,8 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 		return record != nil
 	}
 	patience := s.Late(refs[:min(1, len(refs))])
-	if s.Await(ctx, func(wake func()) { s.Hedge(len(refs), 1, patience, ask, hear, wake) }) != nil || record == nil {
+	err := s.Await(ctx, func(wake func()) { s.Hedge(len(refs), 1, patience, ask, hear, wake) })
+	if err != nil || record == nil {
 		return kv.Result{}, false
 	}
 	r.Acks = 1

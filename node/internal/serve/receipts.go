@@ -174,9 +174,11 @@ func (t receiptTable) encode() kv.Receipts {
 	if len(t) == 0 {
 		return ""
 	}
-	latest, size := int64(0), t.replyBytes()+8
+	latest := int64(0)
+	size := t.replyBytes() + 8
 	for _, s := range t {
-		latest, size = max(latest, s.time), size+20+4*len(s.receipts)
+		latest = max(latest, s.time)
+		size = size + 20 + 4*len(s.receipts)
 	}
 	b := make([]byte, 0, size)
 	put := func(numbers ...uint64) {
@@ -192,7 +194,8 @@ func (t receiptTable) encode() kv.Receipts {
 		for i := range s.receipts {
 			r := &s.receipts[i]
 			put(r.number - previous)
-			switch previous = r.number; {
+			previous = r.number
+			switch {
 			case r.lost:
 				put(replyLost)
 			case r.blob.size > 0:

@@ -35,7 +35,8 @@ func (t *turn) writeBlob(data []byte) error {
 	t.blob = blob{id: s.Runtime.Uint64(), size: len(data), chunk: s.Config.MaxValueBytes}
 	var puts []kv.Op
 	for chunk := range slices.Chunk(data, t.blob.chunk) {
-		puts = append(puts, kv.Op{Kind: kv.OpPut, Key: t.blob.key(t.name, len(puts)), Value: chunk, TTL: s.receiptRetention(), Shrinks: t.shrinks()})
+		key := t.blob.key(t.name, len(puts))
+		puts = append(puts, kv.Op{Kind: kv.OpPut, Key: key, Value: chunk, TTL: s.receiptRetention(), Shrinks: t.shrinks()})
 	}
 	for _, a := range t.Pages(puts) {
 		if a.Err != nil {
@@ -61,7 +62,8 @@ func (t *turn) readBlob(b blob, offset, length int) ([]byte, error) {
 		}
 		data = append(data, a.Result.Value...)
 	}
-	if offset %= b.chunk; len(data) < offset+length {
+	offset %= b.chunk
+	if len(data) < offset+length {
 		return nil, errForgotten
 	}
 	return data[offset : offset+length], nil

@@ -30,9 +30,12 @@ type reply struct {
 // same. Members that failed to answer lately are not sent any if enough others remain: repair gives them the records
 // later.
 func (b *batch) replicate(writes []write, need int) {
-	s, self, others := b.server, b.e.Group[0], b.e.Group[1:]
+	s := b.server
+	self := b.e.Group[0]
+	others := b.e.Group[1:]
 	if s.Suspects.Count.Load() > 0 {
-		if alive := slices.DeleteFunc(slices.Clone(others), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) }); 1+len(alive) >= need {
+		alive := slices.DeleteFunc(slices.Clone(others), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
+		if 1+len(alive) >= need {
 			others = alive
 		}
 	}
@@ -83,11 +86,13 @@ func (b *batch) replicate(writes []write, need int) {
 func (b *batch) giveUpLost(writes []write, own []reply) {
 	var lost []ring.Arc
 	for i := range writes {
-		if w, err := &writes[i], own[i].err; w.stage == parallel && err != nil && !errors.Is(err, kv.ErrSuperseded) {
+		w, err := &writes[i], own[i].err
+		if w.stage == parallel && err != nil && !errors.Is(err, kv.ErrSuperseded) {
 			lost = append(lost, ring.Arc{After: w.place.Prev(), Through: w.place})
 		}
-		if n := writes[i].node; len(lost) > 0 && (i+1 == len(writes) || writes[i+1].node != n) {
-			_ = b.server.replica.Promise(b.server.owner.NewBallot(n), lost) // a store that cannot note the promise cannot decide anything either
+		lastOfNode := i+1 == len(writes) || writes[i+1].node != w.node
+		if len(lost) > 0 && lastOfNode {
+			_ = b.server.replica.Promise(b.server.owner.NewBallot(w.node), lost)
 			lost = nil
 		}
 	}
@@ -119,16 +124,26 @@ func (s *Server) taken(to kv.Member, part kv.Part, versions []kv.Version, err er
 	if err == nil && len(versions) != len(records) {
 		err = errlike.New(kv.ErrInvalid, "the replica returned %d versions for %d records", len(versions), len(records))
 	}
-	if half := len(records) / 2; half > 0 && (kv.Refusal(err) && !errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrStoreFull) && mixed(records)) {
+	if half := len(records) / 2; half > 0 && worthSplitting(records, err) {
 		s.applyAll(to, []kv.Part{{By: part.By, Records: records[:half]}}, answers[:half])
 		s.applyAll(to, []kv.Part{{By: part.By, Records: records[half:]}}, answers[half:])
 		return
 	}
 	for i := range answers {
-		if answers[i].err = err; err == nil {
+		answers[i].err = err
+		if err == nil {
 			answers[i].version = versions[i]
 		}
 	}
+}
+
+// worthSplitting reports whether a replica that has rejected the records with err might accept some of them. A full
+// store may accept the deletes among them. Any other refusal may be caused by the version or position of one record.
+func worthSplitting(records []kv.Record, err error) bool {
+	if errors.Is(err, kv.ErrStoreFull) {
+		return mixed(records)
+	}
+	return kv.Refusal(err)
 }
 
 // count adds the answer of a member to a write, and answers the write if that was the last member it needed. If the
@@ -151,10 +166,14 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 	}
 	if w.acks >= need && w.kept {
 		w.farewell()
-		if w.stage = answered; w.acks <= len(w.e.Group)/2 { // enough for level one
+		w.stage = answered
+		if w.acks <= len(w.e.Group)/2 {
 			w.node.Doubt(false)
 		}
 		a := &w.answer
-		b.answer(w.owned, kv.Result{Found: a.Existed, Number: a.Number, Version: a.Version, Expires: w.Expiry(a.Version), Acks: w.acks, Replaced: w.replaced, Fresh: !w.known}, nil)
+		b.answer(w.owned, kv.Result{
+			Found: a.Existed, Number: a.Number, Version: a.Version, Expires: w.Expiry(a.Version),
+			Acks: w.acks, Replaced: w.replaced, Fresh: !w.known,
+		}, nil)
 	}
 }

@@ -26,10 +26,14 @@ func (s *Server) awaitRequest(o *owned) error {
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
 	// Bound: the deadline of ctx; each turn follows the answer to another message.
-	for !s.enterRequest(o) {
-		if s.Runtime.Await(ctx, func(wake func()) { s.replica.Requests().WhenLeft(o.Request, wake) }) != nil {
+	for {
+		entered := s.enterRequest(o)
+		if entered {
+			return nil
+		}
+		err := s.Runtime.Await(ctx, func(wake func()) { s.replica.Requests().WhenLeft(o.Request, wake) })
+		if err != nil {
 			return fmt.Errorf("%w: another attempt of this request is still in flight", kv.ErrUnknown)
 		}
 	}
-	return nil
 }

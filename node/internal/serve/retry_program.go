@@ -77,13 +77,15 @@ func (t *turn) deduplicate(out *replies) error {
 			continue
 		}
 		_, answered := t.server.replica.Requests().Find(j.Request)
+		tooOld := j.Retry && (j.Age == 0 || j.age() >= replica.RequestMemory || t.server.tooLate(j.age()))
 		switch {
-		case j.Retry && (j.Age == 0 || j.age() >= replica.RequestMemory || t.server.tooLate(j.age())):
+		case tooOld:
 			out.fail(j, errForgotten)
 		case answered && !j.Retry: // a duplicate, whose sender has been told that the program had no effect
 			out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))
 		default:
-			if fresh = append(fresh, j); seen != nil {
+			fresh = append(fresh, j)
+			if seen != nil {
 				seen[j.Request] = true
 			}
 		}
@@ -115,7 +117,8 @@ func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 
 // replyAgain answers a program from its receipt. The record is committed, so the reply needs no further confirmation.
 func (t *turn) replyAgain(out *replies, j *job, r receipt) {
-	reply, err := []byte(r.reply), error(nil)
+	reply := []byte(r.reply)
+	var err error
 	if r.lost {
 		err = errForgotten
 	} else if r.blob.size > 0 {
@@ -133,7 +136,10 @@ func (t *turn) replyAgain(out *replies, j *job, r receipt) {
 // there was none.
 func (t *turn) needsReceipt(i int) bool {
 	j := t.jobs[i]
-	return j.Floor != 0 && (t.batch.Replies[i].Wrote || j.Retry && !mutant.RetryUnrecorded.On())
+	if j.Floor == 0 {
+		return false
+	}
+	return t.batch.Replies[i].Wrote || (j.Retry && !mutant.RetryUnrecorded.On())
 }
 
 // addReceipts computes the receipts of the record that commits the turn, and stores the large replies.
@@ -177,6 +183,7 @@ func (t *turn) addReceipts(c *cell) (err error) {
 		}
 	}
 	t.by.receipts, err = table.encodeWithin(kv.MaxReceiptsBytes)
-	t.by.setsReceipts, t.unused = true, table.without(before)
+	t.by.setsReceipts = true
+	t.unused = table.without(before)
 	return err
 }

@@ -15,7 +15,8 @@ import (
 // recall asks the other members which versions they know of requests that may have come before: in one message for all
 // writes. It returns the writes that can go on.
 func (b *batch) recall(writes []write) []write {
-	s, need := b.server, b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.e.Group))
+	s := b.server
+	need := b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.e.Group))
 	var asking []*quorumRead
 	for i := range writes {
 		if w := &writes[i]; w.repeated() {
@@ -27,7 +28,11 @@ func (b *batch) recall(writes []write) []write {
 	if len(asking) == 0 {
 		return writes
 	}
-	if s.Await(s.Context, func(wake func()) { s.askFirst(asking, need, wake) }) != nil || s.askWitnesses(asking, need) != nil {
+	err := s.Await(s.Context, func(wake func()) { s.askFirst(asking, need, wake) })
+	if err == nil {
+		err = s.askWitnesses(asking, need)
+	}
+	if err != nil {
 		b.refuse(kv.ErrNotReady)
 		return nil
 	}
@@ -56,14 +61,16 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 			rest = append(rest, ref)
 		}
 	}
-	a, patience := s.poll(reads, rest, len(rest)), s.Late(asked)+s.Config.MinTimeout
+	a := s.poll(reads, rest, len(rest))
+	patience := s.Late(asked) + s.Config.MinTimeout
 	return s.Await(s.Context, func(wake func()) { s.Hedge(len(rest), len(rest), patience, a.ask, a.add, wake) })
 }
 
 // repeated reports whether another owner may have assigned a version to the request of a write, so that the other
 // replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
 func (w *write) repeated() bool {
-	if w.e.Since == 0 && (!w.Retry || w.server.replica.Continuous()) || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
+	knowsAllRequests := w.e.Since == 0 && (!w.Retry || w.server.replica.Continuous())
+	if knowsAllRequests || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
 	}
 	if w.Conditional() {
@@ -82,13 +89,16 @@ func (w *write) remembered(need int) error {
 	if q == nil {
 		return nil
 	}
-	if len(q.answers)+len(q.failures) < len(w.e.Group) && (len(q.answers) < need || w.Retry && q.remember < need) {
+	someUnasked := len(q.answers)+len(q.failures) < len(w.e.Group)
+	tooFew := len(q.answers) < need || (w.Retry && q.remember < need)
+	if someUnasked && tooFew {
 		q.askRest(need)
 	}
 	if need == 1 && len(w.e.Group) > 1 {
 		return nil
 	}
-	if w.doubtful = w.Retry && q.remember < need; !q.given.IsZero() {
+	w.doubtful = w.Retry && q.remember < need
+	if !q.given.IsZero() {
 		return nil
 	}
 	return q.enough(need)

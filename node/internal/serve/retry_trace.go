@@ -66,11 +66,13 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 	}
 	finished := func() bool { return at.Request == w.Request || !at.Version.Newer(floor) }
 	for range s.Config.MaxAttempts {
-		if at = s.replica.Requests().Outcomes.Trace(w.Key, w.Request, at.Version, floor); finished() {
+		at = s.replica.Requests().Outcomes.Trace(w.Key, w.Request, at.Version, floor)
+		if finished() {
 			break
 		}
 		gap := at
-		if at = w.traceAtReplicas(gap.Version); finished() || at == gap {
+		at = w.traceAtReplicas(gap.Version)
+		if finished() || at == gap {
 			break
 		}
 	}
@@ -87,12 +89,14 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 // traceAtReplicas asks the other replicas to continue a trace from a version, and returns the first result that gets
 // further. A replica of an earlier release returns no result.
 func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
-	s, result := w.server, kv.Outcome{Version: from}
+	s := w.server
+	result := kv.Outcome{Version: from}
 	others := slices.DeleteFunc(slices.Clone(w.e.Group[1:]), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
 	if len(others) == 0 {
 		return result
 	}
-	ballot, want := w.e.Ballot, kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, Issued: w.Issued, TraceFrom: from}
+	ballot := w.e.Ballot
+	want := kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, Issued: w.Issued, TraceFrom: from}
 	traces := make([]kv.History, len(others))
 	s.Runtime.Gather(len(others), func(i int) error {
 		found, err := s.replica.FetchFrom(others[i], ballot, []kv.Want{want})
@@ -105,7 +109,8 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 			return false
 		}
 		o := traces[i].At(0)
-		if enough = o.Request == want.Request || from.Newer(o.Version); enough {
+		enough = o.Request == want.Request || from.Newer(o.Version)
+		if enough {
 			result = o
 		}
 		return enough
@@ -117,7 +122,10 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 // out of the history since. A trace alone cannot rule that out, because Op.Age omits the time that a message has spent
 // in a stalled server. That affects every retry, and a first attempt if this server has only just been elected.
 func (w *write) overtaken() bool {
-	if w.If == kv.IfVersion || !w.Retry && w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
+	if w.If == kv.IfVersion {
+		return false
+	}
+	if !w.Retry && w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
 		return false
 	}
 	latest, _, err := w.server.replica.Stored(w.place, w.Key)

@@ -21,11 +21,14 @@ func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 	}
 	puts := slices.ContainsFunc(parts, func(part kv.Op) bool { return part.Kind == kv.OpPut || part.Kind == kv.OpTouch })
 	for i, part := range parts {
-		if part.Reads() || puts && part.Kind == kv.OpDelete { // maybe there was nothing to delete
+		if part.Reads() || (puts && part.Kind == kv.OpDelete) {
 			continue
 		}
 		one := *o
-		one.Op = &kv.Op{Kind: kv.OpPut, Key: part.Key, Request: partOf(c.request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued}
+		one.Op = &kv.Op{
+			Kind: kv.OpPut, Key: part.Key,
+			Request: partOf(c.request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued,
+		}
 		one.place, _ = s.PlaceOf(part.Key)
 		if v, seen := requests.Find(one.Request); seen && !v.IsZero() {
 			return true, nil
@@ -36,7 +39,8 @@ func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 			return err == nil, err
 		}
 		if w.repeated() {
-			if given, err := w.givenElsewhere(latest); given || err != nil {
+			given, err := w.givenElsewhere(latest)
+			if given || err != nil {
 				return given, err
 			}
 		}
@@ -53,7 +57,7 @@ func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.e.Group))
 	w.past = new(quorumRead)
 	w.past.begin(w.owned)
-	if s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{w.past}, need, wake) }) != nil {
+	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{w.past}, need, wake) }); err != nil {
 		return false, kv.ErrNotReady
 	}
 	if err := w.remembered(need); err != nil {

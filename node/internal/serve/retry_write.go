@@ -16,37 +16,54 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 	if w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false, nil
 	}
-	if w.answer, known = latest.History.Find(w.Request); known {
+
+	w.answer, known = latest.History.Find(w.Request)
+	if known {
 		return true, nil
 	}
-	v, seen := w.server.replica.Requests().Find(w.Request)
-	given := w.oldestGiven(v)
-	if lost := latest.History.Lost(); w.traced == notTraced && (lost && w.Retry || !given.IsZero() && (lost || w.Conditional())) {
+
+	requests := w.server.replica.Requests()
+	own, inTable := requests.Find(w.Request)
+	given := w.oldestGiven(own)
+	truncated := latest.History.Lost()
+	mayHaveDroppedOut := truncated && (w.Retry || !given.IsZero())
+	mayBeDiscarded := !given.IsZero() && w.Conditional()
+	if w.traced == notTraced && (mayHaveDroppedOut || mayBeDiscarded) {
 		w.traced = w.trace(&latest, given)
 	}
-	switch {
-	case w.traced == tracedDone:
+	if w.traced == tracedDone {
 		w.answer = *w.original
 		return true, nil
-	case seen && v.IsZero() && !mutant.HistoryForgotten.On(): // the client was told that the request did not take effect
+	}
+
+	refused := inTable && own.IsZero()
+	if refused && !mutant.HistoryForgotten.On() {
 		return false, w.refusedBefore(&latest)
+	}
+
+	var unexplained bool
+	switch {
 	case !w.Conditional():
-		if v, seen, err = w.earlierVersion(latest); err != nil {
+		earlier, found, err := w.earlierVersion(latest)
+		if err != nil {
 			return false, err
 		}
-		seen = seen && !v.Newer(latest.Version) // else no record has that version
-		if seen && (latest.History == "" || latest.History.Follows(v)) {
-			w.answer = kv.Outcome{Version: v, Existed: latest.Exists()} // another plain write has overwritten it
+		unexplained = found && !earlier.Newer(latest.Version)
+		if unexplained && (latest.History == "" || latest.History.Follows(earlier)) {
+			w.answer = kv.Outcome{Version: earlier, Existed: latest.Exists()}
 			return true, nil
 		}
-	case w.traced == tracedNone && w.discarded(v, given):
-		w.server.replica.Requests().Forget(w.Request, v)
+	case w.traced == tracedNone && w.discarded(own, given):
+		requests.Forget(w.Request, own)
 		return false, nil
-	case !seen, v.Newer(latest.Version): // no record has that version
-		seen = w.elsewhere(latest)
+	case !inTable || own.Newer(latest.Version):
+		unexplained = w.elsewhere(latest)
+	default:
+		unexplained = true
 	}
-	// The request has a version that is not in this chain: it was in another one, which this one has replaced.
-	if (seen || w.Retry && w.traced == tracedGap) && !mutant.HistoryForgotten.On() {
+
+	gap := w.Retry && w.traced == tracedGap
+	if (unexplained || gap) && !mutant.HistoryForgotten.On() {
 		return false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	}
 	return false, nil
@@ -89,14 +106,18 @@ func (w *write) elsewhere(latest kv.Record) bool {
 	if latest.History.Len() > 0 {
 		accounted = latest.History.At(0).Version
 	}
-	return w.doubtful && !w.predatedBy(accounted) || !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
+	if w.doubtful && !w.predatedBy(accounted) {
+		return true
+	}
+	return !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
 }
 
 // predatedBy reports whether a version of the key was certainly assigned before the request's first attempt, however
 // long this attempt has been in flight, provided that all clocks are within MaxClockAhead. The zero version counts only
 // if an applied request would still have left a record: replicas keep even a tombstone for TombstoneGrace.
 func (w *write) predatedBy(v kv.Version) bool {
-	cfg, now := w.server.Config, w.server.replica.Clock.Wall()
+	cfg := w.server.Config
+	now := w.server.replica.Clock.Wall()
 	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)
 	if !ok {
 		since := hlc.SpanOf(w.Age + replica.RequestMemory + 2*cfg.MaxClockAhead)
@@ -111,7 +132,11 @@ func (w *write) predatedBy(v kv.Version) bool {
 // refuse notes that the condition of the request did not hold. It reports false if an earlier message of the request
 // was given a version, of which nobody knows what has become.
 func (w *write) refuse() bool {
-	return w.Request == (kv.RequestID{}) || w.server.replica.Requests().Refuse(w.Request) || mutant.RetryAnew.On()
+	if w.Request == (kv.RequestID{}) {
+		return true
+	}
+	recorded := w.server.replica.Requests().Refuse(w.Request)
+	return recorded || mutant.RetryAnew.On()
 }
 
 // refusedBefore returns the error of a request whose client was told that it is not applied: another message of it must

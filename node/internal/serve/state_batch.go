@@ -34,8 +34,10 @@ func (t *batchAnswers) put(i int, r kv.Result, err error) {
 	if t.over || t.answered[i] {
 		return
 	}
-	t.answers[i], t.answered[i] = kv.Answer{Index: i, Result: r, Err: err}, true
-	if t.left--; t.left == 0 {
+	t.answers[i] = kv.Answer{Index: i, Result: r, Err: err}
+	t.answered[i] = true
+	t.left--
+	if t.left == 0 {
 		t.wake()
 	}
 }

@@ -69,7 +69,9 @@ func (s *inquiries) ranges(q *inquiry) (ranges []kv.OwnedRange) {
 func (s *inquiries) answered(q *inquiry) (asked []asker, again bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	asked, q.asked, q.waiting = q.asked, q.waiting, nil
+	asked = q.asked
+	q.asked = q.waiting
+	q.waiting = nil
 	if len(q.asked) == 0 {
 		s.open = slices.DeleteFunc(s.open, func(other *inquiry) bool { return other == q })
 	}

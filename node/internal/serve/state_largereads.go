@@ -54,7 +54,8 @@ func (l *largeReads) release(bytes int) (resume []*batch) {
 	for len(l.waiting) > 0 && l.fits(l.waiting[0].bytes) {
 		l.bytes += l.waiting[0].bytes
 		resume = append(resume, l.waiting[0].read)
-		l.waiting[0], l.waiting = postponedRead{}, l.waiting[1:]
+		l.waiting[0] = postponedRead{}
+		l.waiting = l.waiting[1:]
 	}
 	return resume
 }

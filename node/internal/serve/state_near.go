@@ -28,10 +28,15 @@ func (b *nearBatch) count(c *nearCall, found []kv.Found) (agreed []*nearRead, di
 	defer b.mu.Unlock()
 	agreed = c.reads[:0]
 	for i, r := range c.reads {
-		switch {
-		case r.decided:
+		if r.decided {
 			continue
-		case i >= len(found) || !b.vote(r, &c.wants[i], &found[i]): // a response with large values is cut short
+		}
+		counted := false
+		if i < len(found) { // a response with large values is cut short
+			counted = b.vote(r, &c.wants[i], &found[i])
+		}
+		switch {
+		case !counted:
 			disputed = append(disputed, r.index)
 		case r.hasRecord && (r.votes >= b.server.readQuorum(&b.ops[r.index], found[i].Members) || mutant.NearMinority.On()):
 			agreed = append(agreed, r)
@@ -73,7 +78,8 @@ func (b *nearBatch) close() (rest []int, heldBytes int) {
 	defer b.mu.Unlock()
 	for i := 0; b.undecided > 0; i++ {
 		if r := &b.reads[i]; !r.decided {
-			r.decided, rest = true, append(rest, r.index)
+			r.decided = true
+			rest = append(rest, r.index)
 			b.undecided--
 		}
 	}
@@ -96,7 +102,8 @@ func (p *presumedGroups) get(owner ring.ID, now time.Time) (group []kv.Member, o
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !now.Before(p.until) {
-		p.until, p.byOwner = now.Add(presumedFor), nil
+		p.until = now.Add(presumedFor)
+		p.byOwner = nil
 	}
 	group, ok = p.byOwner[owner]
 	return group, ok

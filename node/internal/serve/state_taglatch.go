@@ -113,7 +113,8 @@ func (l *tagLatch) handOver(opened bool) {
 			l.within += len(granted)
 		}
 		if l.within == 0 {
-			l.closed, granted = true, append(granted, l.waiting[0])
+			l.closed = true
+			granted = append(granted, l.waiting[0])
 			l.waiting = slices.Delete(l.waiting, 0, 1)
 		}
 	}

@@ -32,7 +32,14 @@ func (s *Server) latchOf(o *owned) (latch *tagLatch, tagged bool) {
 // enterTag starts a single operation, unless it has to wait.
 func (s *Server) enterTag(o *owned) bool {
 	latch, tagged := s.latchOf(o)
-	return latch == nil || latch.enter() && s.stay(o, latch, tagged)
+	if latch == nil {
+		return true
+	}
+	entered := latch.enter()
+	if !entered {
+		return false
+	}
+	return s.stay(o, latch, tagged)
 }
 
 // stay keeps the latch that an operation has entered, unless the tag has an unfinished journal.
@@ -56,10 +63,11 @@ func (s *Server) awaitTag(o *owned) error {
 	// Bound: the deadline of ctx; each journal is finished once.
 	for {
 		err := s.acquire(ctx, latch, false)
-		if err == nil && s.stay(o, latch, tagged) {
-			return nil
-		}
 		if err == nil {
+			kept := s.stay(o, latch, tagged)
+			if kept {
+				return nil
+			}
 			err = cmp.Or(s.finishJournal(ctx, o, latch), ctx.Err())
 		}
 		if err != nil {
@@ -82,7 +90,8 @@ func (s *Server) finishJournal(ctx context.Context, o *owned, latch *tagLatch) e
 
 // shutTag waits until the latch is shut, and no single operation is under way.
 func (s *Server) shutTag(latch *tagLatch) error {
-	if latch.shut() {
+	locked := latch.shut()
+	if locked {
 		return nil
 	}
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
@@ -100,7 +109,11 @@ func (s *Server) acquire(ctx context.Context, latch *tagLatch, shuts bool) error
 		t = &ticket{shuts: shuts, wake: wake}
 		latch.request(t)
 	})
-	if err != nil && (t == nil || latch.withdraw(t)) {
+	if err == nil || t == nil {
+		return err
+	}
+	withdrawn := latch.withdraw(t)
+	if withdrawn {
 		return err
 	}
 	return nil

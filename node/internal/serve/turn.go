@@ -54,8 +54,10 @@ func (t *turn) run(applied *txn) bool {
 		err = t.deduplicate(&out)
 		t.dropLate(&out) // the reads so far may have waited for other replicas, or finished an earlier journal
 	}
-	if out.flush(); err == nil && len(t.jobs) > 0 {
-		if err = t.execute(); err == nil {
+	out.flush()
+	if err == nil && len(t.jobs) > 0 {
+		err = t.execute()
+		if err == nil {
 			err = t.prepare()
 		}
 	}
@@ -83,7 +85,8 @@ func (t *turn) dropLate(out *replies) {
 // begin fixes the turn's ballot.
 func (t *turn) begin(applied *txn) error {
 	s, first := t.server, t.jobs[0]
-	if t.e = s.owner.Owning(first.place, first.Op); t.e == nil {
+	t.e = s.owner.Owning(first.place, first.Op)
+	if t.e == nil {
 		return s.owner.WhyUnowned(first.place)
 	}
 	t.by.ballot = t.e.Ballot
@@ -144,7 +147,9 @@ func (t *turn) prepare() error {
 	}
 	writes := len(t.batch.Writes) > 0
 	for i := range t.jobs {
-		writes = writes || t.needsReceipt(i) && (t.jobs[i].Retry || !mutant.CanceledUnwritten.On())
+		if t.needsReceipt(i) && (t.jobs[i].Retry || !mutant.CanceledUnwritten.On()) {
+			writes = true
+		}
 	}
 	if !writes { // the replies show values, so they wait until a quorum has confirmed the ballot
 		t.op = kv.Op{Kind: kv.OpGet, Key: t.jobs[0].Key, Bare: true}
@@ -155,11 +160,13 @@ func (t *turn) prepare() error {
 	}
 	// A key that was only read also needs the journal. If a single write of the other key reached only a minority, it
 	// could surface after the key that it was computed from had changed.
-	if t.journaled = len(t.cells) > 1; t.journaled {
+	t.journaled = len(t.cells) > 1
+	if t.journaled {
 		return t.addReceipts(t.journal)
 	}
 	t.op = t.cells[0].rewrite()
-	t.op.Request, t.op.Deadline = s.newRequest(), t.deadline()
+	t.op.Request = s.newRequest()
+	t.op.Deadline = t.deadline()
 	return t.addReceipts(t.cells[0])
 }
 
@@ -180,7 +187,8 @@ func (t *turn) shrinks() bool {
 
 // reply answers the programs with the outcome of the commit, or puts them back if another turn may succeed.
 func (t *turn) reply(out *replies, acks int, err error) {
-	q, requests := t.queue, t.server.replica.Requests()
+	q := t.queue
+	requests := t.server.replica.Requests()
 	t.outcome = err
 	certain := err != nil && !errors.Is(err, kv.ErrUnknown)
 	switch {
@@ -199,8 +207,10 @@ func (t *turn) reply(out *replies, acks int, err error) {
 		return
 	}
 	q.conflicts = 0
+	rejected := certain && final(err) && !errors.Is(err, kv.ErrCorrupt)
 	for i, j := range t.jobs {
-		if j.Floor != 0 && (err == nil && !t.needsReceipt(i) || certain && final(err) && !errors.Is(err, kv.ErrCorrupt)) {
+		changedNothing := err == nil && !t.needsReceipt(i)
+		if j.Floor != 0 && (changedNothing || rejected) {
 			requests.Refuse(j.Request) // see deduplicate
 		}
 		if err != nil {
@@ -232,7 +242,8 @@ func conflicts(err error) bool {
 
 // final reports whether err depends on what the programs do, rather than on the state of the replica set.
 func final(err error) bool {
-	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
+	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) ||
+		errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
 }
 
 // withoutEffect converts an error from before the commit. The sender must not conclude from it that the program may

@@ -28,7 +28,7 @@ const mostKnownClosed = 256
 // may have the value.
 func (s *Server) closedElsewhere(op *kv.Op, at ring.ID) error {
 	list := s.KnownClosed.list.Load()
-	if list == nil || op.Retry || op.Reads() && op.Level == kv.LevelOne {
+	if list == nil || op.Retry || (op.Reads() && op.Level == kv.LevelOne) {
 		return nil
 	}
 	now := s.Steady()
@@ -77,7 +77,13 @@ func (c *knownClosed) change(f func([]closedUntil) []closedUntil) {
 		if was != nil {
 			list = slices.Clone(*was)
 		}
-		if list = f(list); len(list) == 0 && c.list.CompareAndSwap(was, nil) || len(list) > 0 && c.list.CompareAndSwap(was, &list) {
+		list = f(list)
+		next := &list
+		if len(list) == 0 {
+			next = nil
+		}
+		swapped := c.list.CompareAndSwap(was, next)
+		if swapped {
 			return
 		}
 	}

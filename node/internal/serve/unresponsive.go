@@ -28,7 +28,11 @@ func (s *Server) limit(ctx context.Context) time.Duration {
 // missed asks a process that has not answered an operation in time whether it is alive, until it says so or MaxAttempts
 // are over.
 func (s *Server) missed(to ring.Ref) {
-	if s.Context.Err() != nil || !s.asked.Set(to.Addr, true) {
+	if s.Context.Err() != nil {
+		return
+	}
+	first := s.asked.Set(to.Addr, true)
+	if !first {
 		return
 	}
 	ask := func(ctx context.Context) error {
@@ -37,13 +41,16 @@ func (s *Server) missed(to ring.Ref) {
 	}
 	s.Runtime.Go(func() {
 		defer s.asked.Set(to.Addr, false)
-		if !kv.Dead(s.Timed(s.Context, to, s.FirstTimeout(to), ask)) {
+		if err := s.Timed(s.Context, to, s.FirstTimeout(to), ask); !kv.Dead(err) {
 			return
 		}
 		s.silent.Set(to.Addr, true)
 		defer s.silent.Set(to.Addr, false)
 		for range s.Config.MaxAttempts {
-			if !kv.Dead(s.CallRing(s.Context, to, ask)) || s.Runtime.Sleep(s.Context, s.Jitter(s.Config.RingTimeout/4)) != nil {
+			if err := s.CallRing(s.Context, to, ask); !kv.Dead(err) {
+				return
+			}
+			if err := s.Runtime.Sleep(s.Context, s.Jitter(s.Config.RingTimeout/4)); err != nil {
 				return
 			}
 		}

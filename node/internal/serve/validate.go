@@ -11,10 +11,12 @@ import (
 
 // validate returns an error if an operation breaks a limit, makes no sense or is repeated too late.
 func (s *Server) validate(op *kv.Op) error {
+	conditionalRead := op.If != kv.Always && op.Reads()
+	deleteIfAbsent := op.If == kv.IfAbsent && op.Kind == kv.OpDelete
 	switch {
 	case op.Kind < kv.OpGet || op.Kind > kv.OpProgram:
 		return fmt.Errorf("%w: unknown operation %d", kv.ErrInvalid, op.Kind)
-	case op.If > kv.IfVersion || op.If != kv.Always && op.Reads() || op.If == kv.IfAbsent && op.Kind == kv.OpDelete:
+	case op.If > kv.IfVersion || conditionalRead || deleteIfAbsent:
 		return fmt.Errorf("%w: %v does not support the condition %q", kv.ErrInvalid, op.Kind, op.If)
 	case op.If == kv.IfVersion && op.Version.IsZero():
 		return fmt.Errorf("%w: %v with the condition %q requires a version", kv.ErrInvalid, op.Kind, op.If)

@@ -58,8 +58,7 @@ func (v *view) use(key []byte) (*cell, error) {
 	if c := v.find(key); c != nil {
 		return c, nil
 	}
-	if tag := ring.Tag(key); v.tagged && (len(tag) == len(key) || !bytes.Equal(tag, ring.Tag(v.name)) || kv.IsJournal(key)) ||
-		!v.tagged && !bytes.Equal(key, v.name) {
+	if !v.covers(key) {
 		return nil, fmt.Errorf("%w: %q does not have the program's hash tag", kv.ErrApart, key)
 	}
 	c, err := v.read(bytes.Clone(key))
@@ -69,13 +68,25 @@ func (v *view) use(key []byte) (*cell, error) {
 	if cache := v.server.Events.Cache; cache != nil {
 		cache.Touch(key)
 	}
-	if v.cells = append(v.cells, c); len(v.cells) == 2 {
+	v.cells = append(v.cells, c)
+	if len(v.cells) == 2 {
 		v.byKey = map[string]*cell{string(v.cells[0].key): v.cells[0]}
 	}
 	if v.byKey != nil {
 		v.byKey[string(key)] = c
 	}
 	return c, nil
+}
+
+// covers reports whether the turn may use a key. A turn without a tag may use only the key of its queue. A turn of a
+// tag may use every key with that tag except the journal.
+func (v *view) covers(key []byte) bool {
+	if !v.tagged {
+		return bytes.Equal(key, v.name)
+	}
+	tag := ring.Tag(key)
+	hasTag := len(tag) != len(key)
+	return hasTag && bytes.Equal(tag, ring.Tag(v.name)) && !kv.IsJournal(key)
 }
 
 // look reads a key from the local store, if a quorum certainly has the same record. A program must not build on a write
@@ -95,7 +106,8 @@ func (v *view) look(get *kv.Op) (kv.Record, bool) {
 
 // read returns the committed state of a key.
 func (v *view) read(key []byte) (*cell, error) {
-	c, get := &cell{key: key}, kv.Op{Kind: kv.OpGet, Key: key}
+	c := &cell{key: key}
+	get := kv.Op{Kind: kv.OpGet, Key: key}
 	if r, ok := v.look(&get); ok {
 		c.Show(v.Now(), &r, false)
 		c.receipts = r.Receipts
@@ -133,7 +145,8 @@ func (v *view) straddlesExpiry() bool {
 // change notes a write that the Runner has returned.
 func (v *view) change(write *kv.Op) error {
 	c := v.find(write.Key)
-	if c == nil || c.write != nil || write.If != kv.Always || write.Kind != kv.OpPut && write.Kind != kv.OpDelete && write.Kind != kv.OpTouch {
+	allowedKind := write.Kind == kv.OpPut || write.Kind == kv.OpDelete || write.Kind == kv.OpTouch
+	if c == nil || c.write != nil || write.If != kv.Always || !allowedKind {
 		return fmt.Errorf("%w: the runner returned an unexpected %v of %q", kv.ErrInvalid, write.Kind, write.Key)
 	}
 	if err := v.server.checkGrowth(write); err != nil {
@@ -145,7 +158,9 @@ func (v *view) change(write *kv.Op) error {
 
 // pin makes an operation conditional on the state that the turn has read.
 func (c *cell) pin(op *kv.Op) {
-	if op.Key, op.If = c.key, kv.IfAbsent; c.Found {
+	op.Key = c.key
+	op.If = kv.IfAbsent
+	if c.Found {
 		op.If, op.Version = kv.IfVersion, c.Version
 	}
 }
@@ -179,7 +194,8 @@ func (c *cell) rewrite() kv.Op {
 // Pages implements kv.Tag. Pages normally have the turn's hash tag. Those that do not may belong to another key range,
 // or to another server.
 func (v *view) Pages(ops []kv.Op) []kv.Answer {
-	s, answers := v.server, make([]kv.Answer, len(ops))
+	s := v.server
+	answers := make([]kv.Answer, len(ops))
 	var own []kv.Op
 	var ownAt, foreign []int
 	var by []authority
@@ -190,7 +206,8 @@ func (v *view) Pages(ops []kv.Op) []kv.Answer {
 		if err == nil {
 			err = s.validate(&op)
 		}
-		if a.Err = err; err != nil {
+		a.Err = err
+		if err != nil {
 			continue
 		}
 		e := v.e
@@ -209,7 +226,9 @@ func (v *view) Pages(ops []kv.Op) []kv.Answer {
 		if !op.Reads() {
 			op.Request = s.newRequest()
 		}
-		own, ownAt, by = append(own, op), append(ownAt, i), append(by, authority{ballot: e.Ballot, brief: true})
+		own = append(own, op)
+		ownAt = append(ownAt, i)
+		by = append(by, authority{ballot: e.Ballot, brief: true})
 	}
 	for i, a := range s.serveOwn(own, func(i int) *authority { return &by[i] }) {
 		answers[ownAt[i]].Result, answers[ownAt[i]].Err = a.Result, a.Err
@@ -227,7 +246,8 @@ func (v *view) forward(ops []kv.Op, indexes []int, answers []kv.Answer) {
 	defer cancel()
 	some := make([]kv.Op, len(indexes))
 	for i, at := range indexes {
-		if some[i] = ops[at]; !some[i].Reads() {
+		some[i] = ops[at]
+		if !some[i].Reads() {
 			some[i].Request = s.newRequest()
 		}
 	}

@@ -23,8 +23,11 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell f
 		}
 		read := s.Steady()
 		r.Undone = after.Newer(r.Version) && !(gone && r.Version.IsZero()) // of a deleted key, not even the tombstone stays for ever
-		if r.Version.Newer(after) || r.Version == after && r.Expired() && !lapsed || r.Undone {
-			after, lapsed, gone = r.Version, r.Expired(), !r.Found
+		justExpired := r.Version == after && r.Expired() && !lapsed
+		if r.Version.Newer(after) || justExpired || r.Undone {
+			after = r.Version
+			lapsed = r.Expired()
+			gone = !r.Found
 			if err := tell(r); err != nil {
 				return err
 			}
@@ -52,7 +55,9 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 		return s.Serve(ctx, get)
 	}
 	r.Show(s.Runtime.Now(), &record, false)
-	r.Owner, r.Arc, r.Acks = e.Node.Self, e.Arc, len(e.Group)/2+1
+	r.Owner = e.Node.Self
+	r.Arc = e.Arc
+	r.Acks = len(e.Group)/2 + 1
 	return r, nil
 }
 
@@ -79,7 +84,8 @@ func (s *Server) dormant(ctx context.Context, w *watch.Watch, left time.Duration
 	defer cancel()
 	defer w.StopWaiting()
 	return s.Runtime.Await(ctx, func(wake func()) {
-		if !w.Sleep(wake) {
+		waiting := w.Sleep(wake)
+		if !waiting {
 			wake()
 		}
 	}) == nil

@@ -30,7 +30,8 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 		}
 		entries, lost, moved := w.Take(t.listed)
 		if lost {
-			t.listed, t.at = false, kv.Cursor{}
+			t.listed = false
+			t.at = kv.Cursor{}
 		}
 		err := t.news(entries, moved)
 		switch {
@@ -38,7 +39,8 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 		case !t.listed:
 			err = t.page(ctx)
 		default:
-			t.quiet = !s.dormant(ctx, w, 0)
+			woken := s.dormant(ctx, w, 0)
+			t.quiet = !woken
 		}
 		if err != nil {
 			return err

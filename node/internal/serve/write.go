@@ -32,14 +32,16 @@ func (b *batch) write() {
 	if len(b.ops) == 0 {
 		return
 	}
-	if s.replica.Clock.CatchUp(s.Context) != nil {
+	if err := s.replica.Clock.CatchUp(s.Context); err != nil {
 		b.refuse(kv.ErrNotReady)
 		return
 	}
-	if b.rejectOverdue(); len(b.ops) == 0 {
+	b.rejectOverdue()
+	if len(b.ops) == 0 {
 		return
 	}
-	if b.fit(); len(b.ops) == 0 {
+	b.fit()
+	if len(b.ops) == 0 {
 		return
 	}
 	need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(e.Group))
@@ -49,14 +51,17 @@ func (b *batch) write() {
 	writes := make([]write, len(b.ops))
 	for i := range writes {
 		o := &b.ops[i]
-		if writes[i].owned = o; !o.open {
+		writes[i].owned = o
+		if !o.open {
 			o.open = true
 			s.replica.Requests().Underway.Begin(o.place)
 		}
 	}
 	watched := s.replica.Watched.Load().BeginWrites(len(writes), func(i int) []byte { return writes[i].Key })
 	defer func() { replica.WakeAll(watched.End()) }()
-	writes = b.order(b.each(b.recall(writes), (*write).begin))
+	writes = b.recall(writes)
+	writes = b.each(writes, (*write).begin)
+	writes = b.order(writes)
 	if len(writes) > 0 {
 		b.replicate(writes, need)
 		acknowledge(watched, writes)
@@ -71,7 +76,9 @@ func (b *batch) enter() (entered []*env.Latch) {
 	closed := false
 	b.ops = slices.DeleteFunc(b.ops, func(o owned) bool {
 		if o.e != last {
-			if last, closed = o.e, !o.e.Writes.Enter(); !closed {
+			last = o.e
+			closed = !o.e.Writes.Enter()
+			if !closed {
 				entered = append(entered, o.e.Writes)
 			}
 		}
@@ -125,7 +132,10 @@ func (b *batch) each(writes []write, f func(w *write) error) []write {
 		}
 		if err := f(w); err != nil {
 			b.answer(w.owned, kv.Result{}, err)
-		} else if kept = kept[:len(kept)+1]; len(kept) <= i {
+			continue
+		}
+		kept = kept[:len(kept)+1]
+		if len(kept) <= i {
 			kept[len(kept)-1] = *w
 		}
 	}
@@ -139,15 +149,21 @@ func (w *write) begin() error {
 	l := w.latch()
 	before := l.Begun.Load()
 	needsReserve := w.Shrinks && w.server.replica.Store.Writable() != nil // which only Store.Replace is sure to use
-	if w.Conditional() || needsReserve || !l.Enter() {
+	if w.Conditional() || needsReserve {
 		return nil
 	}
-	if w.turn = before + 1; l.Underway.Load() > 1 {
+	entered := l.Enter()
+	if !entered {
+		return nil
+	}
+	w.turn = before + 1
+	if l.Underway.Load() > 1 {
 		w.turn = -1
 	}
 	latest, err := w.latest()
 	if err == nil && latest.History == "" {
-		if err = w.make(latest); err == nil {
+		err = w.make(latest)
+		if err == nil {
 			w.stage = parallel
 			return nil
 		}
@@ -160,7 +176,9 @@ func (w *write) begin() error {
 func (w *write) make(latest kv.Record) error {
 	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request}
 	if !w.record.Tombstone {
-		w.record.Value, w.record.Flags, w.record.Form = w.Value, w.Flags, w.Form
+		w.record.Value = w.Value
+		w.record.Flags = w.Flags
+		w.record.Form = w.Form
 	}
 	found := w.server.replica.Lapsed(latest)
 	w.was = latest
@@ -181,8 +199,11 @@ func (w *write) make(latest kv.Record) error {
 			v, known = w.server.replica.Requests().Claim(w.Request, v)
 		}
 	}
-	w.record.Version, w.answer.Version, w.known = v, v, known
-	if w.record.Expires = w.Expiry(v); !known {
+	w.record.Version = v
+	w.answer.Version = v
+	w.known = known
+	w.record.Expires = w.Expiry(v)
+	if !known {
 		w.server.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	}
 	return nil
@@ -207,7 +228,7 @@ func (w *write) confirm() (kv.Version, error) {
 	need := s.Need(w.Level, s.Config.ReadQuorum, len(w.e.Group))
 	var q quorumRead
 	q.begin(w.owned)
-	if s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{&q}, need, wake) }) != nil {
+	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{&q}, need, wake) }); err != nil {
 		return kv.Version{}, kv.ErrNotReady
 	}
 	_, err := q.finish(need)

@@ -15,18 +15,36 @@ func (w *write) verdict(need int) error {
 		return nil
 	}
 	failed := errors.Join(w.failures...)
-	if w.refused == len(w.failures) && !w.known && (w.acks == 0 && w.stage != storedLocally || w.kept && w.acks == 1 && w.takeBack() || mutant.OwnStoreForgotten.On()) {
-		switch requests := w.server.replica.Requests(); {
-		case w.Request == (kv.RequestID{}):
-		case errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded) && w.by == nil: // the client is told that it is not applied
-			requests.RefuseAsFull(w.Request, w.record.Version)
-		default: // it is tried again before the client hears of it
-			requests.Forget(w.Request, w.record.Version)
+
+	notApplied := false
+	allRefused := w.refused == len(w.failures)
+	if allRefused && !w.known {
+		storedNowhere := w.acks == 0 && w.stage != storedLocally
+		storedOnlyHere := w.kept && w.acks == 1
+		switch {
+		case storedNowhere:
+			notApplied = true
+		case storedOnlyHere:
+			notApplied = w.takeBack()
 		}
-		return failed
+		notApplied = notApplied || mutant.OwnStoreForgotten.On()
 	}
-	w.node.Doubt(true)
-	return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
+	if !notApplied {
+		w.node.Doubt(true)
+		return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w",
+			kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
+	}
+
+	requests := w.server.replica.Requests()
+	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
+	switch {
+	case w.Request == (kv.RequestID{}):
+	case full && w.by == nil:
+		requests.RefuseAsFull(w.Request, w.record.Version)
+	default:
+		requests.Forget(w.Request, w.record.Version)
+	}
+	return failed
 }
 
 // takeBack puts the former record back into the local store if no other member has taken the new one, maybe for want of
@@ -36,7 +54,12 @@ func (w *write) takeBack() bool {
 	s := w.server
 	defer w.unfence()
 	compares := s.replica.Compares.Load()
-	if w.fence() != nil || w.stage == parallel && w.latch().Begun.Load() != w.turn || uint32(compares) > 0 { // behind the fence, no read passes the record on
+	if err := w.fence(); err != nil {
+		return false
+	}
+	overlapped := w.stage == parallel && w.latch().Begun.Load() != w.turn
+	repairing := uint32(compares) > 0
+	if overlapped || repairing {
 		return false
 	}
 	others := w.e.Group[1:]
