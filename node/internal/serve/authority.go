@@ -28,12 +28,12 @@ func (s *Server) serveOwn(ops []kv.Op, by func(i int) *authority) []kv.Answer {
 	if len(ops) == 0 {
 		return nil
 	}
-	t := newBatchAnswers(len(ops))
+	collected := newBatchAnswers(len(ops))
 	_ = s.Runtime.Await(s.Context, func(wake func()) { // if the server stops, end fills in the error
-		t.wake = wake
-		s.Runtime.Go(func() { s.serveAll(s.Context, ops, by, t.putAll) })
+		collected.wake = wake
+		s.Runtime.Go(func() { s.serveAll(s.Context, ops, by, collected.putAll) })
 	})
-	return t.end(func(i int) error {
+	return collected.end(func(i int) error {
 		if ops[i].Reads() {
 			return kv.ErrNotReady
 		}

@@ -47,10 +47,10 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 			programs = append(programs, job{owned: o, from: from})
 			continue
 		}
-		if b := slices.IndexFunc(batches, func(b *batch) bool { return b.suits(&o, exchanges) }); b >= 0 {
+		if b := slices.IndexFunc(batches, func(b *batch) bool { return b.accepts(&o, exchanges) }); b >= 0 {
 			batches[b].ops = append(batches[b].ops, o)
 		} else {
-			batches = append(batches, &batch{server: s, e: o.e, ops: append(make([]owned, 0, len(ops)-i), o), deliver: answer})
+			batches = append(batches, &batch{server: s, keyRange: o.keyRange, ops: append(make([]owned, 0, len(ops)-i), o), deliver: answer})
 		}
 	}
 	if len(refused) > 0 {
@@ -71,23 +71,23 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 // batch is a list of operations that the owner carries out together. All are reads, or all plain writes, or all
 // conditional operations. They have one consistency level, and the same members keep their keys.
 type batch struct {
-	server  *Server
-	e       *owner.Range      // of one of the operations; its group is that of all
-	ops     []owned           // those of one range side by side, once run has begun
-	deliver func([]kv.Answer) // hands answers to the caller of ServeAll
-	ready   []kv.Answer       // answers for the next call of deliver
+	server   *Server
+	keyRange *owner.Range      // of one of the operations; its group is that of all
+	ops      []owned           // those of one range side by side, once run has begun
+	deliver  func([]kv.Answer) // hands answers to the caller of ServeAll
+	ready    []kv.Answer       // answers for the next call of deliver
 }
 
 // owned is an operation with the range that its key is in.
 type owned struct {
 	*kv.Op
-	place  ring.ID // of the key
-	index  int     // in the list that ServeAll was given
-	server *Server
-	node   *owner.Node // the node that owns the range
-	e      *owner.Range
-	began  uint64 // see Env.Turn
-	open   bool   // of a write: it is counted as under way
+	place    ring.ID // of the key
+	index    int     // in the list that ServeAll was given
+	server   *Server
+	node     *owner.Node // the node that owns the range
+	keyRange *owner.Range
+	began    uint64 // see Env.Turn
+	inFlight bool   // of a write: it is counted as under way
 
 	heldBytes    int  // of its value, in Server.largeReads
 	holdsRequest bool // other messages of its request wait for it
@@ -99,14 +99,14 @@ type owned struct {
 }
 
 // settle notes that the operation is not under way any more.
-func (o *owned) settle() {
+func (o *owned) release() {
 	if o.latch != nil {
 		o.latch.leave()
 		o.latch = nil
 	}
-	if o.open {
+	if o.inFlight {
 		o.server.replica.Requests().Underway.End(o.place)
-		o.open = false
+		o.inFlight = false
 	}
 	if o.holdsRequest {
 		o.server.replica.Requests().Leave(o.Request)
@@ -133,13 +133,13 @@ func (b *batch) mayHold(o *owned, value []byte) bool {
 	}
 	o.heldBytes = len(value)
 	return b.server.largeReads.hold(o.heldBytes, func() *batch {
-		return &batch{server: b.server, e: o.e, ops: []owned{*o}, deliver: b.deliver}
+		return &batch{server: b.server, keyRange: o.keyRange, ops: []owned{*o}, deliver: b.deliver}
 	})
 }
 
-// suits reports whether the batch can take in one more operation. exchanges says that a message may carry records of
+// accepts reports whether the batch can take in one more operation. exchanges says that a message may carry records of
 // several ranges.
-func (b *batch) suits(o *owned, exchanges bool) bool {
+func (b *batch) accepts(o *owned, exchanges bool) bool {
 	first := &b.ops[0]
 	if first.Kind == kv.OpTxn || o.Kind == kv.OpTxn {
 		return false
@@ -148,7 +148,7 @@ func (b *batch) suits(o *owned, exchanges bool) bool {
 	if !sameKind || first.Level != o.Level {
 		return false
 	}
-	return b.e == o.e || (exchanges && kv.SameMembers(b.e.Group, o.e.Group, slices.Contains))
+	return b.keyRange == o.keyRange || (exchanges && kv.SameMembers(b.keyRange.Group, o.keyRange.Group, slices.Contains))
 }
 
 func (b *batch) run() {
@@ -157,12 +157,12 @@ func (b *batch) run() {
 		b.txn()
 		return
 	}
-	b.letIn((*Server).enterTag, (*Server).awaitTag)
-	b.letIn((*Server).enterRequest, (*Server).awaitRequest)
+	b.enterOrWait((*Server).enterTag, (*Server).awaitTag)
+	b.enterOrWait((*Server).enterRequest, (*Server).awaitRequest)
 	if len(b.ops) == 0 {
 		return
 	}
-	slices.SortStableFunc(b.ops, func(x, y owned) int { return x.e.Arc.Through.Compare(y.e.Arc.Through) })
+	slices.SortStableFunc(b.ops, func(x, y owned) int { return x.keyRange.Arc.Through.Compare(y.keyRange.Arc.Through) })
 	for i := range b.ops {
 		b.ops[i].began = b.server.Turn(b.ops[i].place)
 	}
@@ -173,9 +173,9 @@ func (b *batch) run() {
 	}
 }
 
-// letIn keeps the operations for which enter reports true. Each of the others calls await first, on a task of its own
+// enterOrWait keeps the operations for which enter reports true. Each of the others calls await first, on a task of its own
 // if it would hold up the batch.
-func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *owned) error) {
+func (b *batch) enterOrWait(enter func(*Server, *owned) bool, await func(*Server, *owned) error) {
 	alone := len(b.ops) == 1 && !b.ops[0].Reads() // its caller waits for it
 	kept := b.ops[:0]
 	for i := range b.ops {
@@ -191,7 +191,7 @@ func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *own
 				kept = append(kept, *o)
 			}
 		default:
-			late := &batch{server: b.server, e: o.e, ops: []owned{*o}, deliver: b.deliver}
+			late := &batch{server: b.server, keyRange: o.keyRange, ops: []owned{*o}, deliver: b.deliver}
 			b.server.Runtime.Go(func() {
 				if err := await(late.server, &late.ops[0]); err != nil {
 					late.refuse(err)
@@ -207,7 +207,7 @@ func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *own
 
 // answer keeps the outcome of an operation until flush delivers it.
 func (b *batch) answer(o *owned, r kv.Result, err error) {
-	o.settle()
+	o.release()
 	if o.stuckFirst && errors.Is(err, kv.ErrForgotten) {
 		err = errStuck
 	}
@@ -215,7 +215,7 @@ func (b *batch) answer(o *owned, r kv.Result, err error) {
 		r = kv.Result{}
 		err = fmt.Errorf("%s %q: %w", o.Kind, o.Name(), err)
 	} else {
-		r.Owner, r.Arc = o.node.Self, o.e.Arc
+		r.Owner, r.Arc = o.node.Self, o.keyRange.Arc
 	}
 	if b.ready == nil {
 		b.ready = make([]kv.Answer, 0, len(b.ops))

@@ -15,18 +15,18 @@ const fullFor = 500 * time.Millisecond
 // fit rejects the writes for which there is no space, before anything is changed. If the local store is full, it first
 // removes expired values. Deletes, touches and writes that shrink a value free space eventually, so they may use the
 // store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
-func (b *batch) fit() {
+func (b *batch) rejectIfFull() {
 	s := b.server
 	full := s.replica.Store.Writable()
-	var packed error
+	var reserveFull error
 	if full != nil {
 		s.replica.ExpireSome()
 		s.OnStoreFull()
 		full = s.replica.Store.Writable()
-		packed = s.replica.Store.Deletable()
+		reserveFull = s.replica.Store.Deletable()
 	}
 	if full == nil {
-		full = b.crowded()
+		full = b.checkReplicaSpace()
 	}
 	if full == nil {
 		return
@@ -35,7 +35,7 @@ func (b *batch) fit() {
 		err := full
 		mayUseReserve := o.Kind == kv.OpDelete || o.Kind == kv.OpTouch || (o.Shrinks && s.canShrink())
 		if mayUseReserve {
-			err = packed
+			err = reserveFull
 		}
 		if err != nil {
 			b.answer(&o, kv.Result{}, err)
@@ -64,7 +64,7 @@ type shrinkingWrite struct {
 func shrinking(writes []write, records []kv.Record) (list []shrinkingWrite) {
 	for i := range writes {
 		if writes[i].Shrinks {
-			list = append(list, shrinkingWrite{i, writes[i].e.Ballot, records[i : i+1]})
+			list = append(list, shrinkingWrite{i, writes[i].keyRange.Ballot, records[i : i+1]})
 		}
 	}
 	return list
@@ -92,16 +92,16 @@ func (s *Server) retryInReserve(to kv.Member, writes []shrinkingWrite, answers [
 	}
 }
 
-// crowded returns an ErrStoreFull if too few members of the group had room lately.
-func (b *batch) crowded() error {
+// checkReplicaSpace returns an ErrStoreFull if too few members of the group had room lately.
+func (b *batch) checkReplicaSpace() error {
 	s := b.server
 	if s.full.Count.Load() == 0 {
 		return nil
 	}
 	now := s.Steady()
-	withSpace := slices.DeleteFunc(slices.Clone(b.e.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
-	if need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(b.e.Group)); len(withSpace) < need {
-		return fmt.Errorf("%w: only %d of %d replicas have free space", kv.ErrStoreFull, len(withSpace), len(b.e.Group))
+	withSpace := slices.DeleteFunc(slices.Clone(b.keyRange.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
+	if need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(b.keyRange.Group)); len(withSpace) < need {
+		return fmt.Errorf("%w: only %d of %d replicas have free space", kv.ErrStoreFull, len(withSpace), len(b.keyRange.Group))
 	}
 	return nil
 }

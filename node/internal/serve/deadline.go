@@ -49,9 +49,9 @@ func (s *Server) overdueAt(now time.Time, deadline int64) bool {
 	return deadline != 0 && now.Add(-s.Config.MaxClockAhead).UnixMilli() > deadline && !mutant.DeadlineIgnored.On()
 }
 
-// heardOverdue has the clock checked if an owner has rejected a write as overdue while this server was still waiting
+// noteOverdue has the clock checked if an owner has rejected a write as overdue while this server was still waiting
 // for the response. A clock falls behind unnoticed if its virtual machine is frozen.
-func (s *Server) heardOverdue(err error) {
+func (s *Server) noteOverdue(err error) {
 	if errors.Is(err, kv.ErrOverdue) {
 		s.RecheckClock()
 	}

@@ -29,7 +29,7 @@ func disputable(op *kv.Op, err error) bool {
 }
 
 // dispute reports whether the operation should be retried although the node owner has reported a missing quorum.
-func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
+func (f *forwarder) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 	s := f.server
 	if !disputable(&f.op, err) || s.Config.PlainMaintenance || mutant.DisputeNever.On() {
 		return false
@@ -49,7 +49,7 @@ func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 
 // disputeElection reports whether this server reaches the quorum that an owner's last election lacked. As long as it
 // does, the client must not be told that the key has no quorum, because clients do not retry that error.
-func (f *routed) disputeElection(ctx context.Context, owner ring.Ref, closed *kv.ClosedError) bool {
+func (f *forwarder) disputeElection(ctx context.Context, owner ring.Ref, closed *kv.ClosedError) bool {
 	if len(closed.Keep) == 0 {
 		return f.disputeUnknownGroup()
 	}
@@ -67,7 +67,7 @@ func (f *routed) disputeElection(ctx context.Context, owner ring.Ref, closed *kv
 // disputeUnknownGroup reports whether an operation is worth retrying although a node has found no replica of its key. A
 // node that was isolated claims keys that it has never stored. There is no quorum that this server could verify, and
 // all replicas may really be lost, so these retries end after RingTimeout.
-func (f *routed) disputeUnknownGroup() bool {
+func (f *forwarder) disputeUnknownGroup() bool {
 	s := f.server
 	if f.disputeEnds.IsZero() {
 		f.disputeEnds = s.Steady().Add(s.Config.RingTimeout)
@@ -77,7 +77,7 @@ func (f *routed) disputeUnknownGroup() bool {
 
 // disputeOperation reports whether an operation that has failed for lack of replicas is worth retrying. The same error
 // can also mean that the owner is overloaded, so these retries end after RingTimeout.
-func (f *routed) disputeOperation(ctx context.Context, owner ring.Ref) bool {
+func (f *forwarder) disputeOperation(ctx context.Context, owner ring.Ref) bool {
 	s := f.server
 	if !f.disputeEnds.IsZero() {
 		return s.Steady().Before(f.disputeEnds)

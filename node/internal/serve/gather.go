@@ -73,7 +73,7 @@ type quorumRead struct {
 	corrupt     bool       // the local store cannot read its record
 	expiryClock uint64     // time by which newest has expired or not; the members follow it, so that no later read finds the value again; 0: it does not expire
 	given       kv.Version // the oldest that the request of a write was given, as far as the members know that have answered
-	remember    int        // members that would know if the request had come to them
+	witnesses   int        // members that would know if the request had come to them
 	inline      [3]answer
 }
 
@@ -88,24 +88,24 @@ func (q *quorumRead) begin(o *owned) {
 	q.owned = o
 	q.answers = q.inline[:0]
 	q.unsynced = kv.Version{}
-	own, err := o.server.replica.ReadBy(o.e.Ballot, o.place, o.Key)
+	own, err := o.server.replica.ReadBy(o.keyRange.Ballot, o.place, o.Key)
 	if err != nil {
 		q.corrupt = errors.Is(err, kv.ErrCorrupt)
-		q.fail(o.e.Group[0], err)
+		q.fail(o.keyRange.Group[0], err)
 		return
 	}
 	q.expiryClock = 0
 	if own.Expires != 0 {
 		q.expiryClock = o.server.replica.Clock.ExpiryTime()
 	}
-	q.add(o.e.Group[0], own)
+	q.add(o.keyRange.Group[0], own)
 	if !o.server.replica.Durable(o.place, own.Version) {
 		q.unsynced = own.Version
 	}
 	if o.Request != (kv.RequestID{}) {
 		q.given, _ = o.server.replica.Requests().Find(o.Request)
 		if !o.server.replica.Younger(o.place, o.Issued, o.Age) {
-			q.remember++
+			q.witnesses++
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 		}
 	}
 	if q.corrupt && !q.newest.Version.IsZero() {
-		_ = s.replica.Keep(q.e.Ballot, q.newest) // if that fails, the next repair does it
+		_ = s.replica.Keep(q.keyRange.Ballot, q.newest) // if that fails, the next repair does it
 	}
 	newest := q.newest
 	if q.expired() {
@@ -171,7 +171,7 @@ func (q *quorumRead) add(from kv.Member, r kv.Record) {
 
 func (q *quorumRead) fail(from kv.Member, err error) {
 	q.failures = append(q.failures, fmt.Errorf("%s: %w", from.Addr, err))
-	q.node.Refused(q.e, err)
+	q.node.Refused(q.keyRange, err)
 }
 
 // enough returns an error if too few members have answered. It is ErrElecting, and the operation is tried again, if a
@@ -190,15 +190,15 @@ func (q *quorumRead) enough(need int) error {
 // askFirst asks just as many members as the reads need, the nearest ones, and another whenever one of them fails or
 // hesitates. Then it calls then, on whatever task. If there are still too few answers, askRest asks the other members.
 func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
-	e, missing := reads[0].e, 0
+	keyRange, missing := reads[0].keyRange, 0
 	for _, q := range reads {
 		missing = max(missing, need-len(q.answers))
 	}
-	if missing == 0 || len(e.Group) == 1 {
+	if missing == 0 || len(keyRange.Group) == 1 {
 		then()
 		return
 	}
-	refs := s.SuspectsLast(s.ring.Nearest(e.Refs[1:]))
+	refs := s.SuspectsLast(s.ring.Nearest(keyRange.Refs[1:]))
 	a := s.poll(reads, refs, missing)
 	s.Hedge(len(refs), missing, s.Late(refs[:min(missing, len(refs))]), a.ask, a.add, then)
 }
@@ -207,14 +207,14 @@ func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 func (q *quorumRead) askRest(need int) {
 	s := q.server
 	var rest []int
-	for i, m := range q.e.Group[1:] {
+	for i, m := range q.keyRange.Group[1:] {
 		if !q.answered(m) {
 			rest = append(rest, 1+i)
 		}
 	}
 	refs := make([]ring.Ref, len(rest))
 	for i, at := range rest {
-		refs[i] = q.e.Refs[at]
+		refs[i] = q.keyRange.Refs[at]
 	}
 	a := s.poll([]*quorumRead{q}, refs, need-len(q.answers))
 	s.Runtime.Gather(len(refs), a.ask, nil, a.add)
@@ -243,43 +243,43 @@ func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 			Key: q.Key, Have: q.newest.Version, Clock: q.expiryClock,
 			Request: q.Request, Age: q.Age, Issued: q.Issued,
 		}
-		part := kv.PartBy(&parts, q.e.Ballot)
+		part := kv.PartBy(&parts, q.keyRange.Ballot)
 		part.Wants = wants[i-len(part.Wants) : i+1]
 	}
-	e := reads[0].e
+	keyRange := reads[0].keyRange
 	members := make([]kv.Member, len(refs))
 	for i, r := range refs {
-		members[i] = e.Group[slices.Index(e.Refs, r)]
+		members[i] = keyRange.Group[slices.Index(keyRange.Refs, r)]
 	}
 	return &poll{s, reads, members, parts, make([][]kv.PartAnswer, len(refs)), enough}
 }
 
 // ask asks the member with a number. A member that refuses only some of the parts has answered: the reads of these
 // parts go on by themselves.
-func (a *poll) ask(i int) error {
-	a.got[i] = a.server.replica.ExchangeWith(a.members[i], a.parts)
-	for _, part := range a.got[i] {
+func (p *poll) ask(i int) error {
+	p.got[i] = p.server.replica.ExchangeWith(p.members[i], p.parts)
+	for _, part := range p.got[i] {
 		if part.Err == nil {
 			return nil
 		}
 	}
-	return a.got[i][0].Err
+	return p.got[i][0].Err
 }
 
 // add counts the member's answer, or its error, for each of the reads.
-func (a *poll) add(i int, err error) (enough bool) {
+func (p *poll) add(i int, err error) (enough bool) {
 	part, first := 0, 0
-	for j, q := range a.reads {
-		if j == first+len(a.parts[part].Wants) {
+	for j, q := range p.reads {
+		if j == first+len(p.parts[part].Wants) {
 			part, first = part+1, j
 		}
-		switch got := &a.got[i][part]; {
+		switch got := &p.got[i][part]; {
 		case got.Err != nil:
-			q.fail(a.members[i], got.Err)
+			q.fail(p.members[i], got.Err)
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
-			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], errlike.New(kv.ErrCorrupt, "the replica expired the key too early, probably because a server's clock was ahead"))
+			if p.server.replica.Early(&f.Record) {
+				q.fail(p.members[i], errlike.New(kv.ErrCorrupt, "the replica expired the key too early, probably because a server's clock was ahead"))
 				continue
 			}
 			older := !f.Given.IsZero() && q.given.Newer(f.Given)
@@ -287,16 +287,16 @@ func (a *poll) add(i int, err error) (enough bool) {
 				q.given = f.Given
 			}
 			if !f.Young {
-				q.remember++
+				q.witnesses++
 			}
 			f.Record.Version = f.Version // also if the member left out the record, which the owner has
-			q.add(a.members[i], f.Record)
+			q.add(p.members[i], f.Record)
 		}
 	}
 	if err == nil {
-		a.missing--
+		p.missing--
 	}
-	return a.missing <= 0
+	return p.missing <= 0
 }
 
 // repair makes sure that as many members as holders says, this process among them, have the newest record, or a later
@@ -316,14 +316,14 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		return false, nil
 	}
 	var unasked []kv.Member
-	for _, m := range q.e.Group {
+	for _, m := range q.keyRange.Group {
 		if !q.answered(m) {
 			unasked = append(unasked, m)
 		}
 	}
 	s := q.server
 	records := []kv.Record{q.newest}
-	by := q.e.Ballot
+	by := q.keyRange.Ballot
 	if slices.ContainsFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address }) {
 		versions, err := s.replica.ApplyDecidedBy(by, records)
 		if err != nil {
@@ -338,7 +338,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		holders--
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
-	latch := s.replica.Requests().Latch(q.Key) // takeBack may be about to remove a record that only the local store has
+	latch := s.replica.Requests().Latch(q.Key) // rollBack may be about to remove a record that only the local store has
 	entered := latch.Enter()
 	if !entered {
 		return false, owner.ErrElecting
@@ -364,7 +364,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 			if err == nil {
 				holders--
 			} else {
-				q.node.Refused(q.e, err)
+				q.node.Refused(q.keyRange, err)
 				failures = append(failures, fmt.Errorf("%s: %w", to[i].Addr, err))
 			}
 			return holders <= 0

@@ -15,10 +15,10 @@ import (
 
 // apply writes the keys once a majority has the journal. If the store is too full for any of them, apply aborts the
 // transaction by deleting the journal under the given authority.
-func (c *txn) apply(abort *authority) error {
-	err := c.write()
+func (tx *txn) apply(abort *authority) error {
+	err := tx.writeKeys()
 	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
-		if _, failed := c.doAs(abort, kv.Op{Kind: kv.OpDelete, Key: c.journal}); failed == nil {
+		if _, failed := tx.doAs(abort, kv.Op{Kind: kv.OpDelete, Key: tx.journal}); failed == nil {
 			return err
 		}
 	}
@@ -30,38 +30,38 @@ func (c *txn) apply(abort *authority) error {
 
 // note writes the journal: the request that the change is of, and what the keys become. The journal commits the
 // transaction, so only its write has a deadline.
-func (c *txn) note(deadline int64) error {
+func (tx *txn) writeJournal(deadline int64) error {
 	if mutant.Unjournaled.On() {
 		return nil
 	}
-	op := c.journalOp()
+	op := tx.journalOp()
 	op.Deadline = deadline
-	_, err := c.do(op)
+	_, err := tx.do(op)
 	return err
 }
 
-func (c *txn) journalOp() kv.Op {
-	size := len(c.request)
-	for i := range c.parts {
-		size += len(c.parts[i].Key) + len(c.parts[i].Value) + 40
+func (tx *txn) journalOp() kv.Op {
+	size := len(tx.request)
+	for i := range tx.parts {
+		size += len(tx.parts[i].Key) + len(tx.parts[i].Value) + 40
 	}
-	value := append(make([]byte, 0, size), c.request[:]...)
-	return kv.Op{Kind: kv.OpPut, Key: c.journal, Value: kv.AppendParts(value, c.parts)}
+	value := append(make([]byte, 0, size), tx.request[:]...)
+	return kv.Op{Kind: kv.OpPut, Key: tx.journal, Value: kv.AppendParts(value, tx.parts)}
 }
 
 // write applies the changes to the keys. Each write has its own request ID, so that a retry recognizes it. A full store
 // accepts deletes but may reject puts, so the deletes come last if a replica is known to be full.
-func (c *txn) write() error {
-	s := c.server
+func (tx *txn) writeKeys() error {
+	s := tx.server
 	ordered := s.replica.Store.Writable() != nil || s.full.Count.Load() > 0
 	var rounds [2][]kv.Op
-	for i, part := range c.parts {
+	for i, part := range tx.parts {
 		if part.Reads() {
 			continue
 		}
 		part.If = kv.Always
 		part.Version = kv.Version{}
-		part.Request = partOf(c.request, i)
+		part.Request = partOf(tx.request, i)
 		if ordered && part.Kind == kv.OpDelete {
 			rounds[1] = append(rounds[1], part)
 		} else {
@@ -70,7 +70,7 @@ func (c *txn) write() error {
 	}
 	partial := false // some keys have changed
 	for _, writes := range rounds {
-		answers, err := c.do(writes...)
+		answers, err := tx.do(writes...)
 		partial = partial || slices.ContainsFunc(answers, func(a kv.Answer) bool { return a.Err == nil })
 		if partial && errors.Is(err, kv.ErrStoreFull) { // the journal must stay, so that the rest is applied later
 			return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
@@ -89,29 +89,29 @@ func partOf(r kv.RequestID, i int) kv.RequestID {
 }
 
 // finish completes the transaction in the local store's journal, if there is one.
-func (c *txn) finish() error {
-	found, err := c.stored(c.journal)
-	if err != nil || !found.Exists() || mutant.JournalMissed.On() {
+func (tx *txn) recoverJournal() error {
+	record, err := tx.stored(tx.journal)
+	if err != nil || !record.Exists() || mutant.JournalMissed.On() {
 		return err
 	}
-	left := *c
-	left.shrinks = true // the journal blocks its tag, deletes included, until it is finished
-	left.parts, err = (&kv.Op{Value: found.Value[min(len(left.request), len(found.Value)):]}).Parts()
+	unfinished := *tx
+	unfinished.shrinks = true // the journal blocks its tag, deletes included, until it is finished
+	unfinished.parts, err = (&kv.Op{Value: record.Value[min(len(unfinished.request), len(record.Value)):]}).Parts()
 	if err != nil {
 		return fmt.Errorf("%w: transaction journal: %w", kv.ErrCorrupt, err)
 	}
-	copy(left.request[:], found.Value)
-	counts := true
-	for i := range left.parts {
-		same, err := left.asFound(i)
+	copy(unfinished.request[:], record.Value)
+	valid := true
+	for i := range unfinished.parts {
+		same, err := unfinished.matchesJournal(i)
 		if err != nil {
 			return err
 		}
-		counts = counts && same
+		valid = valid && same
 	}
-	by := authority{ballot: c.ballot}
-	if !counts { // nobody can tell any more whether its programs were applied
-		table, err := decodeReceipts(found.Receipts)
+	by := authority{ballot: tx.ballot}
+	if !valid { // nobody can tell any more whether its programs were applied
+		table, err := decodeReceipts(record.Receipts)
 		if err != nil {
 			return err
 		}
@@ -119,37 +119,37 @@ func (c *txn) finish() error {
 		by.receipts = table.encode()
 		by.setsReceipts = true
 	} else {
-		if err := left.note(0); err != nil { // maybe not most members have it
+		if err := unfinished.writeJournal(0); err != nil { // maybe not most members have it
 			return err
 		}
-		if err := left.write(); err != nil {
+		if err := unfinished.writeKeys(); err != nil {
 			return err
 		}
 	}
-	_, err = c.doAs(&by, kv.Op{Kind: kv.OpDelete, Key: c.journal})
+	_, err = tx.doAs(&by, kv.Op{Kind: kv.OpDelete, Key: tx.journal})
 	return err
 }
 
-// asFound reports whether a key is as the change has found it, or has left it. If neither, the journal has come to
+// matchesJournal reports whether a key is as the change has record it, or has left it. If neither, the journal has come to
 // light late, or its changes were made long ago.
-func (c *txn) asFound(i int) (bool, error) {
-	part := &c.parts[i]
-	r, err := c.stored(part.Key)
-	made := !part.Reads() && r.Request == partOf(c.request, i)
+func (tx *txn) matchesJournal(i int) (bool, error) {
+	part := &tx.parts[i]
+	r, err := tx.stored(part.Key)
+	made := !part.Reads() && r.Request == partOf(tx.request, i)
 	return made || r.Version == part.Version || r.Version.IsZero(), err // zero: what was there has expired or was deleted, and is forgotten
 }
 
 // stored returns the record of a key in the local store. If it cannot be read there, it is fetched from other members
 // first.
-func (c *txn) stored(key []byte) (kv.Record, error) {
-	place, err := c.server.PlaceOf(key)
+func (tx *txn) stored(key []byte) (kv.Record, error) {
+	place, err := tx.server.PlaceOf(key)
 	if err != nil {
 		return kv.Record{}, err
 	}
-	r, _, err := c.server.replica.Stored(place, key)
+	r, _, err := tx.server.replica.Stored(place, key)
 	if errors.Is(err, kv.ErrCorrupt) {
-		if _, err = c.do(kv.Op{Kind: kv.OpGet, Key: key}); err == nil {
-			r, _, err = c.server.replica.Stored(place, key)
+		if _, err = tx.do(kv.Op{Kind: kv.OpGet, Key: key}); err == nil {
+			r, _, err = tx.server.replica.Stored(place, key)
 		}
 	}
 	return r, err
@@ -157,11 +157,11 @@ func (c *txn) stored(key []byte) (kv.Record, error) {
 
 // forget deletes the journal when all is done. Nothing else may happen to the tag before most members have forgotten
 // it.
-func (c *txn) forget() {
-	s, pause := c.server, time.Millisecond
+func (tx *txn) deleteJournal() {
+	s, pause := tx.server, time.Millisecond
 	// Bound: the range. With another ballot, whoever comes next finds the journal, and that all is done.
 	for {
-		_, err := c.do(kv.Op{Kind: kv.OpDelete, Key: c.journal})
+		_, err := tx.do(kv.Op{Kind: kv.OpDelete, Key: tx.journal})
 		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) {
 			return
 		}

@@ -33,9 +33,9 @@ type nearRead struct {
 // maxNearGroup is the number of bits in nearRead.asked.
 const maxNearGroup = 64
 
-// nearable reports whether an operation is a read that needs more than one replica.
-func (s *Server) nearable(op *kv.Op) bool {
-	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1 && !s.cached(op.Key)
+// suitsNearRead reports whether an operation is a read that needs more than one replica.
+func (s *Server) suitsNearRead(op *kv.Op) bool {
+	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1 && !s.evictable(op.Key)
 }
 
 func (s *Server) readQuorum(op *kv.Op, replicas int) int {
@@ -44,7 +44,7 @@ func (s *Server) readQuorum(op *kv.Op, replicas int) int {
 
 // readNear tries a near read of one key, and waits for it. ok is false if the owner has to be asked.
 func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Result, ok bool) {
-	if !s.nearable(&op) {
+	if !s.suitsNearRead(&op) {
 		if group := s.presumed(id); len(group) > 1 {
 			return s.readOne(ctx, &op, group)
 		}
@@ -110,9 +110,9 @@ func (b *nearBatch) begin(r *nearRead) bool {
 		return false
 	}
 	r.began = s.Turn(r.place)
-	d, ok := s.replica.Vote(r.place, op.Key, &r.record)
+	promise, ok := s.replica.Vote(r.place, op.Key, &r.record)
 	switch {
-	case d == nil:
+	case promise == nil:
 		r.group = s.presumedGroup(r.place)
 	case !ok:
 		return false
@@ -121,7 +121,7 @@ func (b *nearBatch) begin(r *nearRead) bool {
 		if !held {
 			return false
 		}
-		r.group, r.ballot = d.Group, d.Filled
+		r.group, r.ballot = promise.Group, promise.Filled
 		r.votes, r.hasRecord = 1, true
 	}
 	// The local store must not vote twice. The replica set may still list this server under an earlier address.
@@ -179,7 +179,7 @@ func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
 	s.Pace.Served.Add(uint64(len(agreed)))
 	now := s.Runtime.Now()
 	for _, r := range agreed {
-		if !s.showable(&r.record) {
+		if !s.mayReturn(&r.record) {
 			disputed = append(disputed, r.index)
 			continue
 		}
@@ -194,9 +194,9 @@ func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
 	}
 }
 
-// showable reports whether a near read may return a record. It may not if the record has expired by the local clock, or
+// mayReturn reports whether a near read may return a record. It may not if the record has expired by the local clock, or
 // has lost its value before that time: only the owner can say whether such a key has a value.
-func (s *Server) showable(r *kv.Record) bool {
+func (s *Server) mayReturn(r *kv.Record) bool {
 	if r.Expires == 0 {
 		return true
 	}

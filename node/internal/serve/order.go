@@ -55,9 +55,9 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 		}
 		err = w.decide(latest)
 		switch {
-		case before != nil && (err != nil || w.known):
+		case before != nil && (err != nil || w.duplicate):
 			again = append(again, w) // when it is certain that the local store has the record of the write before
-		case err != nil || w.known:
+		case err != nil || w.duplicate:
 			outdated := b.answerUnchanged(w, latest.Version, err)
 			if outdated {
 				again = append(again, w)
@@ -78,7 +78,7 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 	for i, w := range storing {
 		switch {
 		case errs[i] != nil:
-			w.node.Refused(w.e, errs[i])
+			w.node.Refused(w.keyRange, errs[i])
 			if kv.Refusal(errs[i]) {
 				b.server.replica.Requests().Forget(w.Request, w.record.Version)
 			} else {
@@ -105,7 +105,7 @@ func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool,
 	records := make([]kv.Record, 0, len(writes))
 	was := make([]kv.Version, 0, len(writes))
 	for i, w := range writes {
-		errs[i] = s.replica.Accepts(w.e.Ballot, w.place)
+		errs[i] = s.replica.Accepts(w.keyRange.Ballot, w.place)
 		if errs[i] == nil {
 			records = append(records, w.record)
 			was = append(was, stored[i])
@@ -152,13 +152,13 @@ func (w *write) decide(latest kv.Record) error {
 		latest.History = ""
 	}
 	known, err := w.tookEffect(latest)
-	w.known = known
+	w.duplicate = known
 	if known || err != nil {
 		w.record = latest
 		return err
 	}
 	s.replica.Requests().Outcomes.Add(&latest)
-	w.was = latest
+	w.previous = latest
 	latest = s.replica.Lapsed(latest)
 	w.record = kv.Record{
 		Place: w.place, Key: w.Key, Request: w.Request,
@@ -199,8 +199,8 @@ func (w *write) decide(latest kv.Record) error {
 		w.record.Expires = latest.Expires
 	}
 	// A record with blocks or pages always has a History, so every write that replaces one is decided here.
-	if w.was.Frees(&w.record) {
-		w.replaced = w.was.Value
+	if w.previous.Frees(&w.record) {
+		w.replaced = w.previous.Value
 	}
 	switch {
 	case !w.Conditional() && latest.History == "":
@@ -219,7 +219,7 @@ func (w *write) decide(latest kv.Record) error {
 	if w.record.History == "" {
 		s.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	} else {
-		s.Gave(began, &w.record, kv.NoteBuilt, w.was.Version)
+		s.Gave(began, &w.record, kv.NoteBuilt, w.previous.Version)
 	}
 	return nil
 }
@@ -235,21 +235,21 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 	}
 	w.unfence()
 	if len(b.ops) > 1 { // the other writes do not wait for the read
-		alone := batch{server: b.server, e: w.e, ops: []owned{*w.owned}, deliver: b.deliver}
+		alone := batch{server: b.server, keyRange: w.keyRange, ops: []owned{*w.owned}, deliver: b.deliver}
 		b.server.Runtime.Go(alone.run)
 		w.stage = answered
 		return false
 	}
-	newest, readErr := w.confirm()
+	newest, readErr := w.gatherVersion()
 	switch {
-	case readErr != nil && w.known:
+	case readErr != nil && w.duplicate:
 		b.end(w, fmt.Errorf("%w: %w", kv.ErrUnknown, readErr))
 	case readErr != nil:
 		b.end(w, readErr)
 	case newest != read:
 		return true
 	case err != nil:
-		recorded := w.refuse()
+		recorded := w.recordRefusal()
 		if !recorded {
 			err = fmt.Errorf("%w: an earlier attempt of this request may still take effect", kv.ErrUnknown)
 		}

@@ -81,12 +81,12 @@ func (s *Server) enqueue(jobs []job) {
 
 // serveProgram is serve for a program.
 func (s *Server) serveProgram(ctx context.Context, o owned) (kv.Result, error) {
-	t := newBatchAnswers(1)
+	collected := newBatchAnswers(1)
 	ended := s.Runtime.Await(ctx, func(wake func()) {
-		t.wake = wake
-		s.enqueue([]job{{owned: o, from: &caller{ctx, t.putAll}}})
+		collected.wake = wake
+		s.enqueue([]job{{owned: o, from: &caller{ctx, collected.putAll}}})
 	})
-	a := t.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })[0]
+	a := collected.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })[0]
 	return a.Result, a.Err
 }
 
@@ -107,7 +107,7 @@ func (r *replies) add(j *job, a kv.Answer) {
 
 // succeed answers a program with its reply. fresh is false if the reply comes from a receipt.
 func (r *replies) succeed(j *job, reply []byte, acks int, fresh bool) {
-	r.add(j, kv.Answer{Result: kv.Result{Value: reply, Acks: acks, Fresh: fresh, Owner: j.node.Self, Arc: j.e.Arc}})
+	r.add(j, kv.Answer{Result: kv.Result{Value: reply, Acks: acks, Fresh: fresh, Owner: j.node.Self, Arc: j.keyRange.Arc}})
 }
 
 // fail answers a program with an error. Senders take ErrInvalid and ErrCondition as proof that no attempt of a request

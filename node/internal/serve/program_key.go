@@ -58,7 +58,7 @@ func (s *Server) runKeyTurn(q *queue) *turn {
 	if q.last != nil {
 		q.last.end()
 		q.last = nil
-		q.latch.open()
+		q.latch.unlock()
 	}
 	// Bound: each iteration answers programs, or counts toward maxConflicts.
 	for {
@@ -66,7 +66,7 @@ func (s *Server) runKeyTurn(q *queue) *turn {
 		if released {
 			return nil
 		}
-		locked := s.shutFor(q, &q.latch)
+		locked := s.lockFor(q, &q.latch)
 		if !locked {
 			continue
 		}
@@ -76,13 +76,13 @@ func (s *Server) runKeyTurn(q *queue) *turn {
 			return t
 		}
 		t.end()
-		q.latch.open()
+		q.latch.unlock()
 	}
 }
 
-// shutFor shuts a latch for the next turn of a queue. If that takes too long, it fails the programs of that turn.
-func (s *Server) shutFor(q *queue, latch *tagLatch) bool {
-	err := s.shutTag(latch)
+// lockFor exclusive a latch for the next turn of a queue. If that takes too long, it fails the programs of that turn.
+func (s *Server) lockFor(q *queue, latch *tagLatch) bool {
+	err := s.lockTag(latch)
 	if err != nil {
 		var out replies
 		for _, j := range q.take() {

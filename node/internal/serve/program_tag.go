@@ -20,7 +20,7 @@ func (s *Server) drainTag(q *queue) {
 		if released {
 			return
 		}
-		locked := s.shutFor(q, latch)
+		locked := s.lockFor(q, latch)
 		if !locked {
 			continue
 		}
@@ -30,12 +30,12 @@ func (s *Server) drainTag(q *queue) {
 			applied = s.runTagTurn(q, applied)
 		}
 		if applied == nil {
-			latch.open()
+			latch.unlock()
 			continue
 		}
 		s.Runtime.Go(func() { // without a quorum this takes long, and waiting programs must time out meanwhile
-			applied.forget()
-			latch.open()
+			applied.deleteJournal()
+			latch.unlock()
 		})
 	}
 }
@@ -47,7 +47,7 @@ func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
 	t := s.newTurn(q)
 	defer t.end()
 	ready := t.run(applied)
-	if applied != nil && t.e != nil && t.e.Ballot != applied.ballot { // readJournal has treated it as another owner's
+	if applied != nil && t.keyRange != nil && t.keyRange.Ballot != applied.ballot { // readJournal has treated it as another owner's
 		applied = nil
 	}
 	if !ready {
@@ -60,7 +60,7 @@ func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
 		applied, err = t.commitKey(applied)
 	}
 	var out replies
-	t.reply(&out, s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.e.Group)), err)
+	t.reply(&out, s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.keyRange.Group)), err)
 	out.flush()
 	return applied
 }
@@ -79,22 +79,22 @@ func (t *turn) commitKey(applied *txn) (*txn, error) {
 // commitJournal commits a turn that has used several keys.
 func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	s := t.server
-	c := &txn{server: s, journal: t.queue.name, ballot: t.by.ballot, request: s.newRequest(), shrinks: t.shrinks()}
+	tx := &txn{server: s, journal: t.queue.name, ballot: t.by.ballot, request: s.newRequest(), shrinks: t.shrinks()}
 	parts := make([]kv.Op, len(t.cells))
 	found := make([]kv.Answer, len(t.cells))
 	for i, cell := range t.cells {
 		parts[i] = cell.conditional()
 		found[i].Result = cell.Result
 	}
-	if err := c.resolve(parts, found); err != nil {
+	if err := tx.resolve(parts, found); err != nil {
 		return applied, err
 	}
-	note := c.journalOp()
-	t.journal.pin(&note)
-	note.Deadline = t.deadline()
+	put := tx.journalOp()
+	t.journal.pin(&put)
+	put.Deadline = t.deadline()
 	t.by.brief = true
 	if !mutant.Unjournaled.On() {
-		_, err := c.doAs(&t.by, note)
+		_, err := tx.doAs(&t.by, put)
 		if errors.Is(err, kv.ErrUnknown) {
 			return nil, err
 		}
@@ -102,11 +102,11 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 			return applied, err
 		}
 	}
-	revoked := authority{ballot: c.ballot, receipts: t.journal.receipts, setsReceipts: !mutant.AbortKeepsReceipts.On()}
-	if err := c.apply(&revoked); err != nil {
+	revoked := authority{ballot: tx.ballot, receipts: t.journal.receipts, setsReceipts: !mutant.AbortKeepsReceipts.On()}
+	if err := tx.apply(&revoked); err != nil {
 		return nil, err
 	}
-	return c, nil
+	return tx, nil
 }
 
 // readJournal reads the journal's record for its receipts. They are valid only once the journal's keys have been
@@ -116,11 +116,11 @@ func (t *turn) readJournal(applied *txn) (err error) {
 	if err != nil || !t.journal.Found {
 		return err
 	}
-	if applied != nil && applied.ballot == t.e.Ballot {
+	if applied != nil && applied.ballot == t.keyRange.Ballot {
 		return nil
 	}
-	left := txn{server: t.server, journal: t.queue.name, ballot: t.e.Ballot}
-	if err := left.finish(); err != nil {
+	left := txn{server: t.server, journal: t.queue.name, ballot: t.keyRange.Ballot}
+	if err := left.recoverJournal(); err != nil {
 		return err
 	}
 	t.journal, err = t.read(t.queue.name)

@@ -8,7 +8,7 @@ import (
 // read answers gets as the owner of their keys: from the local store if the members confirm that it still is the owner
 // (see confirm), else with what the members have (see gather).
 func (b *batch) read() {
-	need := b.server.Need(b.ops[0].Level, b.server.Config.ReadQuorum, len(b.e.Group))
+	need := b.server.Need(b.ops[0].Level, b.server.Config.ReadQuorum, len(b.keyRange.Group))
 	if mutant.ReadAlone.On() {
 		need = 1
 	}
@@ -16,10 +16,10 @@ func (b *batch) read() {
 		b.gather(need)
 		return
 	}
-	reads := make([]seen, 0, len(b.ops))
+	reads := make([]localRead, 0, len(b.ops))
 	var rest []owned
 	for i := range b.ops {
-		read, ok := b.ops[i].look()
+		read, ok := b.ops[i].readLocal()
 		if !ok {
 			rest = append(rest, b.ops[i])
 			continue
@@ -34,16 +34,16 @@ func (b *batch) read() {
 		b.gather(need)
 		return
 	}
-	b.apart(rest)
+	b.gatherAsync(rest)
 	b.confirm(reads, need)
 }
 
 // apart has some reads of the batch gathered, on a task of their own.
-func (b *batch) apart(reads []owned) {
+func (b *batch) gatherAsync(reads []owned) {
 	if len(reads) > 0 {
-		other := batch{server: b.server, e: reads[0].e, ops: reads, deliver: b.deliver}
+		other := batch{server: b.server, keyRange: reads[0].keyRange, ops: reads, deliver: b.deliver}
 		b.server.Runtime.Go(func() {
-			other.gather(b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(other.e.Group)))
+			other.gather(b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(other.keyRange.Group)))
 		})
 	}
 }

@@ -24,14 +24,14 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 		found[i], err = s.replica.FetchFrom(kv.Member{Addr: refs[i].Addr}, kv.Ballot{}, wants)
 		return err
 	}
-	hear := func(i int, err error) (enough bool) {
-		if err == nil && !found[i][0].Version.IsZero() && s.showable(&found[i][0].Record) {
+	collect := func(i int, err error) (enough bool) {
+		if err == nil && !found[i][0].Version.IsZero() && s.mayReturn(&found[i][0].Record) {
 			record = &found[i][0].Record
 		}
 		return record != nil
 	}
 	patience := s.Late(refs[:min(1, len(refs))])
-	err := s.Await(ctx, func(wake func()) { s.Hedge(len(refs), 1, patience, ask, hear, wake) })
+	err := s.Await(ctx, func(wake func()) { s.Hedge(len(refs), 1, patience, ask, collect, wake) })
 	if err != nil || record == nil {
 		return kv.Result{}, false
 	}

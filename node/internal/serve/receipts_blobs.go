@@ -82,8 +82,8 @@ func (s *Server) deleteBlobs(name []byte, blobs []blob) {
 	}
 	s.Runtime.Go(func() {
 		place, err := s.PlaceOf(deletes[0].Key)
-		if e := s.owner.Owning(place, &deletes[0]); err == nil && e != nil {
-			s.serveOwn(deletes, under(e.Ballot)) // which does not make a busy tag open its latch
+		if keyRange := s.owner.Owning(place, &deletes[0]); err == nil && keyRange != nil {
+			s.serveOwn(deletes, under(keyRange.Ballot)) // which does not make a busy tag open its latch
 			return
 		}
 		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout+s.Config.RingTimeout)

@@ -12,11 +12,11 @@ import (
 )
 
 // round is what the members of the group have done with a record.
-type round struct {
-	acks     int     // members that have it
-	kept     bool    // the local store has it
-	refused  int     // members that refused it, and so have not stored it
-	failures []error // one of each member that did not take it
+type tally struct {
+	acks        int     // members that have it
+	ownerStored bool    // the local store has it
+	refused     int     // members that refused it, and so have not stored it
+	failures    []error // one of each member that did not take it
 }
 
 // reply is a member's answer about one record.
@@ -31,8 +31,8 @@ type reply struct {
 // later.
 func (b *batch) replicate(writes []write, need int) {
 	s := b.server
-	self := b.e.Group[0]
-	others := b.e.Group[1:]
+	self := b.keyRange.Group[0]
+	others := b.keyRange.Group[1:]
 	if s.Suspects.Count.Load() > 0 {
 		alive := slices.DeleteFunc(slices.Clone(others), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
 		if 1+len(alive) >= need {
@@ -43,7 +43,7 @@ func (b *batch) replicate(writes []write, need int) {
 	records := make([]kv.Record, len(writes)) // a copy: writes change while calls to slow members still read the records
 	for i := range writes {
 		records[i] = writes[i].record
-		part := kv.PartBy(&parts, writes[i].e.Ballot)
+		part := kv.PartBy(&parts, writes[i].keyRange.Ballot)
 		part.Records = records[i-len(part.Records) : i+1]
 	}
 	answers := make([]reply, (1+len(others))*len(records)) // those of this process first
@@ -72,7 +72,7 @@ func (b *batch) replicate(writes []write, need int) {
 		}
 		s.applyAll(self, parts, from(0))
 		s.retryInReserve(self, shrinks, from(0))
-		b.giveUpLost(writes, from(0))
+		b.resignUnstored(writes, from(0))
 		releaseLatches(writes)
 		return add(self, from(0))
 	}, func(i int, _ error) (enough bool) {
@@ -80,10 +80,10 @@ func (b *batch) replicate(writes []write, need int) {
 	})
 }
 
-// giveUpLost gives up the keys whose plain writes the local store has failed to take, by a promise to a newer ballot,
+// resignUnstored gives up the keys whose plain writes the local store has failed to take, by a promise to a newer ballot,
 // so that this process has to be elected for them again. Other members may have such a record, and show it to readers;
 // the election brings it here before the next operation on the key is decided.
-func (b *batch) giveUpLost(writes []write, own []reply) {
+func (b *batch) resignUnstored(writes []write, own []reply) {
 	var lost []ring.Arc
 	for i := range writes {
 		w, err := &writes[i], own[i].err
@@ -108,7 +108,7 @@ func mixed(records []kv.Record) bool {
 func (s *Server) applyAll(to kv.Member, parts []kv.Part, answers []reply) {
 	for i, a := range s.replica.ExchangeWith(to, parts) {
 		n := len(parts[i].Records)
-		s.taken(to, parts[i], a.Versions, a.Err, answers[:n])
+		s.recordAnswers(to, parts[i], a.Versions, a.Err, answers[:n])
 		answers = answers[n:]
 	}
 }
@@ -116,7 +116,7 @@ func (s *Server) applyAll(to kv.Member, parts []kv.Part, answers []reply) {
 // taken fills in the member's answer about each record of a part. If the member refuses the part because of a clock, a
 // ballot or want of room, a single record may be the reason. So that the others do not fail with it, taken sends the
 // part again in halves.
-func (s *Server) taken(to kv.Member, part kv.Part, versions []kv.Version, err error, answers []reply) {
+func (s *Server) recordAnswers(to kv.Member, part kv.Part, versions []kv.Version, err error, answers []reply) {
 	records := part.Records
 	if errors.Is(err, kv.ErrStoreFull) && to.Addr != s.Address {
 		s.full.Add(to.Addr, s.Steady(), s.Steady().Add(fullFor))
@@ -153,7 +153,7 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 	switch {
 	case r.err == nil && !w.record.Version.Newer(r.version):
 		w.acks++
-		w.kept = w.kept || m.Addr == b.server.Address || mutant.AckOwnLate.On()
+		w.ownerStored = w.ownerStored || m.Addr == b.server.Address || mutant.AckOwnLate.On()
 	case r.err == nil:
 		r.err = errlike.New(kv.ErrInvalid, "the replica was sent version %v, but then reported version %v", w.record.Version, r.version)
 		fallthrough
@@ -162,18 +162,18 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 			w.refused++
 		}
 		w.failures = append(w.failures, fmt.Errorf("%s: %w", m.Addr, r.err))
-		w.node.Refused(w.e, r.err)
+		w.node.Refused(w.keyRange, r.err)
 	}
-	if w.acks >= need && w.kept {
-		w.farewell()
+	if w.acks >= need && w.ownerStored {
+		w.reportGone()
 		w.stage = answered
-		if w.acks <= len(w.e.Group)/2 {
+		if w.acks <= len(w.keyRange.Group)/2 {
 			w.node.Doubt(false)
 		}
 		a := &w.answer
 		b.answer(w.owned, kv.Result{
 			Found: a.Existed, Number: a.Number, Version: a.Version, Expires: w.Expiry(a.Version),
-			Acks: w.acks, Replaced: w.replaced, Fresh: !w.known,
+			Acks: w.acks, Replaced: w.replaced, Fresh: !w.duplicate,
 		}, nil)
 	}
 }

@@ -128,7 +128,7 @@ func (t *turn) replyAgain(out *replies, j *job, r receipt) {
 		out.fail(j, err)
 		return
 	}
-	out.succeed(j, reply, t.server.Need(kv.LevelQuorum, t.server.Config.WriteQuorum, len(t.e.Group)), false)
+	out.succeed(j, reply, t.server.Need(kv.LevelQuorum, t.server.Config.WriteQuorum, len(t.keyRange.Group)), false)
 }
 
 // needsReceipt reports whether the program with that index gets a receipt. A retry gets one even if it has changed

@@ -16,10 +16,10 @@ import (
 // writes. It returns the writes that can go on.
 func (b *batch) recall(writes []write) []write {
 	s := b.server
-	need := b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.e.Group))
+	need := b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.keyRange.Group))
 	var asking []*quorumRead
 	for i := range writes {
-		if w := &writes[i]; w.repeated() {
+		if w := &writes[i]; w.needsRecall() {
 			w.past = new(quorumRead)
 			w.past.begin(w.owned)
 			asking = append(asking, w.past)
@@ -36,7 +36,7 @@ func (b *batch) recall(writes []write) []write {
 		b.refuse(kv.ErrNotReady)
 		return nil
 	}
-	return b.each(writes, func(w *write) error { return w.remembered(need) })
+	return b.each(writes, func(w *write) error { return w.finishRecall(need) })
 }
 
 // askWitnesses asks the remaining replicas about first attempts that a quorum of newcomers cannot vouch for. Such a
@@ -46,15 +46,15 @@ func (b *batch) recall(writes []write) []write {
 func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 	recent := hlc.SpanOf(replica.RequestMemory + 2*s.Config.MaxClockAhead)
 	reads = slices.DeleteFunc(slices.Clone(reads), func(q *quorumRead) bool {
-		return q.Retry || q.remember >= need || len(q.answers) < need || !q.given.IsZero() ||
+		return q.Retry || q.witnesses >= need || len(q.answers) < need || !q.given.IsZero() ||
 			q.newest.Version.Time+recent < s.replica.Clock.Wall() // the retry would have left a newer record
 	})
 	if len(reads) == 0 || mutant.WitnessesUnasked.On() {
 		return nil
 	}
 	var asked, rest []ring.Ref
-	for i, m := range reads[0].e.Group[1:] {
-		switch ref := reads[0].e.Refs[1+i]; {
+	for i, m := range reads[0].keyRange.Group[1:] {
+		switch ref := reads[0].keyRange.Refs[1+i]; {
 		case slices.ContainsFunc(reads, func(q *quorumRead) bool { return q.answered(m) }):
 			asked = append(asked, ref)
 		case !s.Suspected(ref):
@@ -68,8 +68,8 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 
 // repeated reports whether another owner may have assigned a version to the request of a write, so that the other
 // replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
-func (w *write) repeated() bool {
-	knowsAllRequests := w.e.Since == 0 && (!w.Retry || w.server.replica.Continuous())
+func (w *write) needsRecall() bool {
+	knowsAllRequests := w.keyRange.Since == 0 && (!w.Retry || w.server.replica.Continuous())
 	if knowsAllRequests || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
 	}
@@ -77,27 +77,27 @@ func (w *write) repeated() bool {
 		return w.overtaken()
 	}
 	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
-		return !w.e.Gave(v)
+		return !w.keyRange.Gave(v)
 	}
-	return w.Retry || w.server.replica.Clock.Wall() < w.e.Since+hlc.SpanOf(replica.RequestMemory)
+	return w.Retry || w.server.replica.Clock.Wall() < w.keyRange.Since+hlc.SpanOf(replica.RequestMemory)
 }
 
 // remembered asks the members that have not answered recall, if need be. It returns an error if too few have said
 // whether the request was given a version.
-func (w *write) remembered(need int) error {
+func (w *write) finishRecall(need int) error {
 	q := w.past
 	if q == nil {
 		return nil
 	}
-	someUnasked := len(q.answers)+len(q.failures) < len(w.e.Group)
-	tooFew := len(q.answers) < need || (w.Retry && q.remember < need)
+	someUnasked := len(q.answers)+len(q.failures) < len(w.keyRange.Group)
+	tooFew := len(q.answers) < need || (w.Retry && q.witnesses < need)
 	if someUnasked && tooFew {
 		q.askRest(need)
 	}
-	if need == 1 && len(w.e.Group) > 1 {
+	if need == 1 && len(w.keyRange.Group) > 1 {
 		return nil
 	}
-	w.doubtful = w.Retry && q.remember < need
+	w.unwitnessed = w.Retry && q.witnesses < need
 	if !q.given.IsZero() {
 		return nil
 	}

@@ -40,7 +40,7 @@ func (w *write) discarded(own, oldest kv.Version) bool {
 	if grace := w.server.Config.TombstoneGrace; grace > 0 {
 		recent = min(recent, grace/2) // or the key's history may have been purged with a tombstone
 	}
-	return !w.e.Gave(own) && (oldest.IsZero() || oldest.Time+hlc.SpanOf(recent) > w.server.replica.Clock.Wall())
+	return !w.keyRange.Gave(own) && (oldest.IsZero() || oldest.Time+hlc.SpanOf(recent) > w.server.replica.Clock.Wall())
 }
 
 // trace searches the writes that precede the history of the latest record for the request. given is the result of
@@ -91,11 +91,11 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	s := w.server
 	result := kv.Outcome{Version: from}
-	others := slices.DeleteFunc(slices.Clone(w.e.Group[1:]), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
+	others := slices.DeleteFunc(slices.Clone(w.keyRange.Group[1:]), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
 	if len(others) == 0 {
 		return result
 	}
-	ballot := w.e.Ballot
+	ballot := w.keyRange.Ballot
 	want := kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, Issued: w.Issued, TraceFrom: from}
 	traces := make([]kv.History, len(others))
 	s.Runtime.Gather(len(others), func(i int) error {
@@ -125,7 +125,7 @@ func (w *write) overtaken() bool {
 	if w.If == kv.IfVersion {
 		return false
 	}
-	if !w.Retry && w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
+	if !w.Retry && w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(replica.RequestDelay) {
 		return false
 	}
 	latest, _, err := w.server.replica.Stored(w.place, w.Key)

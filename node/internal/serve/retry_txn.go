@@ -10,13 +10,13 @@ import (
 
 // doneBefore reports whether the request has changed the keys already, or was refused, which is the error then. No
 // journal is left, so all of the changes were made, or none: one of them tells.
-func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
+func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 	if mutant.TxnAnew.On() {
 		return false, nil
 	}
-	s := c.server
+	s := tx.server
 	requests := s.replica.Requests()
-	if v, seen := requests.Find(c.request); seen && v.IsZero() {
+	if v, seen := requests.Find(tx.request); seen && v.IsZero() {
 		return false, kv.Unmet(kv.Earlier, &kv.Record{})
 	}
 	puts := slices.ContainsFunc(parts, func(part kv.Op) bool { return part.Kind == kv.OpPut || part.Kind == kv.OpTouch })
@@ -27,7 +27,7 @@ func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 		one := *o
 		one.Op = &kv.Op{
 			Kind: kv.OpPut, Key: part.Key,
-			Request: partOf(c.request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued,
+			Request: partOf(tx.request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued,
 		}
 		one.place, _ = s.PlaceOf(part.Key)
 		if v, seen := requests.Find(one.Request); seen && !v.IsZero() {
@@ -38,7 +38,7 @@ func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 		if err != nil || latest.Request == one.Request {
 			return err == nil, err
 		}
-		if w.repeated() {
+		if w.needsRecall() {
 			given, err := w.givenElsewhere(latest)
 			if given || err != nil {
 				return given, err
@@ -54,16 +54,16 @@ func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 // givenElsewhere asks other members whether they know the request of a write.
 func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 	s := w.server
-	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.e.Group))
+	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.keyRange.Group))
 	w.past = new(quorumRead)
 	w.past.begin(w.owned)
 	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{w.past}, need, wake) }); err != nil {
 		return false, kv.ErrNotReady
 	}
-	if err := w.remembered(need); err != nil {
+	if err := w.finishRecall(need); err != nil {
 		return false, err
 	}
-	if w.past.given.IsZero() && w.doubtful && !w.predatedBy(latest.Version) {
+	if w.past.given.IsZero() && w.unwitnessed && !w.predatedBy(latest.Version) {
 		return false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	}
 	return !w.past.given.IsZero(), nil

@@ -57,7 +57,7 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 		requests.Forget(w.Request, own)
 		return false, nil
 	case !inTable || own.Newer(latest.Version):
-		unexplained = w.elsewhere(latest)
+		unexplained = w.maybeAppliedElsewhere(latest)
 	default:
 		unexplained = true
 	}
@@ -84,13 +84,13 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Version{}, false, w.refusedBefore(&latest)
 	}
-	if known && w.e.Gave(v) {
+	if known && w.keyRange.Gave(v) {
 		return v, true, nil
 	}
 	switch {
-	case !w.elsewhere(latest):
+	case !w.maybeAppliedElsewhere(latest):
 		return kv.Version{}, false, nil
-	case w.Retry && w.e.Gave(latest.Version) && !w.past.given.IsZero():
+	case w.Retry && w.keyRange.Gave(latest.Version) && !w.past.given.IsZero():
 		return w.past.given, true, nil
 	}
 	return kv.Version{}, false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
@@ -98,7 +98,7 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 
 // elsewhere reports whether the request may have taken effect at another owner. It has not if that owner gave it a
 // version newer than that of the latest record: no record has such a version, or ever will.
-func (w *write) elsewhere(latest kv.Record) bool {
+func (w *write) maybeAppliedElsewhere(latest kv.Record) bool {
 	if w.past == nil {
 		return false
 	}
@@ -106,7 +106,7 @@ func (w *write) elsewhere(latest kv.Record) bool {
 	if latest.History.Len() > 0 {
 		accounted = latest.History.At(0).Version
 	}
-	if w.doubtful && !w.predatedBy(accounted) {
+	if w.unwitnessed && !w.predatedBy(accounted) {
 		return true
 	}
 	return !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
@@ -131,7 +131,7 @@ func (w *write) predatedBy(v kv.Version) bool {
 
 // refuse notes that the condition of the request did not hold. It reports false if an earlier message of the request
 // was given a version, of which nobody knows what has become.
-func (w *write) refuse() bool {
+func (w *write) recordRefusal() bool {
 	if w.Request == (kv.RequestID{}) {
 		return true
 	}

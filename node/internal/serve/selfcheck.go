@@ -13,17 +13,17 @@ type noted struct {
 }
 
 // begin starts the trace of the next operation to be added, if its ring position is traced.
-func (e *ownerBatch) begin(place ring.ID) {
-	if began := e.server.Turn(place); began != 0 {
-		e.noted = append(e.noted, noted{len(e.index), place, began})
+func (b *ownerBatch) begin(place ring.ID) {
+	if began := b.server.Turn(place); began != 0 {
+		b.noted = append(b.noted, noted{len(b.index), place, began})
 	}
 }
 
 // saw notes the answer that another process gave to the operation with number i.
-func (e *ownerBatch) saw(i int, r *kv.Result, err error) {
-	for _, n := range e.noted {
+func (b *ownerBatch) saw(i int, r *kv.Result, err error) {
+	for _, n := range b.noted {
 		if n.op == i {
-			e.server.Saw(n.began, n.place, &e.ops[i], r, err)
+			b.server.Saw(n.began, n.place, &b.ops[i], r, err)
 		}
 	}
 }

@@ -29,35 +29,35 @@ func (t *tags) at(place ring.ID) *tagLatch {
 type tagLatch struct {
 	mu      sync.Mutex
 	within  int // single operations
-	closed  bool
+	locked  bool
 	waiting []*ticket
 }
 
 // ticket is a place in the queue of a tagLatch.
 type ticket struct {
-	shuts bool
-	wake  func() // is called when the latch has been handed over
+	exclusive bool
+	wake      func() // is called when the latch has been handed over
 }
 
 // enter begins a single operation, unless it would have to wait.
 func (l *tagLatch) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || len(l.waiting) > 0 {
+	if l.locked || len(l.waiting) > 0 {
 		return false
 	}
 	l.within++
 	return true
 }
 
-// shut shuts the latch, unless it would have to wait.
-func (l *tagLatch) shut() bool {
+// shut exclusive the latch, unless it would have to wait.
+func (l *tagLatch) tryLock() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.within > 0 {
+	if l.locked || l.within > 0 {
 		return false
 	}
-	l.closed = true
+	l.locked = true
 	return true
 }
 
@@ -75,9 +75,9 @@ func (l *tagLatch) leave() {
 	l.handOver(false)
 }
 
-func (l *tagLatch) open() {
+func (l *tagLatch) unlock() {
 	l.mu.Lock()
-	l.closed = false
+	l.locked = false
 	l.handOver(true)
 }
 
@@ -100,20 +100,20 @@ func (l *tagLatch) withdraw(t *ticket) bool {
 }
 
 // handOver grants the tickets that can proceed. The caller holds mu, and handOver releases it before it wakes them.
-func (l *tagLatch) handOver(opened bool) {
+func (l *tagLatch) handOver(unlocked bool) {
 	var granted []*ticket
-	if !l.closed && len(l.waiting) > 0 {
-		if opened || !l.waiting[0].shuts {
+	if !l.locked && len(l.waiting) > 0 {
+		if unlocked || !l.waiting[0].exclusive {
 			l.waiting = slices.DeleteFunc(l.waiting, func(t *ticket) bool {
-				if !t.shuts {
+				if !t.exclusive {
 					granted = append(granted, t)
 				}
-				return !t.shuts
+				return !t.exclusive
 			})
 			l.within += len(granted)
 		}
 		if l.within == 0 {
-			l.closed = true
+			l.locked = true
 			granted = append(granted, l.waiting[0])
 			l.waiting = slices.Delete(l.waiting, 0, 1)
 		}

@@ -9,8 +9,8 @@ import (
 func TestTagLatchAlternates(t *testing.T) {
 	var l tagLatch
 	var granted []string
-	request := func(name string, shuts bool) *ticket {
-		its := &ticket{shuts: shuts, wake: func() { granted = append(granted, name) }}
+	request := func(name string, exclusive bool) *ticket {
+		its := &ticket{exclusive: exclusive, wake: func() { granted = append(granted, name) }}
 		l.request(its)
 		return its
 	}
@@ -21,7 +21,7 @@ func TestTagLatchAlternates(t *testing.T) {
 		}
 		granted = nil
 	}
-	if !l.enter() || l.shut() {
+	if !l.enter() || l.tryLock() {
 		t.Fatal("a single operation must keep the latch from being shut")
 	}
 	first := request("first turn", true)
@@ -37,12 +37,12 @@ func TestTagLatchAlternates(t *testing.T) {
 	if l.withdraw(first) {
 		t.Fatal("a ticket was withdrawn after it had been granted")
 	}
-	l.open()
+	l.unlock()
 	want("a", "b")
 	l.leave()
 	l.leave()
 	want("second turn")
-	l.open()
+	l.unlock()
 
 	l.enter()
 	late := request("late turn", true)

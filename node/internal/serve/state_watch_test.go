@@ -19,11 +19,11 @@ func TestStirredBetweenTwoWaits(t *testing.T) {
 		key := []byte("k")
 		w := s.replica.Watches().Add(string(key))
 		for range 3 {
-			if s.dormant(t.Context(), w, 0) {
+			if s.awaitChange(t.Context(), w, 0) {
 				t.Fatal("woken by nothing")
 			}
 			s.replica.Stir([]kv.Record{{Key: key}})
-			if !s.dormant(t.Context(), w, 0) {
+			if !s.awaitChange(t.Context(), w, 0) {
 				t.Fatal("a change was slept through")
 			}
 		}

@@ -39,11 +39,11 @@ func (s *Server) enterTag(o *owned) bool {
 	if !entered {
 		return false
 	}
-	return s.stay(o, latch, tagged)
+	return s.keepLatch(o, latch, tagged)
 }
 
 // stay keeps the latch that an operation has entered, unless the tag has an unfinished journal.
-func (s *Server) stay(o *owned, latch *tagLatch, tagged bool) bool {
+func (s *Server) keepLatch(o *owned, latch *tagLatch, tagged bool) bool {
 	if tagged && s.replica.Journaled(o.Key) && !mutant.JournalMissed.On() {
 		latch.leave()
 		return false
@@ -64,7 +64,7 @@ func (s *Server) awaitTag(o *owned) error {
 	for {
 		err := s.acquire(ctx, latch, false)
 		if err == nil {
-			kept := s.stay(o, latch, tagged)
+			kept := s.keepLatch(o, latch, tagged)
 			if kept {
 				return nil
 			}
@@ -80,17 +80,17 @@ func (s *Server) finishJournal(ctx context.Context, o *owned, latch *tagLatch) e
 	if err := s.acquire(ctx, latch, true); err != nil {
 		return err
 	}
-	defer latch.open()
-	c, err := s.txnOf(o)
+	defer latch.unlock()
+	tx, err := s.txnOf(o)
 	if err != nil {
 		return err
 	}
-	return c.finish()
+	return tx.recoverJournal()
 }
 
-// shutTag waits until the latch is shut, and no single operation is under way.
-func (s *Server) shutTag(latch *tagLatch) error {
-	locked := latch.shut()
+// lockTag waits until the latch is shut, and no single operation is under way.
+func (s *Server) lockTag(latch *tagLatch) error {
+	locked := latch.tryLock()
 	if locked {
 		return nil
 	}
@@ -103,10 +103,10 @@ func (s *Server) shutTag(latch *tagLatch) error {
 }
 
 // acquire waits for its turn to enter or shut a latch.
-func (s *Server) acquire(ctx context.Context, latch *tagLatch, shuts bool) error {
+func (s *Server) acquire(ctx context.Context, latch *tagLatch, exclusive bool) error {
 	var t *ticket
 	err := s.Runtime.Await(ctx, func(wake func()) {
-		t = &ticket{shuts: shuts, wake: wake}
+		t = &ticket{exclusive: exclusive, wake: wake}
 		latch.request(t)
 	})
 	if err == nil || t == nil {

@@ -85,16 +85,16 @@ func (t *turn) dropLate(out *replies) {
 // begin fixes the turn's ballot.
 func (t *turn) begin(applied *txn) error {
 	s, first := t.server, t.jobs[0]
-	t.e = s.owner.Owning(first.place, first.Op)
-	if t.e == nil {
+	t.keyRange = s.owner.Owning(first.place, first.Op)
+	if t.keyRange == nil {
 		return s.owner.WhyUnowned(first.place)
 	}
-	t.by.ballot = t.e.Ballot
+	t.by.ballot = t.keyRange.Ballot
 	r := s.runner.Load()
 	if r == nil {
 		return fmt.Errorf("%w: this server does not run programs", kv.ErrInvalid)
 	}
-	for _, m := range t.e.Group {
+	for _, m := range t.keyRange.Group {
 		if r.outdated != nil && r.outdated(m.Addr) {
 			return fmt.Errorf("%w: the replica %s runs a release that does not support programs", kv.ErrInvalid, m.Addr)
 		}
@@ -143,7 +143,7 @@ func (t *turn) execute() (err error) {
 func (t *turn) prepare() error {
 	s := t.server
 	if mutant.BallotPerCommit.On() {
-		t.by.ballot = cmp.Or(s.owner.Ranges.At(t.queue.place), t.e).Ballot
+		t.by.ballot = cmp.Or(s.owner.Ranges.At(t.queue.place), t.keyRange).Ballot
 	}
 	writes := len(t.batch.Writes) > 0
 	for i := range t.jobs {
@@ -201,13 +201,13 @@ func (t *turn) reply(out *replies, acks int, err error) {
 	case certain && errors.Is(err, kv.ErrOverdue) && t.server.overdue(t.deadline()): // the next turn drops the overdue programs
 		q.putBack(t.jobs)
 		return
-	case certain && final(err) && len(t.jobs) > 1: // a full store, for example, admits a pop but not the push before it
+	case certain && causedByPrograms(err) && len(t.jobs) > 1: // a full store, for example, admits a pop but not the push before it
 		q.alone = len(t.jobs)
 		q.putBack(t.jobs)
 		return
 	}
 	q.conflicts = 0
-	rejected := certain && final(err) && !errors.Is(err, kv.ErrCorrupt)
+	rejected := certain && causedByPrograms(err) && !errors.Is(err, kv.ErrCorrupt)
 	for i, j := range t.jobs {
 		changedNothing := err == nil && !t.needsReceipt(i)
 		if j.Floor != 0 && (changedNothing || rejected) {
@@ -241,7 +241,7 @@ func conflicts(err error) bool {
 }
 
 // final reports whether err depends on what the programs do, rather than on the state of the replica set.
-func final(err error) bool {
+func causedByPrograms(err error) bool {
 	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) ||
 		errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
 }

@@ -10,23 +10,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// knownClosed has the arcs that other processes have said are closed: nobody can own them, as too few members answer.
+// unavailableRanges has the arcs that other processes have said are closed: nobody can own them, as too few members answer.
 // For a moment, operations on keys there are refused without asking again: clients that use all keys would spend most
 // of their time on those that they cannot have.
-type knownClosed struct{ list atomic.Pointer[[]closedUntil] }
+type unavailableRanges struct {
+	list atomic.Pointer[[]unavailableRange]
+}
 
-type closedUntil struct {
+type unavailableRange struct {
 	*kv.ClosedError
 	until time.Time
 }
 
-// mostKnownClosed bounds the arcs that are remembered.
-const mostKnownClosed = 256
+// maxUnavailableRanges bounds the arcs that are remembered.
+const maxUnavailableRanges = 256
 
-// closedElsewhere returns why an operation is refused at once, nil if the owner of its key is to be asked. A retry is
+// knownUnavailable returns why an operation is refused at once, nil if the owner of its key is to be asked. A retry is
 // always sent there, as a member may know whether the request took effect, and so is a read at level one, as a member
 // may have the value.
-func (s *Server) closedElsewhere(op *kv.Op, at ring.ID) error {
+func (s *Server) knownUnavailable(op *kv.Op, at ring.ID) error {
 	list := s.KnownClosed.list.Load()
 	if list == nil || op.Retry || (op.Reads() && op.Level == kv.LevelOne) {
 		return nil
@@ -40,8 +42,8 @@ func (s *Server) closedElsewhere(op *kv.Op, at ring.ID) error {
 	return nil
 }
 
-// heardClosed remembers the arc that another process's answer says is closed, if any.
-func (s *Server) heardClosed(answer error) {
+// noteUnavailable remembers the arc that another process's answer says is closed, if any.
+func (s *Server) noteUnavailable(answer error) {
 	if answer == nil { // errors.As would allocate
 		return
 	}
@@ -50,29 +52,29 @@ func (s *Server) heardClosed(answer error) {
 		return
 	}
 	now := s.Steady()
-	s.KnownClosed.change(func(list []closedUntil) []closedUntil {
-		list = slices.DeleteFunc(list, func(c closedUntil) bool { return c.Arc == closed.Arc || !now.Before(c.until) })
-		return append(list[max(0, len(list)-mostKnownClosed+1):], closedUntil{closed, now.Add(s.Config.RingTimeout)})
+	s.KnownClosed.change(func(list []unavailableRange) []unavailableRange {
+		list = slices.DeleteFunc(list, func(c unavailableRange) bool { return c.Arc == closed.Arc || !now.Before(c.until) })
+		return append(list[max(0, len(list)-maxUnavailableRanges+1):], unavailableRange{closed, now.Add(s.Config.RingTimeout)})
 	})
 }
 
 // Reopen forgets the arcs that were closed without a process that is back.
-func (c *knownClosed) Reopen(addr string) {
+func (c *unavailableRanges) Reopen(addr string) {
 	if c.list.Load() == nil {
 		return
 	}
-	c.change(func(list []closedUntil) []closedUntil {
-		return slices.DeleteFunc(list, func(c closedUntil) bool {
+	c.change(func(list []unavailableRange) []unavailableRange {
+		return slices.DeleteFunc(list, func(c unavailableRange) bool {
 			return slices.ContainsFunc(c.Missed, func(m kv.Member) bool { return m.Addr == addr })
 		})
 	})
 }
 
 // change replaces the list by what f makes of a copy.
-func (c *knownClosed) change(f func([]closedUntil) []closedUntil) {
+func (c *unavailableRanges) change(f func([]unavailableRange) []unavailableRange) {
 	// Bound: another task has changed the list each time around.
 	for {
-		var list []closedUntil
+		var list []unavailableRange
 		was := c.list.Load()
 		if was != nil {
 			list = slices.Clone(*was)

@@ -16,7 +16,7 @@ import (
 // limit returns how long the next attempt at another process may take: half of what the client has left, so that there
 // is time for more attempts, but at least MinTimeout. The owner may itself wait for a member that does not answer, so
 // it gets no longer than that takes.
-func (s *Server) limit(ctx context.Context) time.Duration {
+func (s *Server) attemptTimeout(ctx context.Context) time.Duration {
 	most := s.Config.ReplicaTimeout + s.Config.RingTimeout
 	end, ok := ctx.Deadline()
 	if !ok {
@@ -27,11 +27,11 @@ func (s *Server) limit(ctx context.Context) time.Duration {
 
 // missed asks a process that has not answered an operation in time whether it is alive, until it says so or MaxAttempts
 // are over.
-func (s *Server) missed(to ring.Ref) {
+func (s *Server) probe(to ring.Ref) {
 	if s.Context.Err() != nil {
 		return
 	}
-	first := s.asked.Set(to.Addr, true)
+	first := s.probing.Set(to.Addr, true)
 	if !first {
 		return
 	}
@@ -40,7 +40,7 @@ func (s *Server) missed(to ring.Ref) {
 		return err
 	}
 	s.Runtime.Go(func() {
-		defer s.asked.Set(to.Addr, false)
+		defer s.probing.Set(to.Addr, false)
 		if err := s.Timed(s.Context, to, s.FirstTimeout(to), ask); !kv.Dead(err) {
 			return
 		}

@@ -14,12 +14,12 @@ import (
 
 // view implements kv.Tag. It remembers the keys that a turn has read, and the writes that the Runner has returned.
 type view struct {
-	server *Server
-	e      *owner.Range
-	name   []byte // of the queue
-	tagged bool
-	cells  []*cell          // in the order of first use
-	byKey  map[string]*cell // only if there are several
+	server   *Server
+	keyRange *owner.Range
+	name     []byte // of the queue
+	tagged   bool
+	cells    []*cell          // in the order of first use
+	byKey    map[string]*cell // only if there are several
 }
 
 // cell is the state of one key at the start of a turn.
@@ -91,8 +91,8 @@ func (v *view) covers(key []byte) bool {
 
 // look reads a key from the local store, if a quorum certainly has the same record. A program must not build on a write
 // that may still be lost. The turn's commit confirms that no newer owner exists.
-func (v *view) look(get *kv.Op) (kv.Record, bool) {
-	o, err := v.server.admit(get, &authority{ballot: v.e.Ballot})
+func (v *view) readLocal(get *kv.Op) (kv.Record, bool) {
+	o, err := v.server.admit(get, &authority{ballot: v.keyRange.Ballot})
 	if err != nil {
 		return kv.Record{}, false
 	}
@@ -100,7 +100,7 @@ func (v *view) look(get *kv.Op) (kv.Record, bool) {
 		r, _, err := v.server.replica.Stored(o.place, o.Key)
 		return v.server.replica.Lapsed(r), err == nil
 	}
-	seen, ok := o.look()
+	seen, ok := o.readLocal()
 	return seen.Record, ok
 }
 
@@ -108,7 +108,7 @@ func (v *view) look(get *kv.Op) (kv.Record, bool) {
 func (v *view) read(key []byte) (*cell, error) {
 	c := &cell{key: key}
 	get := kv.Op{Kind: kv.OpGet, Key: key}
-	if r, ok := v.look(&get); ok {
+	if r, ok := v.readLocal(&get); ok {
 		c.Show(v.Now(), &r, false)
 		c.receipts = r.Receipts
 		return c, nil
@@ -120,12 +120,12 @@ func (v *view) read(key []byte) (*cell, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := v.server.serveOwn([]kv.Op{get}, under(v.e.Ballot))[0]
+	a := v.server.serveOwn([]kv.Op{get}, under(v.keyRange.Ballot))[0]
 	if a.Err != nil {
 		return nil, a.Err
 	}
 	// The local store now has that record or a later one. Only turns change receipts, so both have the same.
-	r, err := v.server.replica.ReadBy(v.e.Ballot, place, key)
+	r, err := v.server.replica.ReadBy(v.keyRange.Ballot, place, key)
 	c.Result, c.receipts = a.Result, r.Receipts
 	return c, err
 }
@@ -210,16 +210,16 @@ func (v *view) Pages(ops []kv.Op) []kv.Answer {
 		if err != nil {
 			continue
 		}
-		e := v.e
-		if !e.Arc.Contains(place) {
-			e = s.owner.Owning(place, &op)
+		keyRange := v.keyRange
+		if !keyRange.Arc.Contains(place) {
+			keyRange = s.owner.Owning(place, &op)
 		} else if op.Reads() {
-			if r, ok := v.look(&op); ok {
+			if r, ok := v.readLocal(&op); ok {
 				a.Result.Show(v.Now(), &r, op.Bare)
 				continue
 			}
 		}
-		if e == nil {
+		if keyRange == nil {
 			foreign = append(foreign, i)
 			continue
 		}
@@ -228,7 +228,7 @@ func (v *view) Pages(ops []kv.Op) []kv.Answer {
 		}
 		own = append(own, op)
 		ownAt = append(ownAt, i)
-		by = append(by, authority{ballot: e.Ballot, brief: true})
+		by = append(by, authority{ballot: keyRange.Ballot, brief: true})
 	}
 	for i, a := range s.serveOwn(own, func(i int) *authority { return &by[i] }) {
 		answers[ownAt[i]].Result, answers[ownAt[i]].Err = a.Result, a.Err

@@ -10,7 +10,7 @@ import (
 )
 
 // Watch is Process.Watch.
-func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell func(kv.Result) error) error {
+func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send func(kv.Result) error) error {
 	op := kv.Op{Kind: kv.OpGet, Key: key}
 	lapsed, gone := false, false // the client was told that the value with version after has expired; that the key has no value
 	w := s.replica.Watches().Add(string(key))
@@ -28,14 +28,14 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell f
 			after = r.Version
 			lapsed = r.Expired()
 			gone = !r.Found
-			if err := tell(r); err != nil {
+			if err := send(r); err != nil {
 				return err
 			}
 			if r.Left > 0 { // a slow client must not delay the report of the expiry
 				r.Left = max(r.Left-kv.Elapsed(read, s.Steady()), time.Millisecond)
 			}
 		}
-		s.dormant(ctx, w, r.Left)
+		s.awaitChange(ctx, w, r.Left)
 	}
 	if s.Context.Err() != nil {
 		return kv.ErrNotReady
@@ -50,14 +50,14 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 	if !ok || !record.Version.Newer(after) || s.replica.Lapsed(record).Tombstone != record.Tombstone {
 		return s.Serve(ctx, get)
 	}
-	e := s.owner.Owning(record.Place, &get)
-	if e == nil {
+	keyRange := s.owner.Owning(record.Place, &get)
+	if keyRange == nil {
 		return s.Serve(ctx, get)
 	}
 	r.Show(s.Runtime.Now(), &record, false)
-	r.Owner = e.Node.Self
-	r.Arc = e.Arc
-	r.Acks = len(e.Group)/2 + 1
+	r.Owner = keyRange.Node.Self
+	r.Arc = keyRange.Arc
+	r.Acks = len(keyRange.Group)/2 + 1
 	return r, nil
 }
 
@@ -65,17 +65,17 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 // of a write that already had a version, because that write may have been overwritten without taking effect.
 func acknowledge(watched watch.Writes, writes []write) {
 	for i := range writes {
-		if w := &writes[i]; w.stage == answered && w.acks > len(w.e.Group)/2 && !w.known {
+		if w := &writes[i]; w.stage == answered && w.acks > len(w.keyRange.Group)/2 && !w.duplicate {
 			watched.Acknowledge(&w.record)
 		}
 	}
 }
 
-// dormant waits until a record is stored under a watched key, or the neighbors of the process change, and so what it
+// awaitChange waits until a record is stored under a watched key, or the neighbors of the process change, and so what it
 // owns, or the time left until the value expires is over; 0 stands for a value that does not expire. It ends after
 // RepairInterval in any case, so that an owner that is cut off from the other members finds out. It reports whether a
 // txn has woken it.
-func (s *Server) dormant(ctx context.Context, w *watch.Watch, left time.Duration) bool {
+func (s *Server) awaitChange(ctx context.Context, w *watch.Watch, left time.Duration) bool {
 	most := s.Config.RepairInterval
 	if left > 0 {
 		most = min(most, left)

@@ -12,7 +12,7 @@ import (
 )
 
 // WatchPrefix is Process.WatchPrefix.
-func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.Stored) error) error {
+func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, send func(kv.Stored) error) error {
 	if n, limit := len(prefix), s.Config.MaxKeyBytes; n > limit {
 		return fmt.Errorf("%w: the prefix has %d bytes, but the key size limit is %d", kv.ErrInvalid, n, limit)
 	}
@@ -21,8 +21,8 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 		return fmt.Errorf("%w: this server has reached its limit of %d prefix watches", kv.ErrTooManyWatches, watch.MaxPrefixWatches)
 	}
 	defer s.replica.Watches().RemovePrefix(w)
-	t := teller{server: s, prefix: prefix, tell: tell}
-	// Bound: each turn waits for a change, for RepairInterval if none comes, unless there is something to tell or to
+	t := prefixWatch{server: s, prefix: prefix, send: send}
+	// Bound: each turn waits for a change, for RepairInterval if none comes, unless there is something to send or to
 	// list.
 	for ctx.Err() == nil {
 		if err := s.Present(); err != nil {
@@ -33,13 +33,13 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 			t.listed = false
 			t.at = kv.Cursor{}
 		}
-		err := t.news(entries, moved)
+		err := t.sendChanges(entries, moved)
 		switch {
 		case err != nil:
 		case !t.listed:
 			err = t.page(ctx)
 		default:
-			woken := s.dormant(ctx, w, 0)
+			woken := s.awaitChange(ctx, w, 0)
 			t.quiet = !woken
 		}
 		if err != nil {
@@ -49,11 +49,11 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 	return fmt.Errorf("watch prefix %q: %w", prefix, ctx.Err())
 }
 
-// teller is what a watch of a prefix has told its client.
-type teller struct {
+// prefixWatch is what a watch of a prefix has told its client.
+type prefixWatch struct {
 	server *Server
 	prefix []byte
-	tell   func(kv.Stored) error
+	send   func(kv.Stored) error
 	at     kv.Cursor // how far the stored keys are listed
 	listed bool      // all of them are
 	around []string  // the addresses that were told last
@@ -62,11 +62,11 @@ type teller struct {
 
 // news tells the client which keys have changed, and the addresses around the process if they are others than before. A
 // watch does not learn of every change of neighbors: so news also looks when nothing has happened for RepairInterval.
-func (t *teller) news(entries []kv.Entry, moved bool) error {
+func (t *prefixWatch) sendChanges(entries []kv.Entry, moved bool) error {
 	if moved || t.quiet {
 		if now := t.server.around(); !slices.Equal(now, t.around) {
 			t.around = now
-			if err := t.tell(kv.Stored{Around: now}); err != nil {
+			if err := t.send(kv.Stored{Around: now}); err != nil {
 				return err
 			}
 		}
@@ -74,12 +74,12 @@ func (t *teller) news(entries []kv.Entry, moved bool) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	return t.tell(kv.Stored{Entries: entries})
+	return t.send(kv.Stored{Entries: entries})
 }
 
 // page tells the client the next page of the stored keys. If the process serves clients, it first rests for as long as
 // it took to read the page.
-func (t *teller) page(ctx context.Context) error {
+func (t *prefixWatch) page(ctx context.Context) error {
 	s := t.server
 	began := s.Runtime.Now()
 	page, err := s.replica.Store.List(ring.FullArc(), t.at, s.Config.BatchRecords)
@@ -100,7 +100,7 @@ func (t *teller) page(ctx context.Context) error {
 			size += len(page[n].Key)
 		}
 		last = n == len(page)
-		if err := t.tell(kv.Stored{Entries: page[:n], Listed: t.listed && last}); err != nil {
+		if err := t.send(kv.Stored{Entries: page[:n], Listed: t.listed && last}); err != nil {
 			return err
 		}
 		page = page[n:]

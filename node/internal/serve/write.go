@@ -22,7 +22,7 @@ import (
 // finds a newer version at a member has simply been overwritten, because nobody but this owner writes by this ballot.
 // Conditional operations, and plain writes of a key that has seen one, go by the local store first: see order.
 func (b *batch) write() {
-	s, e := b.server, b.e
+	s, keyRange := b.server, b.keyRange
 	entered := b.enter()
 	defer func() {
 		for _, l := range entered {
@@ -40,11 +40,11 @@ func (b *batch) write() {
 	if len(b.ops) == 0 {
 		return
 	}
-	b.fit()
+	b.rejectIfFull()
 	if len(b.ops) == 0 {
 		return
 	}
-	need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(e.Group))
+	need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(keyRange.Group))
 	if mutant.AckEarly.On() {
 		need--
 	}
@@ -52,8 +52,8 @@ func (b *batch) write() {
 	for i := range writes {
 		o := &b.ops[i]
 		writes[i].owned = o
-		if !o.open {
-			o.open = true
+		if !o.inFlight {
+			o.inFlight = true
 			s.replica.Requests().Underway.Begin(o.place)
 		}
 	}
@@ -65,7 +65,7 @@ func (b *batch) write() {
 	if len(writes) > 0 {
 		b.replicate(writes, need)
 		acknowledge(watched, writes)
-		b.each(writes, func(w *write) error { return w.verdict(need) })
+		b.each(writes, func(w *write) error { return w.failure(need) })
 	}
 }
 
@@ -75,11 +75,11 @@ func (b *batch) enter() (entered []*env.Latch) {
 	var last *owner.Range
 	closed := false
 	b.ops = slices.DeleteFunc(b.ops, func(o owned) bool {
-		if o.e != last {
-			last = o.e
-			closed = !o.e.Writes.Enter()
+		if o.keyRange != last {
+			last = o.keyRange
+			closed = !o.keyRange.Writes.Enter()
 			if !closed {
-				entered = append(entered, o.e.Writes)
+				entered = append(entered, o.keyRange.Writes)
 			}
 		}
 		if closed {
@@ -95,19 +95,19 @@ func (b *batch) enter() (entered []*env.Latch) {
 type write struct {
 	*owned
 	stage
-	record   kv.Record
-	was      kv.Record   // the key's record in the local store, which the new one replaces
-	known    bool        // the request was given a version before: the record has that one, or a newer one
-	past     *quorumRead // what the members know of versions that the request was given before; nil: none was asked
-	doubtful bool        // too few members remember requests for long enough to know of this one
-	answer   kv.Outcome  // that the client gets
-	replaced []byte      // the manifest that the record replaces
-	chain    int         // position among the writes of its key in one call of storeLocally, from 1
-	fenced   bool        // this write keeps plain writes of the key from beginning
-	turn     int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
-	traced   traced
-	original *kv.Outcome // of the request, if a trace has found it
-	round
+	record      kv.Record
+	previous    kv.Record   // the key's record in the local store, which the new one replaces
+	duplicate   bool        // the request was given a version before: the record has that one, or a newer one
+	past        *quorumRead // what the members know of versions that the request was given before; nil: none was asked
+	unwitnessed bool        // too few members remember requests for long enough to know of this one
+	answer      kv.Outcome  // that the client gets
+	replaced    []byte      // the manifest that the record replaces
+	chain       int         // position among the writes of its key in one call of storeLocally, from 1
+	fenced      bool        // this write keeps plain writes of the key from beginning
+	position    int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
+	traced      traced
+	original    *kv.Outcome // of the request, if a trace has found it
+	tally
 }
 
 // stage is how far a write is.
@@ -156,13 +156,13 @@ func (w *write) begin() error {
 	if !entered {
 		return nil
 	}
-	w.turn = before + 1
+	w.position = before + 1
 	if l.Underway.Load() > 1 {
-		w.turn = -1
+		w.position = -1
 	}
 	latest, err := w.latest()
 	if err == nil && latest.History == "" {
-		err = w.make(latest)
+		err = w.makeRecord(latest)
 		if err == nil {
 			w.stage = parallel
 			return nil
@@ -173,7 +173,7 @@ func (w *write) begin() error {
 }
 
 // make makes the record of a plain write. latest is the record of the key so far.
-func (w *write) make(latest kv.Record) error {
+func (w *write) makeRecord(latest kv.Record) error {
 	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request}
 	if !w.record.Tombstone {
 		w.record.Value = w.Value
@@ -181,7 +181,7 @@ func (w *write) make(latest kv.Record) error {
 		w.record.Form = w.Form
 	}
 	found := w.server.replica.Lapsed(latest)
-	w.was = latest
+	w.previous = latest
 	w.answer.Existed = found.Exists()
 	began := w.server.Turn(w.place)
 	v, known, err := w.earlierVersion(latest)
@@ -201,7 +201,7 @@ func (w *write) make(latest kv.Record) error {
 	}
 	w.record.Version = v
 	w.answer.Version = v
-	w.known = known
+	w.duplicate = known
 	w.record.Expires = w.Expiry(v)
 	if !known {
 		w.server.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
@@ -214,7 +214,7 @@ func (w *write) make(latest kv.Record) error {
 func (w *write) latest() (kv.Record, error) {
 	r, _, err := w.server.replica.Stored(w.place, w.Key)
 	if errors.Is(err, kv.ErrCorrupt) {
-		if _, err = w.confirm(); err == nil {
+		if _, err = w.gatherVersion(); err == nil {
 			r, _, err = w.server.replica.Stored(w.place, w.Key)
 		}
 	}
@@ -223,9 +223,9 @@ func (w *write) latest() (kv.Record, error) {
 
 // confirm reads the key as a get does, and returns the version of its newest record, which the local store has
 // afterwards.
-func (w *write) confirm() (kv.Version, error) {
+func (w *write) gatherVersion() (kv.Version, error) {
 	s := w.server
-	need := s.Need(w.Level, s.Config.ReadQuorum, len(w.e.Group))
+	need := s.Need(w.Level, s.Config.ReadQuorum, len(w.keyRange.Group))
 	var q quorumRead
 	q.begin(w.owned)
 	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{&q}, need, wake) }); err != nil {
