@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ServeAll is Process.ServeAll.
+// ServeAll implements Process.ServeAll. It executes operations on keys that this server owns, and never forwards them.
 func (s *Server) ServeAll(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
 	if cache := s.Events.Cache; cache != nil {
 		cache.AdmitAll(ctx, ops, answer, s.serveAdmitted)
@@ -20,12 +20,13 @@ func (s *Server) ServeAll(ctx context.Context, ops []kv.Op, answer func([]kv.Ans
 	s.serveAdmitted(ctx, ops, answer)
 }
 
-// serveAdmitted executes operations of clients that need not wait for a kv.Cache.
+// serveAdmitted executes client operations that the kv.Cache, if there is one, has admitted.
 func (s *Server) serveAdmitted(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
 	s.serveAll(ctx, ops, func(int) *authority { return nil }, answer)
 }
 
-// serveAll implements ServeAll. by returns nil for the operations of clients.
+// serveAll rejects the operations whose keys this server does not own, queues the programs, and runs the remaining
+// operations in batches. by returns the authority of an operation, which is nil if the operation comes from a client.
 func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *authority, answer func([]kv.Answer)) {
 	_, exchanges := s.Peers.(kv.Exchanger)
 	var batches []*batch
@@ -50,7 +51,8 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 		if b := slices.IndexFunc(batches, func(b *batch) bool { return b.accepts(&o, exchanges) }); b >= 0 {
 			batches[b].ops = append(batches[b].ops, o)
 		} else {
-			batches = append(batches, &batch{server: s, keyRange: o.keyRange, ops: append(make([]owned, 0, len(ops)-i), o), deliver: answer})
+			list := append(make([]owned, 0, len(ops)-i), o)
+			batches = append(batches, &batch{server: s, keyRange: o.keyRange, ops: list, deliver: answer})
 		}
 	}
 	if len(refused) > 0 {
@@ -68,37 +70,39 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 	}
 }
 
-// batch is a list of operations that the owner carries out together. All are reads, or all plain writes, or all
-// conditional operations. They have one consistency level, and the same members keep their keys.
+// batch is a list of operations that the owner executes together, so that they share their messages to the replicas. A
+// batch contains only reads, only plain writes, only conditional operations, or a single transaction. All of its
+// operations have the same consistency level and the same replica set.
 type batch struct {
 	server   *Server
-	keyRange *owner.Range      // of one of the operations; its group is that of all
-	ops      []owned           // those of one range side by side, once run has begun
-	deliver  func([]kv.Answer) // hands answers to the caller of ServeAll
+	keyRange *owner.Range      // of the first operation; all others have the same replica set
+	ops      []owned           // run sorts them by key range
+	deliver  func([]kv.Answer) // passes answers to the caller of ServeAll
 	ready    []kv.Answer       // answers for the next call of deliver
 }
 
-// owned is an operation with the range that its key is in.
+// owned is an operation on a key that this server owns. It records the key range, and thus the ballot, under which the
+// operation was admitted, and the resources that the operation holds.
 type owned struct {
 	*kv.Op
-	place    ring.ID // of the key
-	index    int     // in the list that ServeAll was given
+	place    ring.ID // the key's position on the ring
+	index    int     // position in the list that was passed to ServeAll
 	server   *Server
-	node     *owner.Node // the node that owns the range
+	node     *owner.Node // the virtual node that owns the key range
 	keyRange *owner.Range
-	began    uint64 // see Env.Turn
-	inFlight bool   // of a write: it is counted as under way
+	began    uint64 // start of the operation, for the self-check; see Env.Turn
+	inFlight bool   // the operation is a write that replica.Underway counts
 
-	heldBytes    int  // of its value, in Server.largeReads
-	holdsRequest bool // other messages of its request wait for it
+	heldBytes    int  // bytes that the operation's value takes up in Server.largeReads
+	holdsRequest bool // other attempts of the same request must wait; see enterRequest
 
-	stuckFirst bool // it is a first attempt that checkArrival has turned into a retry
+	stuckFirst bool // the operation is a first attempt that checkArrival has turned into a retry
 
-	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
-	by    *authority // nil for the operation of a client
+	latch *tagLatch  // the latch that the operation has entered, or nil
+	by    *authority // nil if the operation comes from a client
 }
 
-// settle notes that the operation is not under way any more.
+// release frees everything that the operation holds, and lets the operations that were waiting for it proceed.
 func (o *owned) release() {
 	if o.latch != nil {
 		o.latch.leave()
@@ -118,15 +122,16 @@ func (o *owned) release() {
 	}
 }
 
-// releaseLarge stops counting large values, and resumes the reads that now have room.
+// releaseLarge returns bytes to the memory limit for large values, and resumes the postponed reads that now fit.
 func (s *Server) releaseLarge(bytes int) {
 	for _, b := range s.largeReads.release(bytes) {
 		s.Runtime.Go(b.read)
 	}
 }
 
-// mayHold reports whether a read may keep a value that it has read from the local store. If not, the caller must drop
-// both the value and the read, which runs again in a batch of its own when there is room.
+// mayHold reports whether a read may keep the value that it has read from the local store, and counts a large value
+// against the memory limit. If it reports false, the caller must drop both the value and the read. The read then runs
+// again, in a batch of its own, when memory is available.
 func (b *batch) mayHold(o *owned, value []byte) bool {
 	if len(value) < largeValue || o.heldBytes > 0 {
 		return true
@@ -137,8 +142,8 @@ func (b *batch) mayHold(o *owned, value []byte) bool {
 	})
 }
 
-// accepts reports whether the batch can take in one more operation. exchanges says that a message may carry records of
-// several ranges.
+// accepts reports whether an operation can join the batch. exchanges is true if one message can carry the records of
+// several key ranges.
 func (b *batch) accepts(o *owned, exchanges bool) bool {
 	first := &b.ops[0]
 	if first.Kind == kv.OpTxn || o.Kind == kv.OpTxn {
@@ -151,6 +156,8 @@ func (b *batch) accepts(o *owned, exchanges bool) bool {
 	return b.keyRange == o.keyRange || (exchanges && kv.SameMembers(b.keyRange.Group, o.keyRange.Group, slices.Contains))
 }
 
+// run executes the batch. Some operations may be answered on other tasks after run has returned, but a batch that
+// consists of a single write is always answered first.
 func (b *batch) run() {
 	b.server.Pace.Served.Add(uint64(len(b.ops)))
 	if b.ops[0].Kind == kv.OpTxn {
@@ -173,10 +180,11 @@ func (b *batch) run() {
 	}
 }
 
-// enterOrWait keeps the operations for which enter reports true. Each of the others calls await first, on a task of its own
-// if it would hold up the batch.
+// enterOrWait calls enter for each operation, and keeps those that have entered in the batch. Any other operation must
+// call await first. It does so in a new batch on a separate task, so that it does not delay the others.
 func (b *batch) enterOrWait(enter func(*Server, *owned) bool, await func(*Server, *owned) error) {
-	alone := len(b.ops) == 1 && !b.ops[0].Reads() // its caller waits for it
+	// A single write waits on this task, because Server.serve expects its answer when run returns.
+	alone := len(b.ops) == 1 && !b.ops[0].Reads()
 	kept := b.ops[:0]
 	for i := range b.ops {
 		o := &b.ops[i]
@@ -205,7 +213,7 @@ func (b *batch) enterOrWait(enter func(*Server, *owned) bool, await func(*Server
 	b.flush()
 }
 
-// answer keeps the outcome of an operation until flush delivers it.
+// answer ends an operation, and buffers its result until the next call of flush.
 func (b *batch) answer(o *owned, r kv.Result, err error) {
 	o.release()
 	if o.stuckFirst && errors.Is(err, kv.ErrForgotten) {
@@ -224,7 +232,7 @@ func (b *batch) answer(o *owned, r kv.Result, err error) {
 	b.ready = append(b.ready, kv.Answer{Index: o.index, Result: r, Err: err})
 }
 
-// flush delivers the outcomes that are known so far.
+// flush delivers the buffered results.
 func (b *batch) flush() {
 	if len(b.ready) > 0 {
 		b.deliver(b.ready)
@@ -232,7 +240,7 @@ func (b *batch) flush() {
 	}
 }
 
-// refuse answers all operations of the batch with an error.
+// refuse fails all operations of the batch.
 func (b *batch) refuse(err error) {
 	for i := range b.ops {
 		b.answer(&b.ops[i], kv.Result{}, err)

@@ -2,7 +2,7 @@ package serve
 
 import "github.com/chordkv/chord/node/kv"
 
-// cached reports whether a key may be evicted; see kv.Cache.
+// evictable reports whether a key belongs to a database with a size bound, so that it may be evicted. See kv.Cache.
 func (s *Server) evictable(key []byte) bool {
 	return s.Events.Cache != nil && s.Events.Cache.Bounded(key)
 }

@@ -9,12 +9,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// fullFor is how long a process that has refused records for want of room is taken to have none.
+// fullFor is how long the owner assumes that a replica is still full after the replica has rejected a write for lack of
+// space.
 const fullFor = 500 * time.Millisecond
 
-// fit rejects the writes for which there is no space, before anything is changed. If the local store is full, it first
-// removes expired values. Deletes, touches and writes that shrink a value free space eventually, so they may use the
-// store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
+// rejectIfFull rejects the writes for which there is no space, before anything is changed. If the local store is full,
+// it first removes expired values. Deletes, touches and writes that shrink a value eventually free space, so they may
+// use the store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
 func (b *batch) rejectIfFull() {
 	s := b.server
 	full := s.replica.Store.Writable()
@@ -53,11 +54,12 @@ func (s *Server) canShrink() bool {
 	return stats.MemoryLimit == 0 || stats.MemoryBytes-stats.MemoryLimit < stats.MemoryLimit/4
 }
 
-// shrinkingWrite is a write with Op.Shrinks, in a form that stays valid after the write has been answered.
+// shrinkingWrite describes a write with Op.Shrinks. Unlike the write itself, it stays valid after the write has been
+// answered, when RPCs to slow replicas may still be running.
 type shrinkingWrite struct {
-	index  int // among the writes that are replicated together
+	index  int // position among the writes that are replicated together
 	by     kv.Ballot
-	record []kv.Record // a single one
+	record []kv.Record // always has one element
 }
 
 // shrinking returns the writes that have Op.Shrinks set. records holds the record of each write.
@@ -70,10 +72,10 @@ func shrinking(writes []write, records []kv.Record) (list []shrinkingWrite) {
 	return list
 }
 
-// retryInReserve resends the shrinking writes that a replica has rejected as full, this time in the form that may use
-// its reserve, and updates their answers. A replica checks its capacity only after it has accepted the ballot, so it
-// is in sync and keeps the newer version, as in a normal write. Records go one at a time so that a rejection still
-// means that nothing was stored.
+// retryInReserve resends the shrinking writes that a full replica has rejected, this time with an RPC that may use the
+// replica's reserve, and updates their answers. That RPC is safe here: a replica checks its capacity only after it has
+// accepted the ballot, so the replica is in sync and keeps the newer version, as in a normal write. The records are
+// sent one at a time, so that a rejection still means that nothing was stored.
 func (s *Server) retryInReserve(to kv.Member, writes []shrinkingWrite, answers []reply) {
 	for _, w := range writes {
 		a := &answers[w.index]
@@ -92,7 +94,8 @@ func (s *Server) retryInReserve(to kv.Member, writes []shrinkingWrite, answers [
 	}
 }
 
-// checkReplicaSpace returns an ErrStoreFull if too few members of the group had room lately.
+// checkReplicaSpace returns ErrStoreFull if so many replicas have recently been full that a write cannot reach its
+// quorum.
 func (b *batch) checkReplicaSpace() error {
 	s := b.server
 	if s.full.Count.Load() == 0 {

@@ -14,14 +14,15 @@ import (
 )
 
 // A message can wait in a socket or in a paused server for any length of time, and a timeout would start again when the
-// message arrives. Each write therefore carries an absolute deadline, and the owner assigns no version later than
-// Config.MaxClockAhead after it. See docs/decisions/0034-write-deadlines.md.
+// message arrives. A write could then replace newer values long after its client had given up on it
+// (mutant.DeadlineIgnored). Each write therefore carries an absolute deadline, and the owner assigns no version later
+// than Config.MaxClockAhead after that deadline. See docs/decisions/0034-write-deadlines.md.
 
 // stuckAfter is the time in flight after which the owner assumes that a write's sender has sent it again.
 const stuckAfter = time.Second
 
-// stampMissing gives the deadline of ctx to a write that has none, such as that of an older client. It leaves
-// Op.Issued unset, because only the sender knows for how long a write has been in flight.
+// stampMissing gives the deadline of ctx to a write whose sender has set none. It leaves Op.Issued unchanged, because
+// only the sender knows how long a write has been in flight.
 func (s *Server) stampMissing(ctx context.Context, op *kv.Op) {
 	if op.Deadline != 0 || op.Reads() {
 		return
@@ -45,26 +46,27 @@ func (s *Server) overdue(deadline int64) bool {
 	return ok && s.overdueAt(now, deadline)
 }
 
+// overdueAt is like overdue, but takes the ring's agreed time as an argument.
 func (s *Server) overdueAt(now time.Time, deadline int64) bool {
 	return deadline != 0 && now.Add(-s.Config.MaxClockAhead).UnixMilli() > deadline && !mutant.DeadlineIgnored.On()
 }
 
-// noteOverdue has the clock checked if an owner has rejected a write as overdue while this server was still waiting
-// for the response. A clock falls behind unnoticed if its virtual machine is frozen.
+// noteOverdue has this server's clock checked if an owner has rejected a write as overdue. This server was still
+// waiting for the response, so its clock may be behind. That can happen unnoticed when a virtual machine is frozen.
 func (s *Server) noteOverdue(err error) {
 	if errors.Is(err, kv.ErrOverdue) {
 		s.RecheckClock()
 	}
 }
 
-// rejectOverdue answers the writes of the batch that have arrived too late.
+// rejectOverdue fails the writes of the batch that have arrived too late, and removes them from the batch.
 func (b *batch) rejectOverdue() {
 	if !slices.ContainsFunc(b.ops, func(o owned) bool { return o.Deadline != 0 }) {
 		return
 	}
 	now, ok := b.server.Agreed()
 	if !ok {
-		return // the clock assigns no versions either
+		return // without an agreed time the clock assigns no versions, so the writes fail later
 	}
 	kept := b.ops[:0]
 	for i := range b.ops {
@@ -82,8 +84,9 @@ func (b *batch) rejectOverdue() {
 	b.flush()
 }
 
-// checkArrival returns an error if a write has arrived too late. If the write is in time but was stuck on its way, its
-// sender may have retried it elsewhere, so checkArrival turns it into a retry with its true age.
+// checkArrival returns an error if a write has arrived too late. If the write is in time but was delayed on its way,
+// its sender may have retried it elsewhere. checkArrival then marks the write as a retry with its true age, so that the
+// owner looks for other attempts.
 func (o *owned) checkArrival(now time.Time) error {
 	s := o.server
 	if s.overdueAt(now, o.Deadline) {
@@ -109,18 +112,21 @@ func (o *owned) checkArrival(now time.Time) error {
 // attempt, and the sender can safely send the write again.
 var errStuck = fmt.Errorf("%w, and the replicas cannot tell whether it has been retried since", kv.ErrOverdue)
 
-// nextVersion returns a version that is newer than after, unless the write is overdue. The write may have waited for
-// other replicas or for the disk since it arrived, or this server may have been paused.
+// nextVersion returns a version that is newer than after, or ErrOverdue if the write's deadline has passed. The
+// deadline is checked again here because, since the write arrived, it may have waited for other replicas or for the
+// disk, or this server may have been paused.
 func (w *write) nextVersion(after kv.Version) (kv.Version, error) {
 	v, err := w.server.replica.Clock.Next(after)
-	if err == nil && int64(v.Time>>16) > w.Deadline && w.server.overdue(w.Deadline) { // a version is never behind the clock
+	// A version's time is never behind the clock, so comparing it with the deadline is a cheap first test.
+	if err == nil && int64(v.Time>>16) > w.Deadline && w.server.overdue(w.Deadline) {
 		return kv.Version{}, kv.ErrOverdue
 	}
 	return v, err
 }
 
-// awaitOverdue waits for the writes of a key that began in time, but are still running after their deadlines. Their
-// senders have reported an unknown outcome, and a program is how a client finds out what became of them.
+// awaitOverdue waits for the writes of a key that began in time but are still running after their deadlines. Their
+// senders have already reported an unknown outcome. A client runs a program to learn whether such a write was applied,
+// so the program must not read the key before the write has ended.
 func (s *Server) awaitOverdue(place ring.ID) error {
 	now, ok := s.Agreed()
 	if !ok {

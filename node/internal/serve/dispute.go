@@ -11,9 +11,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// An owner that reports a missing quorum describes only its own links. It may just have been cut off from the other
-// replicas, or have just returned with the result of an old election. In both cases the key is about to be served
-// again. A forwarding server therefore calls the replicas itself before it passes such an error on to its client.
+// An owner that reports a missing quorum knows only about its own connections. It may just have been partitioned from
+// the other replicas, or it may just have returned and still report the result of an old election. In both cases the
+// key is about to be available again. A forwarding server therefore calls the replicas itself before it passes such an
+// error on to its client. Otherwise one isolated server would cause errors for the clients of healthy servers
+// (mutant.DisputeNever).
 
 // disputable reports whether an owner's error may only mean that the owner cannot reach a majority of the replicas.
 func disputable(op *kv.Op, err error) bool {
@@ -28,7 +30,7 @@ func disputable(op *kv.Op, err error) bool {
 	return true
 }
 
-// dispute reports whether the operation should be retried although the node owner has reported a missing quorum.
+// dispute reports whether the operation should be retried although the owner has reported a missing quorum.
 func (f *forwarder) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 	s := f.server
 	if !disputable(&f.op, err) || s.Config.PlainMaintenance || mutant.DisputeNever.On() {
@@ -64,9 +66,9 @@ func (f *forwarder) disputeElection(ctx context.Context, owner ring.Ref, closed 
 	return true
 }
 
-// disputeUnknownGroup reports whether an operation is worth retrying although a node has found no replica of its key. A
-// node that was isolated claims keys that it has never stored. There is no quorum that this server could verify, and
-// all replicas may really be lost, so these retries end after RingTimeout.
+// disputeUnknownGroup reports whether an operation is worth retrying although a virtual node has found no replica of
+// its key. This happens when a server that was isolated claims keys that it has never stored. There is no quorum that
+// this server could verify, and all replicas may really be lost, so these retries end after RingTimeout.
 func (f *forwarder) disputeUnknownGroup() bool {
 	s := f.server
 	if f.disputeEnds.IsZero() {
@@ -98,8 +100,8 @@ func (f *forwarder) disputeOperation(ctx context.Context, owner ring.Ref) bool {
 	return true
 }
 
-// reachesQuorum reports whether enough members of a group for the operation respond to this server. It waits for
-// members that are slower than usual, as all are while a server returns. A server that has lost its data of the arc
+// reachesQuorum reports whether this server reaches enough replicas for the operation. It also waits for replicas that
+// are slower than usual, as all of them are while a server rejoins. A server that has lost its data for the key range
 // does not count.
 func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member, arc ring.Arc) bool {
 	need := max(len(group)/2+1, s.Need(op.Level, s.Quorum(op), len(group)))

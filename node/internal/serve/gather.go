@@ -12,11 +12,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// gather answers gets with the newest record of the key that most members (Env.Need), this process among them, have.
-// Members that turn out to be stale get that record before the client gets its answer, or a later read could miss it.
+// A gathered read asks a quorum of the replicas for their records of the key. It is the fallback of the other kinds of
+// read, and works even while the replicas disagree. It has two phases, like a read of the ABD register:
 //
-// The reads of a batch first ask just as many members as they need, together, which is nearly always enough. A read
-// that needs more goes on by itself and holds up no other.
+//  1. The owner collects responses from a quorum, and picks the record with the newest version. That quorum overlaps
+//     the quorum of every committed write, so the read misses none of them. Each request carries the owner's ballot,
+//     and a replica that has promised a newer ballot rejects it. A deposed owner therefore gets no quorum.
+//  2. If some replicas responded with an older version, the owner writes the newest record back until a quorum has it
+//     (read repair). Only then does the client get the record. Otherwise the record could be lost with the minority
+//     that stores it, and a later read would return an older value (mutant.ReadUnrepaired).
+
+// gather answers the gets of the batch with gathered reads that each require need responses.
+//
+// The reads first share one message to each of just enough replicas, which nearly always suffices. A read that needs
+// more responses, or a repair, continues on its own so that it does not delay the others.
 func (b *batch) gather(need int) {
 	reads := make([]quorumRead, len(b.ops))
 	n := 0
@@ -43,7 +52,7 @@ func (b *batch) gather(need int) {
 	b.server.askFirst(asking, need, finish)
 }
 
-// finish answers the reads that need no more from the members, and lets the others go on, each on a task of its own.
+// finish answers the reads that are complete, and continues each of the others on a separate task.
 func (b *batch) finish(reads []quorumRead, need int) {
 	for i := range reads {
 		q := &reads[i]
@@ -63,20 +72,24 @@ func (b *batch) finish(reads []quorumRead, need int) {
 	b.flush()
 }
 
-// quorumRead collects the answers of members about one key.
+// quorumRead collects the replicas' responses about one key. A write also uses it, to ask the replicas whether they
+// have seen its request (see retry_recall.go).
 type quorumRead struct {
 	*owned
-	newest      kv.Record // of the answers
-	answers     []answer
-	failures    []error
-	unsynced    kv.Version // the local store's version, if it was not durable when it was read
-	corrupt     bool       // the local store cannot read its record
-	expiryClock uint64     // time by which newest has expired or not; the members follow it, so that no later read finds the value again; 0: it does not expire
-	given       kv.Version // the oldest that the request of a write was given, as far as the members know that have answered
-	witnesses   int        // members that would know if the request had come to them
-	inline      [3]answer
+	newest   kv.Record // the record with the newest version among the responses
+	answers  []answer
+	failures []error
+	unsynced kv.Version // the local store's version, if it was not durable when it was read
+	corrupt  bool       // the record in the local store is unreadable
+	// expiryClock is the time that decides whether newest has expired, or 0 if no record seen so far has an expiry. The
+	// replicas advance their clocks to this time, so that no later read can find an expired value again.
+	expiryClock uint64
+	given       kv.Version // for a write, the oldest version that a replica knows for its request
+	witnesses   int        // for a write, the responding replicas that would remember its request
+	inline      [3]answer  // backs answers, to avoid an allocation
 }
 
+// answer is the version of a key that one replica has reported.
 type answer struct {
 	from    kv.Member
 	version kv.Version
@@ -116,10 +129,11 @@ func (q *quorumRead) complete(need int) bool {
 		!slices.ContainsFunc(q.answers, func(a answer) bool { return a.version != q.newest.Version })
 }
 
-// finish asks more members if necessary, gives the newest record to those that lack it, and returns the result.
+// finish completes the read. It asks more replicas if necessary, repairs the replicas that lack the newest record, and
+// returns the result.
 func (q *quorumRead) finish(need int) (kv.Result, error) {
 	s := q.server
-	// Bound: each further turn follows a newer record in the local store, or sets the clock that was missing.
+	// Bound: the loop repeats only if the local store has received a newer record, or to set the missing expiryClock.
 	for again := true; again; {
 		if !q.unsynced.IsZero() {
 			if err := s.replica.AwaitDurable(s.Context, q.place, q.Key, q.unsynced); err != nil {
@@ -134,10 +148,11 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 		if err == nil && need > 1 && !mutant.ReadUnrepaired.On() {
 			again, err = q.repair(need)
 		}
-		if !again && q.newest.Expires != 0 && q.expiryClock == 0 { // the local store did not have the record when begin read it, or cannot read it
+		if !again && q.newest.Expires != 0 && q.expiryClock == 0 {
+			// The local store lacked this record when begin ran, or could not read it, so the requests carried no time.
 			q.expiryClock = s.replica.Clock.ExpiryTime()
 			if q.expired() {
-				q.answers, again = q.answers[:0], need > 1 // asks again, so that the other members learn the clock
+				q.answers, again = q.answers[:0], need > 1 // ask again, so that the other replicas learn the time
 			}
 		}
 		if err != nil {
@@ -145,7 +160,8 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 		}
 	}
 	if q.corrupt && !q.newest.Version.IsZero() {
-		_ = s.replica.Keep(q.keyRange.Ballot, q.newest) // if that fails, the next repair does it
+		// Replace the corrupt local record. If this fails, the next background repair replaces it.
+		_ = s.replica.Keep(q.keyRange.Ballot, q.newest)
 	}
 	newest := q.newest
 	if q.expired() {
@@ -162,6 +178,7 @@ func (q *quorumRead) expired() bool {
 	return expires && int64(q.expiryClock>>16) >= q.newest.Expires && !mutant.ExpiryIgnored.On()
 }
 
+// add records a replica's response.
 func (q *quorumRead) add(from kv.Member, r kv.Record) {
 	if r.Version.Newer(q.newest.Version) {
 		q.newest = r
@@ -169,13 +186,15 @@ func (q *quorumRead) add(from kv.Member, r kv.Record) {
 	q.answers = append(q.answers, answer{from, r.Version})
 }
 
+// fail records a replica's error. If the replica has rejected the ballot, the virtual node checks whether it is still
+// the owner.
 func (q *quorumRead) fail(from kv.Member, err error) {
 	q.failures = append(q.failures, fmt.Errorf("%s: %w", from.Addr, err))
 	q.node.Refused(q.keyRange, err)
 }
 
-// enough returns an error if too few members have answered. It is ErrElecting, and the operation is tried again, if a
-// member has promised something to a newer ballot or lacks the records of this one.
+// enough returns an error if too few replicas have responded. If a replica has promised a newer ballot, or does not
+// have this ballot's records yet, the error is ErrElecting, which causes the operation to be retried.
 func (q *quorumRead) enough(need int) error {
 	if len(q.answers) >= need {
 		return nil
@@ -187,8 +206,9 @@ func (q *quorumRead) enough(need int) error {
 	return fmt.Errorf("%w: the read got %d of the %d required responses: %w", kv.ErrConsistency, len(q.answers), need, failed)
 }
 
-// askFirst asks just as many members as the reads need, the nearest ones, and another whenever one of them fails or
-// hesitates. Then it calls then, on whatever task. If there are still too few answers, askRest asks the other members.
+// askFirst asks just as many replicas as the reads need, nearest first, and asks another whenever one fails or is slow.
+// It finally calls then, possibly on another task. The reads may still have too few responses at that point, in which
+// case the caller uses askRest.
 func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 	keyRange, missing := reads[0].keyRange, 0
 	for _, q := range reads {
@@ -203,7 +223,8 @@ func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 	s.Hedge(len(refs), missing, s.Late(refs[:min(missing, len(refs))]), a.ask, a.add, then)
 }
 
-// askRest asks the members that have not answered.
+// askRest asks all replicas that have not responded, and waits until the read has need responses or every RPC has
+// ended.
 func (q *quorumRead) askRest(need int) {
 	s := q.server
 	var rest []int
@@ -220,21 +241,23 @@ func (q *quorumRead) askRest(need int) {
 	s.Runtime.Gather(len(refs), a.ask, nil, a.add)
 }
 
+// answered reports whether a replica has responded.
 func (q *quorumRead) answered(m kv.Member) bool {
 	return slices.ContainsFunc(q.answers, func(a answer) bool { return a.from.Is(m) })
 }
 
-// poll is a question to members about the keys of several reads, until enough members have answered. A member leaves
-// out the last keys if its answer would be too long: that is no answer to their reads.
+// poll asks replicas about the keys of several reads, with one message per replica. If a response would be too large,
+// the replica omits the last keys, and its response does not count for their reads.
 type poll struct {
 	server  *Server
-	reads   []*quorumRead // in the order of the parts
+	reads   []*quorumRead // in the same order as the wants in parts
 	members []kv.Member
 	parts   []kv.Part
-	got     [][]kv.PartAnswer // by member
-	missing int               // answers that are still needed
+	got     [][]kv.PartAnswer // indexed like members
+	missing int               // number of responses that are still needed
 }
 
+// poll prepares a poll of the replicas refs, which ends after enough responses.
 func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 	var parts []kv.Part
 	wants := make([]kv.Want, len(reads))
@@ -254,8 +277,8 @@ func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 	return &poll{s, reads, members, parts, make([][]kv.PartAnswer, len(refs)), enough}
 }
 
-// ask asks the member with a number. A member that refuses only some of the parts has answered: the reads of these
-// parts go on by themselves.
+// ask sends the poll to replica i. It succeeds even if the replica rejects some of the parts. The reads in those parts
+// then lack a response, and continue on their own.
 func (p *poll) ask(i int) error {
 	p.got[i] = p.server.replica.ExchangeWith(p.members[i], p.parts)
 	for _, part := range p.got[i] {
@@ -266,7 +289,7 @@ func (p *poll) ask(i int) error {
 	return p.got[i][0].Err
 }
 
-// add counts the member's answer, or its error, for each of the reads.
+// add records the response or the error of replica i in each of the reads.
 func (p *poll) add(i int, err error) (enough bool) {
 	part, first := 0, 0
 	for j, q := range p.reads {
@@ -289,7 +312,8 @@ func (p *poll) add(i int, err error) (enough bool) {
 			if !f.Young {
 				q.witnesses++
 			}
-			f.Record.Version = f.Version // also if the member left out the record, which the owner has
+			// The replica omits the record if the owner already has that version.
+			f.Record.Version = f.Version
 			q.add(p.members[i], f.Record)
 		}
 	}
@@ -299,10 +323,11 @@ func (p *poll) add(i int, err error) (enough bool) {
 	return p.missing <= 0
 }
 
-// repair makes sure that as many members as holders says, this process among them, have the newest record, or a later
-// read could miss what this one returns. It sends the record to the members whose answer was older, and if too few of
-// them take it, to those that have not answered. If the local store has got a newer record meanwhile, the read begins
-// again with that.
+// repair ensures that holders replicas have the newest record, so that no later read can miss what this read returns.
+// It updates the local store first, if that is stale. It then sends the record to the other replicas that reported an
+// older version and, if too few of them accept it, to the replicas that have not responded.
+//
+// If the local store has moved on to another version in the meantime, repair restarts the read and returns again.
 func (q *quorumRead) repair(holders int) (again bool, err error) {
 	var stale []kv.Member
 	for i := range q.answers {
@@ -338,7 +363,9 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		holders--
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
-	latch := s.replica.Requests().Latch(q.Key) // rollBack may be about to remove a record that only the local store has
+	// write.rollBack may be about to remove this record and to report its write as not applied. The key's latch keeps
+	// the read from passing the record on at the same time.
+	latch := s.replica.Requests().Latch(q.Key)
 	entered := latch.Enter()
 	if !entered {
 		return false, owner.ErrElecting
@@ -356,7 +383,9 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		}
 		s.Runtime.Gather(len(to), func(i int) error {
 			_, err := s.replica.ApplyAt(to[i], by, records)
-			if errors.Is(err, kv.ErrStoreFull) && q.answered(to[i]) { // the member has the owner's records; sent as if to fill it, one more may use the reserve of its store
+			if errors.Is(err, kv.ErrStoreFull) && q.answered(to[i]) {
+				// The replica has responded under this ballot, so it is in sync. The record can therefore be sent with
+				// the RPC that fills a new replica, which may use the reserve of a full store.
 				_, err = s.replica.CallApply(s.Context, to[i], by, records, make([]kv.Version, 1))
 			}
 			return err

@@ -13,8 +13,9 @@ import (
 
 // This file writes, applies and recovers the journal of a transaction. txn.go describes the protocol.
 
-// apply writes the keys once a majority has the journal. If the store is too full for any of them, apply aborts the
-// transaction by deleting the journal under the given authority.
+// apply writes the keys. The caller must have committed the journal. If a full store rejects the writes and no key has
+// changed, apply aborts the transaction by deleting the journal under the given authority. After any other failure the
+// journal remains and will be applied later, so the outcome is unknown.
 func (tx *txn) apply(abort *authority) error {
 	err := tx.writeKeys()
 	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
@@ -28,8 +29,9 @@ func (tx *txn) apply(abort *authority) error {
 	return nil
 }
 
-// note writes the journal: the request that the change is of, and what the keys become. The journal commits the
-// transaction, so only its write has a deadline.
+// writeJournal stores the journal at a quorum, which commits the transaction. Without the journal, an owner that failed
+// between two keys would leave the transaction half applied (mutant.Unjournaled). Only this write has a deadline,
+// because a committed transaction must be completed however long that takes.
 func (tx *txn) writeJournal(deadline int64) error {
 	if mutant.Unjournaled.On() {
 		return nil
@@ -40,6 +42,7 @@ func (tx *txn) writeJournal(deadline int64) error {
 	return err
 }
 
+// journalOp returns the put that stores the journal. The value is the request ID, followed by the parts.
 func (tx *txn) journalOp() kv.Op {
 	size := len(tx.request)
 	for i := range tx.parts {
@@ -49,8 +52,9 @@ func (tx *txn) journalOp() kv.Op {
 	return kv.Op{Kind: kv.OpPut, Key: tx.journal, Value: kv.AppendParts(value, tx.parts)}
 }
 
-// write applies the changes to the keys. Each write has its own request ID, so that a retry recognizes it. A full store
-// accepts deletes but may reject puts, so the deletes come last if a replica is known to be full.
+// writeKeys applies the changes to the keys. Each write has a request ID that is derived from the transaction's, so
+// repeating writeKeys is harmless. A full store accepts deletes but may reject puts. If a replica is known to be full,
+// the deletes therefore come last, so that the transaction can still be aborted when the puts fail.
 func (tx *txn) writeKeys() error {
 	s := tx.server
 	ordered := s.replica.Store.Writable() != nil || s.full.Count.Load() > 0
@@ -82,13 +86,17 @@ func (tx *txn) writeKeys() error {
 	return nil
 }
 
-// partOf returns the request id of a part of a request.
+// partOf derives the request ID of part i of a transaction from the transaction's request ID.
 func partOf(r kv.RequestID, i int) kv.RequestID {
 	binary.BigEndian.PutUint32(r[12:], binary.BigEndian.Uint32(r[12:])+uint32(i)+1)
 	return r
 }
 
-// finish completes the transaction in the local store's journal, if there is one.
+// recoverJournal completes the transaction in the tag's journal, if the local store has one. An earlier owner or a
+// failed attempt may have left it. Operations that ignored the journal would see a partial transaction
+// (mutant.JournalMissed).
+//
+// If any key has been changed by another write, the journal is obsolete, and is deleted without being applied.
 func (tx *txn) recoverJournal() error {
 	record, err := tx.stored(tx.journal)
 	if err != nil || !record.Exists() || mutant.JournalMissed.On() {
@@ -110,7 +118,9 @@ func (tx *txn) recoverJournal() error {
 		valid = valid && same
 	}
 	by := authority{ballot: tx.ballot}
-	if !valid { // nobody can tell any more whether its programs were applied
+	if !valid {
+		// It is no longer possible to tell whether the journal's programs were applied. Their receipts stay but lose
+		// their replies, so a retry reports an unknown outcome instead of running again.
 		table, err := decodeReceipts(record.Receipts)
 		if err != nil {
 			return err
@@ -119,7 +129,8 @@ func (tx *txn) recoverJournal() error {
 		by.receipts = table.encode()
 		by.setsReceipts = true
 	} else {
-		if err := unfinished.writeJournal(0); err != nil { // maybe not most members have it
+		// The journal may be stored on a minority only, so commit it before any key changes.
+		if err := unfinished.writeJournal(0); err != nil {
 			return err
 		}
 		if err := unfinished.writeKeys(); err != nil {
@@ -130,17 +141,19 @@ func (tx *txn) recoverJournal() error {
 	return err
 }
 
-// matchesJournal reports whether a key is as the change has record it, or has left it. If neither, the journal has come to
-// light late, or its changes were made long ago.
+// matchesJournal reports whether the key of part i is still as the transaction found it, or already as the transaction
+// leaves it. Any other state has one of two causes. Either the journal was never committed and has surfaced after later
+// writes, or the transaction was completed long ago.
 func (tx *txn) matchesJournal(i int) (bool, error) {
 	part := &tx.parts[i]
 	r, err := tx.stored(part.Key)
 	made := !part.Reads() && r.Request == partOf(tx.request, i)
-	return made || r.Version == part.Version || r.Version.IsZero(), err // zero: what was there has expired or was deleted, and is forgotten
+	// The version is zero if the key was deleted or has expired, and its tombstone has been purged.
+	return made || r.Version == part.Version || r.Version.IsZero(), err
 }
 
-// stored returns the record of a key in the local store. If it cannot be read there, it is fetched from other members
-// first.
+// stored returns the record of a key in the local store. If that record is corrupt, stored first restores it from the
+// other replicas with a gathered read.
 func (tx *txn) stored(key []byte) (kv.Record, error) {
 	place, err := tx.server.PlaceOf(key)
 	if err != nil {
@@ -155,11 +168,11 @@ func (tx *txn) stored(key []byte) (kv.Record, error) {
 	return r, err
 }
 
-// forget deletes the journal when all is done. Nothing else may happen to the tag before most members have forgotten
-// it.
+// deleteJournal deletes the journal after the keys have been written. The caller must keep the tag locked until
+// deleteJournal returns. Otherwise a later owner could find the journal together with keys that have changed since.
 func (tx *txn) deleteJournal() {
 	s, pause := tx.server, time.Millisecond
-	// Bound: the range. With another ballot, whoever comes next finds the journal, and that all is done.
+	// Bound: the ownership of the key range. After an election, the next operation on the tag recovers the journal.
 	for {
 		_, err := tx.do(kv.Op{Kind: kv.OpDelete, Key: tx.journal})
 		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) {

@@ -10,22 +10,38 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A near read asks a quorum of a key's replicas directly, instead of asking the owner. It succeeds if they all report
-// the same version under the same ballot, and otherwise falls back to the owner. The local store is one of the votes if
-// this server is a replica. Reads that arrive together share one message per peer, and prefer the peers that their
-// batch asks anyway. docs/decisions/0008-near-reads.md explains why the result is linearizable.
+// A near read bypasses the owner. The server that has received the get asks a quorum of the key's replicas directly,
+// and its own store is one of them if the server is a replica. Each replica votes for a version of the key under a
+// ballot. The read succeeds only if a quorum casts the same vote. Otherwise it falls back to the owner, so a near read
+// never has to repair anything. The result is linearizable for these reasons:
+//
+//   - The returned record is committed, because a quorum has stored it durably under one ballot. Votes from a minority,
+//     or for different versions, would not show that (mutant.NearMinority, mutant.NearAnyVersion,
+//     mutant.NearSelfTwice).
+//   - No newer record was committed under that ballot before the read began. Its quorum would overlap the voters, and
+//     the replica in both would have reported the newer version.
+//   - No newer owner had committed anything either. Its election needs promises from a quorum, which includes a voter.
+//     A replica abstains from the moment it promises a ballot until it has that ballot's records, and then votes under
+//     the new ballot (mutant.NearPromised, mutant.NearAnyBallot).
+//   - The voters are a quorum of the real replica set. Gossip only suggests which servers to ask. The voters themselves
+//     report the size of the set, and abstain while it is being changed (mutant.NearUnfinished).
+//
+// A replica also abstains if the record has expired (mutant.NearExpired), or may be part of an unfinished transaction
+// (mutant.NearHalfway). Replica.Vote and Replica.Fetch contain the replica's side of these rules.
+//
+// Reads that arrive together share one message per peer. See docs/decisions/0008-near-reads.md.
 
 // nearRead is one read of a nearBatch.
 type nearRead struct {
-	index int // in nearBatch.ops
+	index int // position in nearBatch.ops
 	place ring.ID
-	began uint64      // see Env.Turn
-	group []kv.Member // the replicas: from the local promise, or presumed
+	began uint64      // start of the read, for the self-check; see Env.Turn
+	group []kv.Member // the replica set, from the local promise or presumed from gossip
 	asked uint64      // one bit for each replica that has been asked, or is this server
 
 	votes     int
-	ballot    kv.Ballot // of all votes
-	record    kv.Record // only its version, until hasRecord
+	ballot    kv.Ballot // the ballot that all votes must have
+	record    kv.Record // only the version is valid until hasRecord is true
 	hasRecord bool
 	decided   bool // the read has been answered, or passed to the owner
 }
@@ -33,16 +49,19 @@ type nearRead struct {
 // maxNearGroup is the number of bits in nearRead.asked.
 const maxNearGroup = 64
 
-// suitsNearRead reports whether an operation is a read that needs more than one replica.
+// suitsNearRead reports whether an operation is a get that needs more than one replica, and that may bypass the owner.
+// Keys that may be evicted are always read at their owner.
 func (s *Server) suitsNearRead(op *kv.Op) bool {
 	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1 && !s.evictable(op.Key)
 }
 
+// readQuorum returns how many responses a read needs from a replica set of the given size.
 func (s *Server) readQuorum(op *kv.Op, replicas int) int {
 	return s.Need(op.Level, s.Config.ReadQuorum, replicas)
 }
 
-// readNear tries a near read of one key, and waits for it. ok is false if the owner has to be asked.
+// readNear tries to answer one get from nearby replicas, and waits for the result. It reports false if the owner must
+// be asked. A get that needs only one replica goes to readOne.
 func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Result, ok bool) {
 	if !s.suitsNearRead(&op) {
 		if group := s.presumed(id); len(group) > 1 {
@@ -50,7 +69,8 @@ func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Resul
 		}
 		return kv.Result{}, false
 	}
-	if len(s.presumedGroup(id)) < 2 { // without gossip the owner is asked, and the result tells the client who that is
+	if len(s.presumedGroup(id)) < 2 {
+		// Without gossip, the replicas are unknown. The owner's response also tells the client who the owner is.
 		return kv.Result{}, false
 	}
 	var a kv.Answer
@@ -68,7 +88,9 @@ func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Resul
 
 var errNoQuorum = errors.New("the near read has no quorum")
 
-// run reads the keys of the operations with the given indexes. Each of them reaches either answer or fallBack.
+// run starts near reads for the operations with the given indexes. Each operation is eventually passed to either
+// b.answer or b.fallBack. The first wave of RPCs asks just enough replicas. If that wave fails or is slow, a second
+// wave asks all the others.
 func (b *nearBatch) run(indexes []int) {
 	s := b.server
 	b.reads = make([]nearRead, 0, len(indexes))
@@ -153,10 +175,11 @@ func (b *nearBatch) ask(calls []nearCall) error {
 	return nil
 }
 
-// vote counts a peer's response for an undecided read. It reports false if the owner has to be asked.
+// vote counts a peer's response for an undecided read. The first vote fixes the ballot and the version, and all later
+// votes must match. vote reports false if the owner has to be asked.
 func (b *nearBatch) vote(r *nearRead, w *kv.Want, f *kv.Found) bool {
 	switch {
-	case f.Title.IsZero():
+	case f.Title.IsZero(): // the replica abstains
 		return false
 	case r.votes == 0:
 		r.ballot, r.record.Version = f.Title, f.Version
@@ -194,8 +217,8 @@ func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
 	}
 }
 
-// mayReturn reports whether a near read may return a record. It may not if the record has expired by the local clock, or
-// has lost its value before that time: only the owner can say whether such a key has a value.
+// mayReturn reports whether a near read may return a record. It may not if the record has expired by the local clock,
+// or if a server whose clock was ahead has removed the value early. Only the owner can say whether such a key exists.
 func (s *Server) mayReturn(r *kv.Record) bool {
 	if r.Expires == 0 {
 		return true
@@ -203,7 +226,8 @@ func (s *Server) mayReturn(r *kv.Record) bool {
 	return !s.replica.Early(r) && s.replica.Lapsed(*r).Tombstone == r.Tombstone
 }
 
-// hold counts a large value against the server's limit until the batch ends. It reports false if there is no room.
+// hold counts a large value against the server's memory limit until the batch ends. If the limit has been reached, it
+// drops the value and reports false.
 func (b *nearBatch) hold(r *kv.Record) bool {
 	if len(r.Value) < largeValue {
 		return true

@@ -12,7 +12,7 @@ import (
 
 // This file chooses the replicas that near reads ask. A wrong choice costs time, but cannot cause a wrong result.
 
-// nearCall is the request of a nearBatch to one peer.
+// nearCall is the RPC that a nearBatch sends to one peer.
 type nearCall struct {
 	to       kv.Member
 	distance int
@@ -34,8 +34,8 @@ func (b *nearBatch) planQuorums() []nearCall {
 	return slices.DeleteFunc(calls, func(c nearCall) bool { return len(c.wants) == 0 })
 }
 
-// nearest returns the indexes of the best replica that a read has not asked yet, and of the call to it; -1 if none is
-// left. At equal distance it prefers the larger call, so that the batch needs few messages.
+// nearest chooses the best replica that a read has not asked yet. It returns the index of the call to that replica, and
+// the replica's index in r.group. best is -1 if every replica has been asked.
 func (b *nearBatch) nearest(calls *[]nearCall, r *nearRead) (best, member int) {
 	best = -1
 	for m := range r.group {
@@ -55,8 +55,8 @@ func (b *nearBatch) nearest(calls *[]nearCall, r *nearRead) (best, member int) {
 	return best, member
 }
 
-// preferredTo reports whether a read should rather join c than other. At equal distance the larger call wins, so that
-// the batch needs few messages.
+// preferredTo reports whether c is a better call for a read to join than other. At equal distance the larger call
+// wins, so that the batch needs few messages.
 func (c *nearCall) preferredTo(other *nearCall) bool {
 	if c.distance != other.distance {
 		return c.distance < other.distance
@@ -72,7 +72,7 @@ func (s *Server) distance(peer ring.Ref) int {
 	return min(s.ring.Distance(peer), math.MaxInt-1)
 }
 
-// callTo returns the index of the call to a replica, which it appends if necessary.
+// callTo returns the index of the call to a replica. It appends a new call if there is none.
 func callTo(calls *[]nearCall, m *kv.Member) int {
 	for i := range *calls {
 		if to := &(*calls)[i].to; to.Addr == m.Addr && (to.IsZero() || m.IsZero() || to.Is(*m)) {
@@ -83,7 +83,7 @@ func callTo(calls *[]nearCall, m *kv.Member) int {
 	return len(*calls) - 1
 }
 
-// add makes a read part of the call to one of its replicas.
+// add adds a read to the call to one of its replicas. Unless wantRecord is true, the replica reports only a version.
 func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	if c.wants == nil {
 		room := min(len(b.reads), 256) // in a large ring, most calls stay short
@@ -95,17 +95,19 @@ func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	}
 	w := kv.Want{Key: b.ops[r.index].Key, Bare: !wantRecord}
 	if r.hasRecord && (r.record.Expires == 0 || mutant.NearExpiryUnasked.On()) {
-		w.Have = r.record.Version // the peer need not read the record to check its expiry
+		// The record never expires, so the peer only has to compare versions. For any other record, the peer must read
+		// it and check the expiry by its own clock (mutant.NearExpiryUnasked).
+		w.Have = r.record.Version
 	}
 	r.asked |= 1 << member
 	c.wants = append(c.wants, w)
 	c.reads = append(c.reads, r)
 }
 
-// presumed returns the nodes whose servers store the keys at id according to gossip, the owner first. It returns none
-// if this server knows that it has not heard of all nodes.
+// presumed returns the virtual nodes whose servers store the keys at id according to gossip, starting with the owner.
+// It returns nil if this server knows that its list of virtual nodes is incomplete.
 func (s *Server) presumed(id ring.ID) (group []ring.Ref) {
-	most := 1 + s.Config.Successors // nodes, among which the owner chooses the group
+	most := 1 + s.Config.Successors // the owner chooses the replica set among this many virtual nodes
 	nodes := s.ring.Contacts.Consult(func(r *overlay.Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
 	if len(nodes) == 0 {
 		return nil
@@ -117,7 +119,7 @@ func (s *Server) presumed(id ring.ID) (group []ring.Ref) {
 	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(s.Config.Replicas)
 }
 
-// presumedGroup is presumed with a cache. The replicas have addresses, but no identities.
+// presumedGroup is a cached form of presumed. The members in its result have addresses, but no server IDs.
 func (s *Server) presumedGroup(id ring.ID) []kv.Member {
 	owner := s.presumedOwner(id)
 	group, ok := s.groups.get(owner.ID, s.Steady())

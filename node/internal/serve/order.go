@@ -9,20 +9,23 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Conditional operations on a key are put in order by the store of its owner. The owner reads the record there,
-// decides, and puts the new record in the place of just that version; if another write came between, it decides anew.
-// Only then do the other members get the record. So from the first conditional operation on, the versions of a key are
-// a chain, in which each was decided on knowing the one before and inherits its History: the next owner of the key
-// begins with what most of the members have. See docs/decisions/0009-conditional-operations.md.
+// The owner's store determines the order of the conditional operations on a key. The owner reads the record from its
+// store, evaluates the operation, and stores the new record with a compare-and-set on the version that it has read. If
+// another write has come in between, the owner evaluates the operation again. The other replicas receive the record
+// only after the compare-and-set has succeeded.
+//
+// From a key's first conditional operation on, all of its writes take this path. The key's versions therefore form a
+// chain, in which each record is computed from the previous one and inherits its History. A new owner continues the
+// chain from the newest record that its election finds at a quorum. See docs/decisions/0009-conditional-operations.md.
 
-// order decides the writes that go by the local store first, and puts their records there. It answers those that fail,
-// and returns all that are still to be replicated.
+// order evaluates the writes in the stage ordered, and puts their records into the local store. It answers the writes
+// that fail, and returns all writes that must still be replicated.
 func (b *batch) order(writes []write) []write {
 	undecided := toDecide(writes)
 	if len(undecided) == 0 {
 		return writes
 	}
-	// Bound: each time around, the first write of each key is done, unless another write of the key has come between.
+	// Bound: each iteration completes the first write of each key, unless a concurrent write of that key has succeeded.
 	for len(undecided) > 0 {
 		undecided = b.storeLocally(undecided)
 	}
@@ -30,10 +33,10 @@ func (b *batch) order(writes []write) []write {
 	return slices.DeleteFunc(writes, func(w write) bool { return w.stage == answered })
 }
 
-// storeLocally evaluates writes against the local store and stores the new records there. It returns the writes that
-// must be evaluated again.
+// storeLocally evaluates writes against the local store, and stores the new records there with one call. Several writes
+// of one key build on each other. storeLocally returns the writes that must be evaluated again.
 func (b *batch) storeLocally(open []*write) (again []*write) {
-	made := make(map[string]*write, len(open)) // by key, the last write decided in this call
+	made := make(map[string]*write, len(open)) // the last write of each key that this call has evaluated
 	var storing []*write
 	var stored []kv.Version
 	for _, w := range open {
@@ -43,7 +46,8 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 		switch {
 		case before == nil:
 			latest, err = w.latestWhenQuiet()
-		case before.chain == kv.MaxOutcomes: // or the History would forget an outcome before the client has it
+		case before.chain == kv.MaxOutcomes:
+			// One more write would push an outcome out of the History before its client has been answered.
 			again = append(again, w)
 			continue
 		default:
@@ -56,7 +60,8 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 		err = w.decide(latest)
 		switch {
 		case before != nil && (err != nil || w.duplicate):
-			again = append(again, w) // when it is certain that the local store has the record of the write before
+			// This result depends on the record of the previous write, which may yet fail to be stored.
+			again = append(again, w)
 		case err != nil || w.duplicate:
 			outdated := b.answerUnchanged(w, latest.Version, err)
 			if outdated {
@@ -88,7 +93,9 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 		case done[i]:
 			w.stage = storedLocally
 			w.unfence()
-		default: // no record has that version, and this message may end before it gets another one
+		default:
+			// The compare-and-set has failed, so no record has this version. Forget it now, because this attempt may
+			// end before it gets another version.
 			b.server.replica.Requests().Forget(w.Request, w.record.Version)
 			again = append(again, w)
 		}
@@ -96,8 +103,10 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 	return again
 }
 
-// replaceEach puts the records of writes in the place of given versions in the local store, where this process still
-// accepts their ballots. Check and change are one step: see Replica.ReplaceBy.
+// replaceEach runs a compare-and-set in the local store for each write. The write's record replaces the version
+// stored[i], provided that this server has not promised a newer ballot. As in Replica.ReplaceBy, a promise waits for
+// the calls that are registered in Promises.Inflight, so an election cannot come between the check of the ballot and
+// the change.
 func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool, errs []error) {
 	defer s.replica.Promises.Inflight.Leave(s.replica.Promises.Inflight.Enter())
 	done = make([]bool, len(writes))
@@ -124,8 +133,9 @@ func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool,
 	return done, errs
 }
 
-// latestWhenQuiet returns what latest does. If the write is the first conditional operation of its key, it waits until
-// no plain write of the key is under way.
+// latestWhenQuiet is like latest. For the first conditional operation on a key, it first waits until all plain writes
+// of the key have reached the local store, and keeps new ones from starting. Such a write was created without a
+// History, and would otherwise overwrite the History that this operation starts.
 func (w *write) latestWhenQuiet() (kv.Record, error) {
 	latest, err := w.latest()
 	if err != nil || latest.History != "" || !w.Conditional() || w.fenced {
@@ -137,15 +147,16 @@ func (w *write) latestWhenQuiet() (kv.Record, error) {
 	return w.latest()
 }
 
-// end answers a write with an error.
+// end fails a write.
 func (b *batch) end(w *write, err error) {
 	w.unfence()
 	w.stage = answered
 	b.answer(w.owned, kv.Result{}, err)
 }
 
-// decide makes the record of a write that replaces the latest record of the key, or finds that the request has taken
-// effect before.
+// decide evaluates a write against latest, the key's record in the local store, and builds the record that replaces it.
+// If the request has already taken effect, decide sets w.duplicate and the original answer instead, and w.record is
+// latest.
 func (w *write) decide(latest kv.Record) error {
 	s := w.server
 	if mutant.HistoryForgotten.On() && latest.Version.Origin != s.replica.Clock.Origin {
@@ -176,18 +187,21 @@ func (w *write) decide(latest kv.Record) error {
 	if w.Kind.Builds() && latest.Exists() {
 		w.record.Flags, w.record.Form = latest.Flags, latest.Form
 	}
-	if n := len(w.record.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(w.Key) { // txn.resolve limits a journal
+	// A journal may exceed the limit on values, because txn.resolve limits its size.
+	if n := len(w.record.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(w.Key) {
 		return fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
 	}
 	began := s.Turn(w.place)
 	if w.record.Version, err = w.nextVersion(latest.Version); err != nil {
 		return err
 	}
-	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) { // no History would show an earlier message of the request
-		var given bool // to the earlier message, whose version this is then
+	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) {
+		// The key has no History, so only the request table can show an earlier attempt. If that attempt has been
+		// assigned a version, this attempt reuses it.
+		var given bool
 		w.record.Version, given = s.replica.Requests().Claim(w.Request, w.record.Version)
 		if !w.record.Version.Newer(latest.Version) {
-			return kv.ErrUnknown // its record may have been overwritten
+			return kv.ErrUnknown // the earlier attempt may have been stored and then overwritten
 		}
 		if given {
 			began = 0
@@ -203,11 +217,11 @@ func (w *write) decide(latest kv.Record) error {
 		w.replaced = w.previous.Value
 	}
 	switch {
-	case !w.Conditional() && latest.History == "":
+	case !w.Conditional() && latest.History == "": // a plain write does not start a History
 	case w.by != nil && w.by.brief:
 		w.record.History = kv.HistoryOf(w.answer)
 	default:
-		if latest.History == "" { // begin it with the write before
+		if latest.History == "" { // start the History with the previous write
 			previous := kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: latest.Exists()}
 			w.record.History = w.record.History.With(previous)
 		}
@@ -224,17 +238,21 @@ func (w *write) decide(latest kv.Record) error {
 	return nil
 }
 
-// answerUnchanged answers a write that changes nothing, because its condition does not hold or its request has taken
-// effect before. Like a read, that answer shows a record: so many members must have it that no later read can miss it,
-// and the owner must not be about to take it back. If a newer version comes to light, answerUnchanged answers nothing
-// and returns true.
+// answerUnchanged handles a write that creates no new record, because it has failed or because its request has already
+// taken effect. read is the version that the write was evaluated against.
+//
+// A failed condition and the answer to a duplicate both reveal the stored record, just as a read does. The record must
+// therefore be committed and current, or the client could learn of a record that is later lost or rolled back.
+// answerUnchanged checks that with a gathered read. If the read finds a different version, answerUnchanged answers
+// nothing and returns true, and the caller evaluates the write again.
 func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again bool) {
 	if err != nil && !errors.Is(err, kv.ErrCondition) {
 		b.end(w, err)
 		return false
 	}
 	w.unfence()
-	if len(b.ops) > 1 { // the other writes do not wait for the read
+	// Run the write again in a batch of its own, so that the other writes do not wait for the read.
+	if len(b.ops) > 1 {
 		alone := batch{server: b.server, keyRange: w.keyRange, ops: []owned{*w.owned}, deliver: b.deliver}
 		b.server.Runtime.Go(alone.run)
 		w.stage = answered
@@ -254,7 +272,9 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 			err = fmt.Errorf("%w: an earlier attempt of this request may still take effect", kv.ErrUnknown)
 		}
 		b.end(w, err)
-	default: // members that have answered show the record, but may not have synced it yet
+	default:
+		// The request is a duplicate. Replicating the existing record again ensures that a quorum has synced it before
+		// the client is answered.
 		w.stage = storedLocally
 	}
 	return false

@@ -11,9 +11,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The owner queues programs by hash tag. One task at a time takes what is waiting in a queue, passes it to the
-// kv.Runner, commits the result and replies. That is a turn (turn.go). The turns of a key without a tag end in one
-// conditional write (program_key.go). Those of a tag may need a journal (program_tag.go).
+// A program is a list of Redis commands, such as LPOP or a script, that runs at the owner of its keys. The owner queues
+// programs by hash tag. One task at a time takes the programs that are waiting in a queue, passes them to the
+// kv.Runner, commits the result and replies. One such cycle is a turn (turn.go).
+//
+// A key without a tag has a queue of its own, and each of its turns commits with one conditional write
+// (program_key.go). A turn of a tag may use several keys, and then commits through a journal (program_tag.go).
+// retry_program.go explains why a retried program takes effect only once.
 
 // runner holds the arguments of SetRunner.
 type runner struct {
@@ -21,7 +25,7 @@ type runner struct {
 	outdated func(addr string) bool
 }
 
-// SetRunner is Process.SetRunner.
+// SetRunner implements Process.SetRunner.
 func (s *Server) SetRunner(run kv.Runner, outdated func(addr string) bool) {
 	s.runner.Store(&runner{run, outdated})
 }
@@ -36,13 +40,14 @@ type job struct {
 // age returns the time since the first attempt of a retried program, including its wait in the queue.
 func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.server.Steady()) }
 
-// caller is one call of ServeAll or Serve.
+// caller is the call of ServeAll or Serve that has submitted a program.
 type caller struct {
-	ctx     context.Context // no program starts after it has ended
+	ctx     context.Context // once it has ended, the caller's programs no longer start
 	deliver func([]kv.Answer)
 }
 
-// journalOf returns the key of the journal of a key's tag, or nil if the key can only change by itself.
+// journalOf returns the key of the journal for a key's tag. It returns nil if the key has no tag, or if the ring does
+// not place keys by their tags.
 func (s *Server) journalOf(key []byte) []byte {
 	if s.Placement() != ring.BySlot {
 		return nil
@@ -68,7 +73,7 @@ func (s *Server) enqueue(jobs []job) {
 		switch {
 		case !ok:
 			refused.fail(j, errlike.New(kv.ErrConsistency, "%d programs are already waiting for this key or hash tag", maxQueued))
-		case q == nil:
+		case q == nil: // a task is already working on the queue
 		case tagged:
 			s.Runtime.Go(func() { s.drainTag(q) })
 		default:
@@ -79,7 +84,7 @@ func (s *Server) enqueue(jobs []job) {
 	s.startRound(keys)
 }
 
-// serveProgram is serve for a program.
+// serveProgram queues one program and waits for its reply. If ctx ends first, the outcome is unknown.
 func (s *Server) serveProgram(ctx context.Context, o owned) (kv.Result, error) {
 	collected := newBatchAnswers(1)
 	ended := s.Runtime.Await(ctx, func(wake func()) {
@@ -96,6 +101,7 @@ type replies struct {
 	answers []kv.Answer
 }
 
+// add buffers the answer to a program. If the buffer holds the answers for another caller, it delivers those first.
 func (r *replies) add(j *job, a kv.Answer) {
 	if j.from != r.to {
 		r.flush()
@@ -111,7 +117,8 @@ func (r *replies) succeed(j *job, reply []byte, acks int, fresh bool) {
 }
 
 // fail answers a program with an error. Senders take ErrInvalid and ErrCondition as proof that no attempt of a request
-// has had an effect, but the first attempt of a retried program may still be in flight.
+// has had an effect. The first attempt of a retried program may still be in flight, so fail adds ErrUnknown to those
+// errors.
 func (r *replies) fail(j *job, err error) {
 	retriedWrite := j.Retry && j.Floor != 0
 	claimsNoEffect := errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)
@@ -121,6 +128,7 @@ func (r *replies) fail(j *job, err error) {
 	r.add(j, kv.Answer{Err: fmt.Errorf("%s on %q: %w", j.Kind, j.Key, err)})
 }
 
+// flush delivers the buffered answers.
 func (r *replies) flush() {
 	if len(r.answers) > 0 {
 		r.to.deliver(r.answers)

@@ -6,13 +6,14 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Programs on different keys without a tag arrive together, like single writes. One task runs their turns one after the
-// other and commits all of them in one round of messages.
+// This file runs the programs on keys without a tag. Programs for many such keys arrive in one message, just as single
+// writes do. One task runs their turns in sequence and then commits all of them together, so that they share their
+// messages to the replicas. That is called a round.
 
-// handOff is how long the turns of a round wait for a slow one before another task takes them over.
+// handOff is how long a slow turn may delay the rest of its round before another task takes the rest over.
 const handOff = 2 * time.Millisecond
 
-// startRound gives each queue one turn, on another task.
+// startRound starts a task that gives each queue one turn.
 func (s *Server) startRound(queues []*queue) {
 	if len(queues) > 0 {
 		r := &keyRound{todo: queues}
@@ -48,12 +49,12 @@ func (s *Server) runRound(r *keyRound) {
 			t.queue.last, next[i] = t, t.queue
 		}
 		out.flush()
-		s.startRound(next) // ending a turn may block
+		s.startRound(next) // on another task, because ending a turn may block
 	})
 }
 
-// runKeyTurn ends the previous turn of a queue and runs the next. It returns that turn, which holds the queue's latch
-// and is ready for its commit, or nil if it has released the queue.
+// runKeyTurn ends the previous turn of a queue and runs the next one. It returns that turn, which has locked the
+// queue's latch and is ready to commit. If the queue has become empty, runKeyTurn releases it and returns nil.
 func (s *Server) runKeyTurn(q *queue) *turn {
 	if q.last != nil {
 		q.last.end()
@@ -80,7 +81,8 @@ func (s *Server) runKeyTurn(q *queue) *turn {
 	}
 }
 
-// lockFor exclusive a latch for the next turn of a queue. If that takes too long, it fails the programs of that turn.
+// lockFor locks a latch for the next turn of a queue. If that takes too long, it fails the programs of that turn and
+// reports false.
 func (s *Server) lockFor(q *queue, latch *tagLatch) bool {
 	err := s.lockTag(latch)
 	if err != nil {

@@ -7,9 +7,10 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A turn that has used several keys of a tag commits as a transaction does (see txn.go), and its receipts are stored
-// with the journal. While more programs are waiting, the owner keeps the tag shut and lets each journal overwrite the
-// previous one, so a turn takes two rounds of messages instead of three.
+// This file runs the programs of a hash tag. A turn that has used several keys commits like a transaction (see txn.go),
+// and stores its receipts in the journal's record. While more programs are waiting, the owner keeps the tag locked and
+// lets each journal overwrite the previous one. That saves the deletion of the journal, so a turn takes two round trips
+// instead of three.
 
 // drainTag runs the programs of a tag until its queue is empty.
 func (s *Server) drainTag(q *queue) {
@@ -33,7 +34,9 @@ func (s *Server) drainTag(q *queue) {
 			latch.unlock()
 			continue
 		}
-		s.Runtime.Go(func() { // without a quorum this takes long, and waiting programs must time out meanwhile
+		// Without a quorum, the deletion takes a long time. It runs on another task, so that this task can time out the
+		// programs that are waiting.
+		s.Runtime.Go(func() {
 			applied.deleteJournal()
 			latch.unlock()
 		})
@@ -41,13 +44,14 @@ func (s *Server) drainTag(q *queue) {
 }
 
 // runTagTurn runs and commits one turn. applied is the transaction of an earlier turn whose keys have been written but
-// whose journal still exists, or nil. The result is the same for the next turn. If a failure leaves a journal behind
-// and the result is nil, the next operation on the tag finishes that journal first.
+// whose journal still exists, or nil. runTagTurn returns the value of applied for the next turn. If a failure leaves a
+// journal behind and the result is nil, the next operation on the tag recovers that journal first.
 func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
 	t := s.newTurn(q)
 	defer t.end()
 	ready := t.run(applied)
-	if applied != nil && t.keyRange != nil && t.keyRange.Ballot != applied.ballot { // readJournal has treated it as another owner's
+	// After an election, readJournal has recovered the journal, as it would that of any earlier owner.
+	if applied != nil && t.keyRange != nil && t.keyRange.Ballot != applied.ballot {
 		applied = nil
 	}
 	if !ready {
@@ -65,9 +69,12 @@ func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
 	return applied
 }
 
-// commitKey commits a turn that has used one key, or has written nothing.
+// commitKey commits a turn that has used one key, or has written nothing. It takes and returns applied as runTagTurn
+// does.
 func (t *turn) commitKey(applied *txn) (*txn, error) {
-	if applied != nil && !t.op.Reads() { // the next owner would find the key changed, and doubt the journal's receipts
+	if applied != nil && !t.op.Reads() {
+		// Delete the previous turn's journal first. Otherwise the next owner would find that journal with a key that
+		// has changed, consider the journal obsolete, and drop the replies in its receipts.
 		if _, err := applied.do(kv.Op{Kind: kv.OpDelete, Key: applied.journal}); err != nil {
 			return applied, withoutEffect(err)
 		}
@@ -76,7 +83,9 @@ func (t *turn) commitKey(applied *txn) (*txn, error) {
 	return applied, t.server.serveOwn([]kv.Op{t.op}, func(int) *authority { return &t.by })[0].Err
 }
 
-// commitJournal commits a turn that has used several keys.
+// commitJournal commits a turn that has used several keys. It writes the journal, on the condition that the journal's
+// record is still the one whose receipts the turn has read, and then writes the keys. It takes and returns applied as
+// runTagTurn does.
 func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	s := t.server
 	tx := &txn{server: s, journal: t.queue.name, ballot: t.by.ballot, request: s.newRequest(), shrinks: t.shrinks()}
@@ -102,6 +111,8 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 			return applied, err
 		}
 	}
+	// If the transaction is aborted, the journal's tombstone must get the previous receipts back. Otherwise a retry
+	// would be answered as if its program had been applied (mutant.AbortKeepsReceipts).
 	revoked := authority{ballot: tx.ballot, receipts: t.journal.receipts, setsReceipts: !mutant.AbortKeepsReceipts.On()}
 	if err := tx.apply(&revoked); err != nil {
 		return nil, err
@@ -109,14 +120,16 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	return tx, nil
 }
 
-// readJournal reads the journal's record for its receipts. They are valid only once the journal's keys have been
-// written, so readJournal first finishes a journal that an earlier owner or a failed turn has left.
+// readJournal reads the journal's record into t.journal, because the turn needs its receipts. The receipts are valid
+// only once the journal's keys have been written, so readJournal first recovers a journal that an earlier owner or a
+// failed turn has left.
 func (t *turn) readJournal(applied *txn) (err error) {
 	t.journal, err = t.read(t.queue.name)
 	if err != nil || !t.journal.Found {
 		return err
 	}
 	if applied != nil && applied.ballot == t.keyRange.Ballot {
+		// The journal is that of the previous turn, whose keys have all been written.
 		return nil
 	}
 	left := txn{server: t.server, journal: t.queue.name, ballot: t.keyRange.Ballot}

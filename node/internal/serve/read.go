@@ -5,8 +5,14 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// read answers gets as the owner of their keys: from the local store if the members confirm that it still is the owner
-// (see confirm), else with what the members have (see gather).
+// This file chooses how the owner answers a read. The package comment explains why each kind of read is linearizable.
+
+// read answers gets as the owner of their keys. It prefers a confirmed read (confirm.go), which does not make the other
+// replicas read their stores. If the local store cannot be trusted for a key, it uses a gathered read (gather.go).
+//
+// A read at level all is always gathered, and so is a read that needs only one response. Gathering one response just
+// reads the local store. That is not linearizable if the key has other replicas, because another server may have become
+// the owner without this server's knowledge (mutant.ReadAlone).
 func (b *batch) read() {
 	need := b.server.Need(b.ops[0].Level, b.server.Config.ReadQuorum, len(b.keyRange.Group))
 	if mutant.ReadAlone.On() {
@@ -38,7 +44,7 @@ func (b *batch) read() {
 	b.confirm(reads, need)
 }
 
-// apart has some reads of the batch gathered, on a task of their own.
+// gatherAsync runs some reads of the batch as gathered reads, on a separate task.
 func (b *batch) gatherAsync(reads []owned) {
 	if len(reads) > 0 {
 		other := batch{server: b.server, keyRange: reads[0].keyRange, ops: reads, deliver: b.deliver}

@@ -8,10 +8,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// At level one, the nearest replica that has a record answers, although it may have missed the last write. Only the
-// owner can say that a key does not exist.
+// A read at level one is not linearizable. It returns the record of the nearest replica that has one, although that
+// replica may have missed the latest write. Only the owner may report that a key does not exist.
 
-// readOne asks the replicas of a key one after the other. ok is false if none of them has a usable record.
+// readOne asks the replicas of a key one at a time, starting with the local store and then by distance. It reports
+// false if no replica has a usable record.
 func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv.Result, ok bool) {
 	refs := s.SuspectsLast(s.ring.Nearest(group))
 	if here := slices.IndexFunc(refs, kv.At(s.Address)); here > 0 {
@@ -40,8 +41,8 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 	return r, true
 }
 
-// readAny handles a key that has no owner for the reason why. It answers a read at level one from any replica that has
-// the key. All other operations, and reads that no replica can answer, fail with why.
+// readAny handles an operation on a key that currently has no owner. It answers a read at level one from any replica
+// that has the key. All other operations, and reads that no replica can answer, fail with the error why.
 func (s *Server) readAny(ctx context.Context, op *kv.Op, why error) (kv.Result, error) {
 	if !op.Reads() || op.Level != kv.LevelOne {
 		return kv.Result{}, why

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// receiptTable is kv.Receipts, decoded. The encoding is a sequence of unsigned varints and bytes:
+// receiptTable is the decoded form of kv.Receipts. The encoding is a sequence of unsigned varints and bytes:
 //
 //	time of the latest receipt, in Unix milliseconds
 //	for each sender: ID (8 bytes), age of its latest receipt at that time, floor, number of receipts
@@ -24,7 +24,7 @@ type receiptTable []senderReceipts
 // senderReceipts holds the receipts of one kv.Sender.
 type senderReceipts struct {
 	sender   uint64
-	time     int64     // of the latest receipt
+	time     int64     // time of the latest receipt, in Unix milliseconds
 	floor    uint64    // programs with lower numbers must not run, and their receipts have been dropped
 	receipts []receipt // sorted by number
 }
@@ -34,8 +34,8 @@ type receipt struct {
 	number         uint64
 	lost           bool // the reply was dropped, or the program may not have been applied after all
 	reply          string
-	blob           blob // if its size is not 0, it holds the reply
-	offset, length int
+	blob           blob // holds the reply instead, if its size is not 0
+	offset, length int  // position of the reply in the blob
 }
 
 const (
@@ -46,6 +46,7 @@ const (
 
 func byNumber(r receipt, number uint64) int { return cmp.Compare(r.number, number) }
 
+// of returns the receipts of a sender, or nil.
 func (t receiptTable) of(sender uint64) *senderReceipts {
 	for i := range t {
 		if t[i].sender == sender {
@@ -55,7 +56,8 @@ func (t receiptTable) of(sender uint64) *senderReceipts {
 	return nil
 }
 
-// find returns the receipt of a request. A request below its sender's floor has a lost receipt.
+// find returns the receipt of a request. For a request below its sender's floor, it returns a receipt without a reply,
+// because the real receipt may have been dropped and the program must not run again.
 func (t receiptTable) find(request kv.RequestID) (receipt, bool) {
 	sender, number := request.Sequence()
 	s := t.of(sender)
@@ -71,7 +73,7 @@ func (t receiptTable) find(request kv.RequestID) (receipt, bool) {
 	return receipt{}, false
 }
 
-// raiseFloor drops the receipts that the sender of a request no longer waits for.
+// raiseFloor drops the receipts that the sender of a request no longer needs.
 func (t receiptTable) raiseFloor(request kv.RequestID, floor uint64) {
 	sender, _ := request.Sequence()
 	if s := t.of(sender); s != nil {
@@ -86,7 +88,7 @@ func (s *senderReceipts) raiseFloor(floor uint64) {
 	}
 }
 
-// add adds the receipt of a request, unless its sender has given up on it.
+// add stores the receipt of a request, unless the request is below its sender's floor.
 func (t *receiptTable) add(request kv.RequestID, floor uint64, now int64, r receipt) {
 	var sender uint64
 	sender, r.number = request.Sequence()
@@ -107,7 +109,8 @@ func (t *receiptTable) dropSilent(cutoff int64) {
 	*t = slices.DeleteFunc(*t, func(s senderReceipts) bool { return s.time < cutoff })
 }
 
-// loseReplies drops the replies of each sender's oldest receipts, up to the given share of them.
+// loseReplies drops the replies from the oldest receipts of each sender. share is the fraction of the receipts that is
+// affected. The receipts themselves stay, so their programs cannot run again.
 func (t receiptTable) loseReplies(share float64) {
 	for _, s := range t {
 		for i := range s.receipts[:int(share*float64(len(s.receipts)))] {
@@ -116,6 +119,7 @@ func (t receiptTable) loseReplies(share float64) {
 	}
 }
 
+// replyBytes returns the total size of the inline replies.
 func (t receiptTable) replyBytes() (n int) {
 	for _, s := range t {
 		for i := range s.receipts {
@@ -137,7 +141,7 @@ func (t receiptTable) blobs() (blobs []blob) {
 	return blobs
 }
 
-// without returns those of the blobs that no receipt refers to.
+// without removes from a list the blobs that the table still refers to, and returns the rest.
 func (t receiptTable) without(blobs []blob) []blob {
 	if len(blobs) == 0 {
 		return nil
@@ -216,7 +220,8 @@ func lastReceipt(encoded kv.Receipts) int64 {
 	return int64(r.number())
 }
 
-// decodeReceipts returns a table that is not nil, unless the encoding is malformed.
+// decodeReceipts decodes a table. The table is never nil unless there is an error, so callers can use nil for "not
+// decoded yet".
 func decodeReceipts(encoded kv.Receipts) (receiptTable, error) {
 	t := receiptTable{}
 	if encoded == "" {

@@ -9,20 +9,22 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// blob holds the replies of one turn that are too large for receipts. The owner writes it before the commit, to keys of
-// its own, and deletes it with the last receipt that refers to it. If nobody does, it expires.
+// blob holds the replies of one turn that are too large for receipts. The owner splits the blob into chunks, and writes
+// each chunk to a reserved key before the turn commits. It deletes the blob when the last receipt that refers to it is
+// dropped. The chunks also have a TTL, in case that deletion never happens.
 type blob struct {
 	id    uint64
 	size  int
 	chunk int // bytes per key
 }
 
-// maxBlobTag is how much of a hash tag the key of a blob contains.
+// maxBlobTag is the maximum number of bytes of a hash tag that the key of a chunk contains.
 const maxBlobTag = 512
 
 func (b blob) chunks() int { return (b.size + b.chunk - 1) / b.chunk }
 
-// key returns the key of a chunk. It has the hash tag of the queue with that name, so it normally has the same owner.
+// key returns the key of a chunk. name is the name of the turn's queue. The key has the same hash tag as that name, so
+// it normally has the same owner.
 func (b blob) key(name []byte, chunk int) []byte {
 	tag := ring.Tag(name)
 	key := append(append([]byte(kv.ReplyPrefix+"{"), tag[:min(len(tag), maxBlobTag)]...), '}')
@@ -46,7 +48,8 @@ func (t *turn) writeBlob(data []byte) error {
 	return nil
 }
 
-// readBlob returns the reply of a program that has been applied.
+// readBlob reads the stored reply of a program that has been applied. Every error includes ErrUnknown, so that the
+// sender does not conclude that the program had no effect.
 func (t *turn) readBlob(b blob, offset, length int) ([]byte, error) {
 	var gets []kv.Op
 	for i := offset / b.chunk; i*b.chunk < offset+length; i++ {
@@ -83,7 +86,8 @@ func (s *Server) deleteBlobs(name []byte, blobs []blob) {
 	s.Runtime.Go(func() {
 		place, err := s.PlaceOf(deletes[0].Key)
 		if keyRange := s.owner.Owning(place, &deletes[0]); err == nil && keyRange != nil {
-			s.serveOwn(deletes, under(keyRange.Ballot)) // which does not make a busy tag open its latch
+			// With an authority, the deletes bypass the latch, so they do not interrupt the turns of a busy tag.
+			s.serveOwn(deletes, under(keyRange.Ballot))
 			return
 		}
 		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout+s.Config.RingTimeout)

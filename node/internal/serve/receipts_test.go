@@ -44,7 +44,7 @@ func TestReceiptsRoundTrip(t *testing.T) {
 	}
 }
 
-// However little room there is, a request that was applied is never reported as new.
+// A request that was applied is never reported as new, however small the size limit of the table is.
 func TestReceiptsWithinALimit(t *testing.T) {
 	requests := requestsOf(1, 1000)
 	for limit, replies := range map[int]int{200_000: 1000, 60_000: 500, 3000: 0, 100: 0} {

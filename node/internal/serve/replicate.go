@@ -11,24 +11,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// round is what the members of the group have done with a record.
+// tally counts the replicas' responses to one write.
 type tally struct {
-	acks        int     // members that have it
-	ownerStored bool    // the local store has it
-	refused     int     // members that refused it, and so have not stored it
-	failures    []error // one of each member that did not take it
+	acks        int     // replicas that have stored the record
+	ownerStored bool    // the local store is one of them
+	refused     int     // replicas whose errors guarantee that they have not stored it
+	failures    []error // the errors of all replicas that have not acknowledged it
 }
 
-// reply is a member's answer about one record.
+// reply is a replica's response for one record.
 type reply struct {
-	version kv.Version // that the member has of the key afterwards
+	version kv.Version // the replica's version of the key after the write
 	err     error
 }
 
-// replicate sends the records to all members of the group at once, of which this process is the first. It answers a
-// write when need members, this process always among them, have its record. Slower members get the records all the
-// same. Members that failed to answer lately are not sent any if enough others remain: repair gives them the records
-// later.
+// replicate sends the records to all replicas in parallel, including the local store. It answers each write as soon as
+// need replicas have stored its record, provided that the local store is one of them. The RPCs to slower replicas
+// continue in the background. Writes that do not get enough acknowledgments are left unanswered.
+//
+// Suspected replicas are skipped if enough others remain. Background repair sends them the records later.
 func (b *batch) replicate(writes []write, need int) {
 	s := b.server
 	self := b.keyRange.Group[0]
@@ -40,13 +41,14 @@ func (b *batch) replicate(writes []write, need int) {
 		}
 	}
 	var parts []kv.Part
-	records := make([]kv.Record, len(writes)) // a copy: writes change while calls to slow members still read the records
+	// The records are copied, because the writes change while RPCs to slow replicas are still reading the records.
+	records := make([]kv.Record, len(writes))
 	for i := range writes {
 		records[i] = writes[i].record
 		part := kv.PartBy(&parts, writes[i].keyRange.Ballot)
 		part.Records = records[i-len(part.Records) : i+1]
 	}
-	answers := make([]reply, (1+len(others))*len(records)) // those of this process first
+	answers := make([]reply, (1+len(others))*len(records)) // grouped by replica, starting with this server
 	from := func(member int) []reply { return answers[member*len(records):][:len(records)] }
 	shrinks := shrinking(writes, records)
 	add := func(m kv.Member, answers []reply) (enough bool) {
@@ -80,9 +82,13 @@ func (b *batch) replicate(writes []write, need int) {
 	})
 }
 
-// resignUnstored gives up the keys whose plain writes the local store has failed to take, by a promise to a newer ballot,
-// so that this process has to be elected for them again. Other members may have such a record, and show it to readers;
-// the election brings it here before the next operation on the key is decided.
+// resignUnstored gives up the ownership of the keys whose plain writes the local store has failed to store. Other
+// replicas may have stored such a record and shown it to a near read, so the local store can no longer be trusted for
+// that key.
+//
+// The server resigns by promising a newer ballot for just those keys, which makes its own store reject the current
+// ballot. It must then be elected again, and that election fetches the record before the next operation on the key
+// runs.
 func (b *batch) resignUnstored(writes []write, own []reply) {
 	var lost []ring.Arc
 	for i := range writes {
@@ -92,19 +98,19 @@ func (b *batch) resignUnstored(writes []write, own []reply) {
 		}
 		lastOfNode := i+1 == len(writes) || writes[i+1].node != w.node
 		if len(lost) > 0 && lastOfNode {
+			// The error can be ignored, because a store that cannot record a promise cannot serve operations either.
 			_ = b.server.replica.Promise(b.server.owner.NewBallot(w.node), lost)
 			lost = nil
 		}
 	}
 }
 
-// mixed reports whether some of the records are deletes, for which a full store may still have room, and others are
-// not.
+// mixed reports whether the records include both deletes and other writes.
 func mixed(records []kv.Record) bool {
 	return slices.ContainsFunc(records, func(r kv.Record) bool { return r.Tombstone != records[0].Tombstone })
 }
 
-// applyAll stores the records of parts at a member, and fills in the member's answer about each record.
+// applyAll stores the records of all parts at one replica, and fills in the replica's response for each record.
 func (s *Server) applyAll(to kv.Member, parts []kv.Part, answers []reply) {
 	for i, a := range s.replica.ExchangeWith(to, parts) {
 		n := len(parts[i].Records)
@@ -113,9 +119,9 @@ func (s *Server) applyAll(to kv.Member, parts []kv.Part, answers []reply) {
 	}
 }
 
-// taken fills in the member's answer about each record of a part. If the member refuses the part because of a clock, a
-// ballot or want of room, a single record may be the reason. So that the others do not fail with it, taken sends the
-// part again in halves.
+// recordAnswers fills in a replica's response for each record of a part. A replica rejects a part as a whole, although
+// the cause may be a single record. In that case recordAnswers resends the part in halves, so that the other records do
+// not fail with it.
 func (s *Server) recordAnswers(to kv.Member, part kv.Part, versions []kv.Version, err error, answers []reply) {
 	records := part.Records
 	if errors.Is(err, kv.ErrStoreFull) && to.Addr != s.Address {
@@ -146,9 +152,14 @@ func worthSplitting(records []kv.Record, err error) bool {
 	return kv.Refusal(err)
 }
 
-// count adds the answer of a member to a write, and answers the write if that was the last member it needed. If the
-// member has a newer version of the key, that counts as well: this owner gave it to a later write, which has
-// overwritten the record.
+// count adds one replica's response to the tally of a write, and acknowledges the write to the client once it has
+// enough acknowledgments. This is the only place where a single-key write succeeds.
+//
+// With fewer acknowledgments than a quorum, the next election could miss the write (mutant.AckEarly). The local store
+// must be one of them, because confirmed reads and conditional operations look only there (mutant.AckOwnLate).
+//
+// A replica that reports a newer version also counts. It has accepted this owner's ballot, so the newer version belongs
+// to a later write by this owner, which has overwritten the record.
 func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 	switch {
 	case r.err == nil && !w.record.Version.Newer(r.version):
@@ -168,6 +179,7 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 		w.reportGone()
 		w.stage = answered
 		if w.acks <= len(w.keyRange.Group)/2 {
+			// A write at level one succeeds without a quorum, so the local store may now hold an uncommitted record.
 			w.node.Doubt(false)
 		}
 		a := &w.answer

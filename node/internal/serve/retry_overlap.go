@@ -7,12 +7,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A client that gets no answer sends its request again, so several messages of one request may be at the owner at the
-// same time. The owner carries out one of them at a time, up to its answer. The next one then finds what has become of
-// the request: side by side, one could be refused while another takes effect.
+// A sender that gets no response sends its request again, so several attempts of one request can be at the owner at the
+// same time. The owner executes them one at a time, each until it has been answered, so that the next attempt can find
+// out what the previous one did. If they ran concurrently, one attempt could report that a condition had failed while
+// another was taking effect (mutant.MessagesOverlap).
 
-// enterRequest starts a write, unless another attempt of its request is in flight. A transaction's writes are already
-// serialized by its tag.
+// enterRequest lets a write start, unless another attempt of its request is in flight. The owner's own writes need no
+// such check, because the latch of their transaction or turn already serializes them.
 func (s *Server) enterRequest(o *owned) bool {
 	if o.holdsRequest || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
 		return true
@@ -21,11 +22,12 @@ func (s *Server) enterRequest(o *owned) bool {
 	return o.holdsRequest
 }
 
-// awaitRequest waits until a write can begin.
+// awaitRequest waits until enterRequest succeeds. If that takes too long, the outcome of the request is unknown,
+// because the other attempt may still succeed.
 func (s *Server) awaitRequest(o *owned) error {
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx; each turn follows the answer to another message.
+	// Bound: the deadline of ctx. Each iteration follows the end of another attempt.
 	for {
 		entered := s.enterRequest(o)
 		if entered {

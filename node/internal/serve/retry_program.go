@@ -9,34 +9,54 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A program takes effect at most once, and a retry gets the original reply, because the record that commits a turn also
-// holds a receipt for each of its programs. That record is the program's key (Op.Key) if the turn has used no other,
-// and otherwise the tag's journal. A receipt therefore exists exactly if the program's writes do, whatever elections,
-// repairs and restarts have happened since.
+// A program takes effect at most once, and a retry gets the original reply. The reason is that the record that commits
+// a turn also holds a receipt for each of the turn's programs, with the program's request ID and its reply. That record
+// is the program's key (Op.Key) if the turn has used no other key, and otherwise the tag's journal. Elections, repairs
+// and restarts keep or discard whole records, so a receipt exists exactly if the program's writes do.
+//
+// Suppose that the owner fails while it commits an LPOP, and that the sender retries at the next owner:
+//
+//   - If the election has kept the record, the new owner finds the receipt in it and returns the same element. Running
+//     the program again would pop a second element (mutant.ReceiptsIgnored). Later writes of the key inherit the
+//     receipts, so they cannot hide the first attempt (mutant.ReceiptsDropped).
+//   - If the election has discarded the record, both the pop and its receipt are gone. No client has seen either,
+//     because the record was never committed, and the old ballot can no longer commit it. The program runs, and pops
+//     once.
+//   - If the first attempt was only delayed and arrives after the retry, it finds the retry's receipt.
+//
+// The same reasoning applies if the owner survives but its commit has an unknown outcome. The next turn reads the key
+// with a gathered read, which commits the record in the owner's store before the turn looks at its receipts.
+//
+// Receipts are dropped in two ways, and neither lets a program run again. Each program carries its sender's floor, the
+// lowest request number that the sender still waits for. The owner drops the receipts below the floor, and rejects late
+// attempts with those numbers (mutant.FloorIgnored). The receipts of an idle sender are dropped after receiptRetention,
+// and by then every retry is rejected because of its age.
 
 const (
-	// maxInlineReply is the largest reply that a receipt holds itself. Receipts are written again with every turn until
-	// they are dropped, and the last ones stay in an idle key.
+	// maxInlineReply is the largest reply that is stored in the receipt itself. Larger replies go to a blob, because
+	// every turn rewrites all receipts of the record, and the last receipts remain in an idle key.
 	maxInlineReply = 4 << 10
-	// tinyReply is about the size of a reference to a blob.
+	// tinyReply is about the size of a reference to a blob, so a reply up to this size is always stored inline.
 	tinyReply = 24
 )
 
+// errForgotten reports that a request may have been applied, and that no further retry can find out.
 var errForgotten = fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 
-// receiptRetention is how long the receipts of a silent sender are kept. It exceeds the age of the oldest retry that is
+// receiptRetention is how long the receipts of an idle sender are kept. It exceeds the age of the oldest retry that is
 // accepted, by enough to cover the time in flight and the skew between the clocks of two owners.
 func (s *Server) receiptRetention() time.Duration {
 	return 2*replica.RequestMemory + 2*s.Config.MaxClockAhead
 }
 
-// receiptClock returns the time in the format of receipts, and the time before which receipts may be dropped.
+// receiptClock returns the current time and the time before which receipts may be dropped, both in Unix milliseconds.
 func (s *Server) receiptClock() (now, cutoff int64) {
 	now = int64(s.replica.Clock.Wall() >> 16)
 	return now, now - s.receiptRetention().Milliseconds()
 }
 
-// nextReceipts returns the receipts of a write that replaces latest.
+// nextReceipts returns the receipts for the record that replaces latest. The commit of a turn supplies its own. Every
+// other write inherits the receipts of latest, unless all of them are older than receiptRetention.
 func (w *write) nextReceipts(latest *kv.Record) kv.Receipts {
 	if w.by != nil && w.by.setsReceipts {
 		return w.by.receipts
@@ -50,7 +70,8 @@ func (w *write) nextReceipts(latest *kv.Record) kv.Receipts {
 	return latest.Receipts
 }
 
-// deduplicate answers the programs that must not run, because they have run before or may have.
+// deduplicate answers the programs that have run before, or may have, and removes them from the turn. Only the programs
+// that certainly have not taken effect remain in t.jobs.
 func (t *turn) deduplicate(out *replies) error {
 	var seen map[kv.RequestID]bool
 	if len(t.jobs) > 1 {
@@ -59,11 +80,13 @@ func (t *turn) deduplicate(out *replies) error {
 	fresh := t.jobs[:0]
 	defer func() { t.jobs = fresh }()
 	for i, j := range t.jobs {
-		if j.Floor == 0 {
+		if j.Floor == 0 { // a read-only program can safely run again
 			fresh = append(fresh, j)
 			continue
 		}
-		if seen[j.Request] && !mutant.MessagesOverlap.On() { // the next turn finds the receipt of the other attempt
+		if seen[j.Request] && !mutant.MessagesOverlap.On() {
+			// Another attempt of this request is already part of the turn, and has no receipt yet. This attempt waits
+			// for the next turn, which will find the receipt (mutant.MessagesOverlap).
 			t.queue.putBack(t.jobs[i:])
 			return nil
 		}
@@ -77,11 +100,13 @@ func (t *turn) deduplicate(out *replies) error {
 			continue
 		}
 		_, answered := t.server.replica.Requests().Find(j.Request)
+		// The absence of a receipt proves nothing if the retry is so old that the receipt may have been dropped.
 		tooOld := j.Retry && (j.Age == 0 || j.age() >= replica.RequestMemory || t.server.tooLate(j.age()))
 		switch {
 		case tooOld:
 			out.fail(j, errForgotten)
-		case answered && !j.Retry: // a duplicate, whose sender has been told that the program had no effect
+		case answered && !j.Retry:
+			// The network has duplicated the request, and the sender has already been told that it had no effect.
 			out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))
 		default:
 			fresh = append(fresh, j)
@@ -93,7 +118,8 @@ func (t *turn) deduplicate(out *replies) error {
 	return nil
 }
 
-// findReceipt looks for a program's receipt in both records that could hold it.
+// findReceipt looks for a program's receipt in both records that could hold it: the program's key and the tag's
+// journal.
 func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 	own, err := t.use(j.Key)
 	if err != nil {
@@ -115,7 +141,8 @@ func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 	return r, found && !mutant.ReceiptsIgnored.On(), nil
 }
 
-// replyAgain answers a program from its receipt. The record is committed, so the reply needs no further confirmation.
+// replyAgain answers a program from its receipt. The receipt comes from a committed record, so the reply stays correct
+// even if this server is no longer the owner, and needs no confirmation.
 func (t *turn) replyAgain(out *replies, j *job, r receipt) {
 	reply := []byte(r.reply)
 	var err error
@@ -131,9 +158,9 @@ func (t *turn) replyAgain(out *replies, j *job, r receipt) {
 	out.succeed(j, reply, t.server.Need(kv.LevelQuorum, t.server.Config.WriteQuorum, len(t.keyRange.Group)), false)
 }
 
-// needsReceipt reports whether the program with that index gets a receipt. A retry gets one even if it has changed
-// nothing: its first attempt may still be in flight, and must not pop an element after the client has been told that
-// there was none.
+// needsReceipt reports whether program i of the turn gets a receipt. Every program that has written gets one. A retry
+// gets one even if it has changed nothing, because its first attempt may still be in flight. That attempt must not pop
+// an element after the client has been told that the list was empty (mutant.RetryUnrecorded).
 func (t *turn) needsReceipt(i int) bool {
 	j := t.jobs[i]
 	if j.Floor == 0 {
@@ -142,7 +169,8 @@ func (t *turn) needsReceipt(i int) bool {
 	return t.batch.Replies[i].Wrote || (j.Retry && !mutant.RetryUnrecorded.On())
 }
 
-// addReceipts computes the receipts of the record that commits the turn, and stores the large replies.
+// addReceipts computes the receipts for c, the record that commits the turn, and puts them into t.by. It first writes
+// the large replies to a blob, so that no committed receipt refers to a reply that was never stored.
 func (t *turn) addReceipts(c *cell) (err error) {
 	table := c.table
 	if table == nil {

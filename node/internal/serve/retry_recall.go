@@ -10,10 +10,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file finds out whether an earlier owner has applied the request of a write.
+// Every replica remembers the request IDs of the records that it stores. A committed write has reached a quorum, so if
+// no replica in another quorum knows a request, no earlier owner has committed it. This file asks the replicas that
+// question, which is called a recall.
+//
+// A replica's "no" counts only if the replica is a witness, which means that it has been in the replica set since the
+// request's first attempt, and has not restarted or dropped requests since then. Counting other replicas would let a
+// request be applied twice after the replica set has changed (mutant.NewcomersWitness).
 
-// recall asks the other members which versions they know of requests that may have come before: in one message for all
-// writes. It returns the writes that can go on.
+// recall asks the other replicas about the writes that an earlier owner may have seen, with one message per replica for
+// the whole batch. It stores the responses in write.past. It fails the writes for which too few replicas respond, and
+// returns the others.
 func (b *batch) recall(writes []write) []write {
 	s := b.server
 	need := b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.keyRange.Group))
@@ -39,15 +46,17 @@ func (b *batch) recall(writes []write) []write {
 	return b.each(writes, func(w *write) error { return w.finishRecall(need) })
 }
 
-// askWitnesses asks the remaining replicas about first attempts that a quorum of newcomers cannot vouch for. Such a
-// message may have been stuck in a paused server while its retry was applied, and the replicas that stored the retry
-// may no longer be a majority. Refusing the write would make a busy key unavailable after every membership change, so
-// it goes ahead if these replicas do not respond soon.
+// askWitnesses asks the remaining replicas about the first attempts for which a quorum has responded, but with too few
+// witnesses. Such an attempt may have been stuck in a paused server while its retry was applied, and the replicas that
+// stored the retry may no longer be a majority (mutant.WitnessesUnasked).
+//
+// If the remaining replicas do not respond soon, the write goes ahead. Rejecting it would make a busy key unavailable
+// after every membership change.
 func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 	recent := hlc.SpanOf(replica.RequestMemory + 2*s.Config.MaxClockAhead)
 	reads = slices.DeleteFunc(slices.Clone(reads), func(q *quorumRead) bool {
 		return q.Retry || q.witnesses >= need || len(q.answers) < need || !q.given.IsZero() ||
-			q.newest.Version.Time+recent < s.replica.Clock.Wall() // the retry would have left a newer record
+			q.newest.Version.Time+recent < s.replica.Clock.Wall() // a retry would have left a more recent record
 	})
 	if len(reads) == 0 || mutant.WitnessesUnasked.On() {
 		return nil
@@ -66,9 +75,10 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 	return s.Await(s.Context, func(wake func()) { s.Hedge(len(rest), len(rest), patience, a.ask, a.add, wake) })
 }
 
-// repeated reports whether another owner may have assigned a version to the request of a write, so that the other
-// replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
+// needsRecall reports whether another owner may have assigned a version to the write's request, so that the other
+// replicas must be asked. A conditional write rarely needs a recall, because the key's History records its outcome.
 func (w *write) needsRecall() bool {
+	// This server has owned the key range since the ring began, so every earlier attempt has come here.
 	knowsAllRequests := w.keyRange.Since == 0 && (!w.Retry || w.server.replica.Continuous())
 	if knowsAllRequests || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
@@ -79,11 +89,13 @@ func (w *write) needsRecall() bool {
 	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
 		return !w.keyRange.Gave(v)
 	}
+	// Soon after an election, even a first attempt may have been overtaken by its own retry at the previous owner.
 	return w.Retry || w.server.replica.Clock.Wall() < w.keyRange.Since+hlc.SpanOf(replica.RequestMemory)
 }
 
-// remembered asks the members that have not answered recall, if need be. It returns an error if too few have said
-// whether the request was given a version.
+// finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
+// sets w.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
+// than need replicas have responded.
 func (w *write) finishRecall(need int) error {
 	q := w.past
 	if q == nil {
@@ -95,6 +107,7 @@ func (w *write) finishRecall(need int) error {
 		q.askRest(need)
 	}
 	if need == 1 && len(w.keyRange.Group) > 1 {
+		// The configured quorum is not a majority, so the responses prove nothing and are not required.
 		return nil
 	}
 	w.unwitnessed = w.Retry && q.witnesses < need

@@ -9,12 +9,14 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// The history in a record covers only the key's last 16 writes. If the retry of a write is not among them, the owner
-// traces the key's earlier writes through the outcome logs of the replicas, until it either finds the request or
-// reaches a write that certainly preceded the request. See docs/decisions/0009-conditional-operations.md.
+// The History in a record covers only the key's last kv.MaxOutcomes writes, and a busy key overwrites them long before
+// a retry arrives. If a retried request is not in the History, the owner traces the key's earlier writes backward
+// through the outcome logs of the replicas. The trace ends when it finds the request, when it reaches a write that
+// certainly preceded the request, or at a gap that no replica can fill. See
+// docs/decisions/0009-conditional-operations.md.
 
-// traced is what a trace has found out about a request. The result stays valid while the write is evaluated again,
-// because no other attempt of the request can run in the meantime.
+// traced is the result of a trace. The result stays valid when the write is evaluated again, because no other attempt
+// of the request can run in the meantime.
 type traced uint8
 
 const (
@@ -24,8 +26,8 @@ const (
 	tracedDone        // the request has been applied, and write.original is its outcome
 )
 
-// oldestGiven returns the oldest version that any owner is known to have assigned to the request, or zero. The argument
-// is the version that this server remembers.
+// oldestGiven returns the oldest version that any owner is known to have assigned to the request, or zero. own is the
+// version in this server's request table.
 func (w *write) oldestGiven(own kv.Version) kv.Version {
 	if w.past != nil && !w.past.given.IsZero() && (own.IsZero() || own.Newer(w.past.given)) {
 		return w.past.given
@@ -33,18 +35,22 @@ func (w *write) oldestGiven(own kv.Version) kv.Version {
 	return own
 }
 
-// discarded reports whether an election has discarded the earlier attempts of a request that a trace did not find. The
-// request can then be evaluated again. own and oldest are the argument and the result of oldestGiven.
+// discarded reports whether an election has discarded the earlier attempts of a request that a trace did not find, so
+// that the request can be executed. own and oldest are the argument and the result of oldestGiven.
+//
+// An attempt that this server has made under its current ownership cannot have been discarded by an election. An old
+// attempt does not count either, because the key may have been deleted since, and its History purged with the
+// tombstone.
 func (w *write) discarded(own, oldest kv.Version) bool {
 	recent := replica.RequestMemory
 	if grace := w.server.Config.TombstoneGrace; grace > 0 {
-		recent = min(recent, grace/2) // or the key's history may have been purged with a tombstone
+		recent = min(recent, grace/2)
 	}
 	return !w.keyRange.Gave(own) && (oldest.IsZero() || oldest.Time+hlc.SpanOf(recent) > w.server.replica.Clock.Wall())
 }
 
-// trace searches the writes that precede the history of the latest record for the request. given is the result of
-// oldestGiven.
+// trace searches for the request among the writes that have dropped out of the History of latest. given is the result
+// of oldestGiven.
 func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 	if !latest.History.Lost() {
 		return tracedNone
@@ -53,6 +59,7 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 	if !w.Retry {
 		age = time.Millisecond // this message is the first attempt
 	}
+	// No attempt of the request can have a version at or below floor, so the search can stop there.
 	floor := s.replica.SentAfter(w.Issued, age)
 	if !given.IsZero() && !given.Newer(floor) {
 		floor = kv.Version{Time: given.Time - 1}
@@ -87,7 +94,7 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 }
 
 // traceAtReplicas asks the other replicas to continue a trace from a version, and returns the first result that gets
-// further. A replica of an earlier release returns no result.
+// further. If no replica gets further, the result has only that version.
 func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	s := w.server
 	result := kv.Outcome{Version: from}
@@ -118,11 +125,12 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	return result
 }
 
-// overtaken reports whether another owner may have applied another attempt of a conditional write, which has dropped
-// out of the history since. A trace alone cannot rule that out, because Op.Age omits the time that a message has spent
-// in a stalled server. That affects every retry, and a first attempt if this server has only just been elected.
+// overtaken reports whether another owner may have applied another attempt of a conditional write, and that attempt may
+// have dropped out of the History since. A trace alone cannot rule this out, because Op.Age omits the time that a
+// message has spent in a paused server. The risk exists for every retry, and for a first attempt if this server has
+// only just been elected.
 func (w *write) overtaken() bool {
-	if w.If == kv.IfVersion {
+	if w.If == kv.IfVersion { // a compare-and-set cannot succeed twice
 		return false
 	}
 	if !w.Retry && w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(replica.RequestDelay) {

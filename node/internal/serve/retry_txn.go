@@ -8,8 +8,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// doneBefore reports whether the request has changed the keys already, or was refused, which is the error then. No
-// journal is left, so all of the changes were made, or none: one of them tells.
+// doneBefore reports whether an earlier attempt of the transaction has been applied. Applying it again would overwrite
+// later writes, or would report a failed condition for a transaction that succeeded (mutant.TxnAnew). If an earlier
+// attempt was rejected, doneBefore returns that rejection as its error.
+//
+// The caller has recovered any journal, so an earlier attempt has either written all of its keys or none. It is
+// therefore enough to look for the request ID of one part that certainly writes a record, namely the first put or
+// touch. A delete writes nothing if its key is missing, so a transaction without a put has all of its deletes checked.
 func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 	if mutant.TxnAnew.On() {
 		return false, nil
@@ -51,7 +56,8 @@ func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 	return false, nil
 }
 
-// givenElsewhere asks other members whether they know the request of a write.
+// givenElsewhere runs a recall for one part of a transaction, and reports whether any replica knows the part's request.
+// The error is ErrUnknown if too few witnesses remain to rule out an earlier attempt.
 func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 	s := w.server
 	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.keyRange.Group))

@@ -5,21 +5,24 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// noted is an operation of an ownerBatch that is traced for kv.Notes.
+// The self-check of a running ring (kv.Notes) verifies the responses for a sample of the keys. This file reports the
+// responses to operations that were forwarded in a batch.
+
+// noted is an operation of an ownerBatch whose key is in the sample.
 type noted struct {
-	op    int // its number in the ownerBatch
+	op    int // position in ownerBatch.ops
 	place ring.ID
-	began uint64 // see Env.Turn
+	began uint64 // start of the operation; see Env.Turn
 }
 
-// begin starts the trace of the next operation to be added, if its ring position is traced.
+// begin records the start of the operation that is about to be added to the batch, if its key is in the sample.
 func (b *ownerBatch) begin(place ring.ID) {
 	if began := b.server.Turn(place); began != 0 {
 		b.noted = append(b.noted, noted{len(b.index), place, began})
 	}
 }
 
-// saw notes the answer that another process gave to the operation with number i.
+// saw reports another server's response to operation i, if its key is in the sample.
 func (b *ownerBatch) saw(i int, r *kv.Result, err error) {
 	for _, n := range b.noted {
 		if n.op == i {

@@ -6,28 +6,29 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// batchAnswers collects the outcomes of a batch of operations.
+// batchAnswers collects the results of a batch of operations for a caller that waits for all of them.
 type batchAnswers struct {
 	mu       sync.Mutex
 	answers  []kv.Answer
 	answered []bool
-	left     int    // operations that are not answered
-	wake     func() // is called when all are answered
-	over     bool   // the caller does not wait any more
+	left     int    // number of operations without a result
+	wake     func() // called when the last result has arrived
+	over     bool   // the caller has stopped waiting
 }
 
 func newBatchAnswers(n int) *batchAnswers {
 	return &batchAnswers{answers: make([]kv.Answer, n), answered: make([]bool, n), left: n}
 }
 
-// putAll is put for several outcomes.
+// putAll calls put for each answer.
 func (t *batchAnswers) putAll(answers []kv.Answer) {
 	for _, a := range answers {
 		t.put(a.Index, a.Result, a.Err)
 	}
 }
 
-// put takes in the outcome of operation i, unless it has one or the caller does not wait any more.
+// put stores the result of operation i. It does nothing if the operation already has a result, or if the caller has
+// stopped waiting.
 func (t *batchAnswers) put(i int, r kv.Result, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,7 +43,8 @@ func (t *batchAnswers) put(i int, r kv.Result, err error) {
 	}
 }
 
-// end returns the answers. An operation that has none gets the error that missing returns for it.
+// end stops collecting and returns the results. An operation without a result gets the error that missing returns for
+// it.
 func (t *batchAnswers) end(missing func(i int) error) []kv.Answer {
 	t.mu.Lock()
 	defer t.mu.Unlock()

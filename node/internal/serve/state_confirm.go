@@ -9,28 +9,33 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// confirmRounds are the questions to the members of groups whether they accept this process as the owner still. One
-// question to a group is under way at a time. It counts for all reads that had begun when it was sent; those that begin
-// later wait for the next one.
+// confirmRounds tracks the rounds in which this server asks replicas to confirm that it is still the owner. Each
+// replica set has at most one round in flight, and all reads that were waiting when the round began share its result.
+//
+// A read that arrives later must wait for the next round. The replicas may already have responded to the current round,
+// and a new owner may have committed a write between those responses and the start of the read (mutant.ConfirmEarly).
 type confirmRounds struct {
 	mu   sync.Mutex
 	open []*confirmRound
 }
 
+// confirmRound holds the reads that wait for one replica set. It is reused from round to round while reads keep
+// arriving.
 type confirmRound struct {
-	*owner.Range // one of those that are asked about: its group is that of all
-	asked        []confirmWaiter
-	waiting      []confirmWaiter
+	*owner.Range                 // any of the key ranges in question; they all have the same replica set
+	asked        []confirmWaiter // wait for the round in flight
+	waiting      []confirmWaiter // wait for the next round
 }
 
-// confirmWaiter is reads that wait for an answer.
+// confirmWaiter is a batch of reads that waits for a round. When the round ends, done is called with a function that
+// reports whether a key range has been confirmed.
 type confirmWaiter struct {
 	ranges []kv.OwnedRange
 	done   func(accepted func(kv.OwnedRange) bool)
 }
 
-// join has an confirmWaiter wait for the next question to the group of a range. begin says that none is under way, and the
-// caller has to ask.
+// join adds a waiter to the next round for the replica set of a key range. If begin is true, no round is in flight, and
+// the caller must run one.
 func (s *confirmRounds) join(keyRange *owner.Range, a confirmWaiter) (q *confirmRound, begin bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +55,7 @@ func (s *confirmRounds) join(keyRange *owner.Range, a confirmWaiter) (q *confirm
 	return q, true
 }
 
-// ranges returns what the question is about that is to be sent now.
+// ranges returns the key ranges that the round must ask about.
 func (s *confirmRounds) ranges(q *confirmRound) (ranges []kv.OwnedRange) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +69,8 @@ func (s *confirmRounds) ranges(q *confirmRound) (ranges []kv.OwnedRange) {
 	return ranges
 }
 
-// answered returns who has waited for the question that was answered, and whether the caller has to ask another one,
-// for those who have come since.
+// answered ends a round and returns its waiters. If again is true, more waiters have arrived in the meantime, and the
+// caller must run another round.
 func (s *confirmRounds) answered(q *confirmRound) (asked []confirmWaiter, again bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,20 +10,21 @@ const (
 	maxLargeReads = 16 << 20
 )
 
-// largeReads counts the large values that reads in flight hold, and queues the reads for which there is no room.
+// largeReads limits the memory for the large values that reads in flight hold, and queues the reads that do not fit.
 type largeReads struct {
 	mu      sync.Mutex
 	bytes   int
 	waiting []postponedRead
 }
 
-// postponedRead is a read that has dropped its value, and will read it again when there is room.
+// postponedRead is a read that has dropped its value, and will read it again when memory is available.
 type postponedRead struct {
-	read  *batch // with one operation
+	read  *batch // contains one operation
 	bytes int
 }
 
-// hold counts a value if there is room. Otherwise it queues the batch that later returns, and reports false.
+// hold reserves memory for a value and reports true, if the value fits. Otherwise it calls later to get a batch for the
+// read, queues that batch and reports false.
 func (l *largeReads) hold(bytes int, later func() *batch) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,7 +36,7 @@ func (l *largeReads) hold(bytes int, later func() *batch) bool {
 	return false
 }
 
-// tryHold counts a value if there is room, and reports whether there was.
+// tryHold is like hold, but queues nothing if the value does not fit.
 func (l *largeReads) tryHold(bytes int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,7 +47,7 @@ func (l *largeReads) tryHold(bytes int) bool {
 	return ok
 }
 
-// release undoes hold. It returns the queued reads that now have room, whose values it has already counted.
+// release frees reserved memory. It returns the queued reads that now fit, and has already reserved their memory.
 func (l *largeReads) release(bytes int) (resume []*batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,5 +61,6 @@ func (l *largeReads) release(bytes int) (resume []*batch) {
 	return resume
 }
 
-// fits reports whether there is room for a value. A value that exceeds the bound by itself is read alone.
+// fits reports whether a value fits within the limit. A value that exceeds the limit by itself fits if no other value
+// is held.
 func (l *largeReads) fits(bytes int) bool { return l.bytes == 0 || l.bytes+bytes <= maxLargeReads }

@@ -16,10 +16,11 @@ type nearBatch struct {
 	answer   func(i int, r kv.Result, err error)
 	fallBack func(indexes []int) // must not block
 
-	mu        sync.Mutex // needed once the first call has been sent; a decided read no longer changes
+	// mu guards the fields below once the first RPC has been sent. A decided read no longer changes.
+	mu        sync.Mutex
 	reads     []nearRead
 	undecided int
-	heldBytes int // in Server.largeReads
+	heldBytes int // bytes that the batch's values take up in Server.largeReads
 }
 
 // count records a peer's response, and returns the reads that it decides. The result reuses the memory of c.reads.
@@ -32,7 +33,7 @@ func (b *nearBatch) count(c *nearCall, found []kv.Found) (agreed []*nearRead, di
 			continue
 		}
 		counted := false
-		if i < len(found) { // a response with large values is cut short
+		if i < len(found) { // a response with large values may omit the last keys
 			counted = b.vote(r, &c.wants[i], &found[i])
 		}
 		switch {
@@ -72,7 +73,7 @@ func (b *nearBatch) finished() bool {
 	return b.undecided == 0
 }
 
-// close decides the remaining reads, and returns their indexes and the bytes that the batch has held.
+// close marks the remaining reads as decided. It returns their indexes, and the bytes that the caller must release.
 func (b *nearBatch) close() (rest []int, heldBytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,7 +19,7 @@ type queues struct {
 }
 
 type queueShard struct {
-	count  atomic.Int32 // lets single writes skip the lock
+	count  atomic.Int32 // number of queues; lets single writes skip the lock when it is 0
 	mu     sync.Mutex
 	byName map[string]*queue
 }
@@ -27,7 +27,7 @@ type queueShard struct {
 // queue holds the programs of one hash tag, or of one key without a tag.
 type queue struct {
 	shard   *queueShard
-	name    []byte // the tag's journal, or the key
+	name    []byte // the key of the tag's journal, or the key without a tag
 	place   ring.ID
 	tagged  bool
 	waiting []*job   // guarded by shard.mu
@@ -35,11 +35,11 @@ type queue struct {
 
 	// Only the task that works on the queue uses these.
 	alone     int   // the number of programs at the front that must each have a turn of their own
-	conflicts int   // turns in a row that had to be discarded
-	last      *turn // of a key without a tag: committed, but not yet ended
+	conflicts int   // number of consecutive turns that had to be discarded
+	last      *turn // for a key without a tag, the turn that has committed but not ended yet
 }
 
-// shardIndex uses a byte of the ring position that all keys of a tag have in common.
+// shardIndex returns a byte of the ring position that is the same for all keys of a tag.
 func shardIndex(place ring.ID) byte { return place[5] }
 
 // add appends a program to the queue with that name. If the queue is new, add returns it, and the caller must work on
@@ -82,7 +82,7 @@ func (qs *queues) latchOf(place ring.ID, key []byte) *tagLatch {
 	return nil
 }
 
-// take removes the programs for the next turn.
+// take removes and returns the programs for the next turn.
 func (q *queue) take() (jobs []*job) {
 	n := maxTurn
 	if q.alone > 0 {
@@ -126,11 +126,12 @@ func (q *queue) release() bool {
 type keyRound struct {
 	mu    sync.Mutex
 	todo  []*queue
-	ready []*turn // have run, and wait for their commit
+	ready []*turn // turns that have run and are waiting for their commit
 }
 
-// next notes a turn that is ready, if there is one, and returns the next queue and how many others wait for it. When
-// no queue is left, it returns the turns that are ready instead.
+// next adds t, unless it is nil, to the turns that are ready to commit. It returns the next queue to run, and the
+// number of other queues and turns that running it would delay. When no queue is left, it returns the ready turns
+// instead.
 func (r *keyRound) next(t *turn) (q *queue, left int, ready []*turn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

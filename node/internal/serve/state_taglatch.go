@@ -9,13 +9,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// tags blocks operations on a {tag} while a transaction runs on it.
+// tags holds the latches of all hash tags. See taglatch.go.
 type tags struct {
-	latches atomic.Pointer[[1024]tagLatch] // made for the first such operation: few processes of a million see one
+	latches atomic.Pointer[[1024]tagLatch] // allocated on first use, because most simulated servers need none
 }
 
-// at returns the latch of the tag that a place belongs to, by the last two of its bytes that are the tag's. Other tags
-// may have the same one.
+// at returns the latch for the tag of the key at a ring position. It selects the latch by two bytes of the position
+// that are the same for all keys of a tag. Different tags may share a latch.
 func (t *tags) at(place ring.ID) *tagLatch {
 	if t.latches.Load() == nil {
 		t.latches.CompareAndSwap(nil, new([1024]tagLatch))
@@ -23,23 +23,24 @@ func (t *tags) at(place ring.ID) *tagLatch {
 	return &t.latches.Load()[binary.BigEndian.Uint16(place[4:])%1024]
 }
 
-// tagLatch is open to any number of single operations, or shut by one task. The two sides alternate, so that neither
-// starves: a task that waits to shut the latch keeps new operations out, and opening the latch admits all operations
-// that have been waiting.
+// tagLatch is a readers-writer lock whose waiters block in the Runtime. Any number of single operations can enter it
+// together, or one transaction or turn can lock it exclusively. The two sides alternate, so that neither starves. A
+// task that waits for the exclusive lock keeps new operations out, and unlocking admits all operations that have been
+// waiting.
 type tagLatch struct {
 	mu      sync.Mutex
-	within  int // single operations
+	within  int // number of single operations that have entered
 	locked  bool
 	waiting []*ticket
 }
 
-// ticket is a place in the queue of a tagLatch.
+// ticket is a waiter in the queue of a tagLatch.
 type ticket struct {
 	exclusive bool
-	wake      func() // is called when the latch has been handed over
+	wake      func() // called when the waiter has been granted the latch
 }
 
-// enter begins a single operation, unless it would have to wait.
+// enter admits a single operation. It reports false if the operation would have to wait.
 func (l *tagLatch) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +51,7 @@ func (l *tagLatch) enter() bool {
 	return true
 }
 
-// shut exclusive the latch, unless it would have to wait.
+// tryLock locks the latch exclusively. It reports false if the caller would have to wait.
 func (l *tagLatch) tryLock() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +62,7 @@ func (l *tagLatch) tryLock() bool {
 	return true
 }
 
-// contended reports whether anybody is waiting.
+// contended reports whether any task is waiting for the latch.
 func (l *tagLatch) contended() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,20 +76,21 @@ func (l *tagLatch) leave() {
 	l.handOver(false)
 }
 
+// unlock releases the exclusive lock.
 func (l *tagLatch) unlock() {
 	l.mu.Lock()
 	l.locked = false
 	l.handOver(true)
 }
 
-// request joins the queue.
+// request adds a waiter to the queue. The waiter may be granted the latch immediately.
 func (l *tagLatch) request(t *ticket) {
 	l.mu.Lock()
 	l.waiting = append(l.waiting, t)
 	l.handOver(false)
 }
 
-// withdraw leaves the queue. It reports false if the ticket has been granted meanwhile.
+// withdraw removes a waiter from the queue. It reports false if the waiter has already been granted the latch.
 func (l *tagLatch) withdraw(t *ticket) bool {
 	l.mu.Lock()
 	i := slices.Index(l.waiting, t)
@@ -99,7 +101,9 @@ func (l *tagLatch) withdraw(t *ticket) bool {
 	return i >= 0
 }
 
-// handOver grants the tickets that can proceed. The caller holds mu, and handOver releases it before it wakes them.
+// handOver grants the latch to the waiters that can proceed. unlocked is true if an exclusive lock has just been
+// released, which gives the single operations priority. The caller must hold mu, and handOver releases it before it
+// wakes the waiters.
 func (l *tagLatch) handOver(unlocked bool) {
 	var granted []*ticket
 	if !l.locked && len(l.waiting) > 0 {

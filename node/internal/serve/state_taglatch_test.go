@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Single operations and tasks that shut the latch alternate, and a ticket that is withdrawn holds up nobody.
+// Single operations alternate with tasks that lock the latch, and a withdrawn ticket delays no other waiter.
 func TestTagLatchAlternates(t *testing.T) {
 	var l tagLatch
 	var granted []string

@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// TestStirredBetweenTwoWaits: what is stored after a wait has ended by itself, while the watch reads the key, ends the
-// next wait at once.
+// A record may be stored after one wait has timed out, while the watch is reading the key. That record must end the
+// next wait immediately.
 func TestStirredBetweenTwoWaits(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		e := &env.Env{Runtime: kv.NewLive(), Config: &kv.Config{RepairInterval: time.Minute}}

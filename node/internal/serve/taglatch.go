@@ -10,10 +10,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// While a transaction or a turn of programs runs on a {tag}, all other operations on that tag wait here. On a key
-// without a tag only writes wait, and only for programs, whose commit they could otherwise keep invalidating.
+// While a transaction or a turn runs on a hash tag, all other operations on that tag wait for its latch. Otherwise they
+// could see some of the transaction's writes but not others, or change a key that it has already checked
+// (mutant.TagOpen).
+//
+// A key without a tag has a latch only while programs are queued for it, and only writes wait for that latch. This is
+// not needed for safety, because the turn commits with a compare-and-set. It keeps a stream of writes from making that
+// commit fail again and again.
 
-// latchOf returns the latch that a single operation must enter, or nil.
+// latchOf returns the latch that a single operation must enter, or nil if it needs none or has already entered it.
 func (s *Server) latchOf(o *owned) (latch *tagLatch, tagged bool) {
 	switch {
 	case o.latch != nil || o.by != nil:
@@ -29,7 +34,7 @@ func (s *Server) latchOf(o *owned) (latch *tagLatch, tagged bool) {
 	return s.queues.latchOf(o.place, o.Key), false
 }
 
-// enterTag starts a single operation, unless it has to wait.
+// enterTag enters the operation's latch, if it has one. It reports false if the operation must call awaitTag instead.
 func (s *Server) enterTag(o *owned) bool {
 	latch, tagged := s.latchOf(o)
 	if latch == nil {
@@ -42,7 +47,8 @@ func (s *Server) enterTag(o *owned) bool {
 	return s.keepLatch(o, latch, tagged)
 }
 
-// stay keeps the latch that an operation has entered, unless the tag has an unfinished journal.
+// keepLatch lets an operation keep the latch that it has just entered. If the tag has an unfinished journal, keepLatch
+// leaves the latch instead and reports false, because the journal must be recovered first.
 func (s *Server) keepLatch(o *owned, latch *tagLatch, tagged bool) bool {
 	if tagged && s.replica.Journaled(o.Key) && !mutant.JournalMissed.On() {
 		latch.leave()
@@ -52,7 +58,8 @@ func (s *Server) keepLatch(o *owned, latch *tagLatch, tagged bool) bool {
 	return true
 }
 
-// awaitTag waits until an operation can begin. If the tag has an unfinished journal, awaitTag finishes it first.
+// awaitTag waits until an operation has entered its latch. If the tag has an unfinished journal, awaitTag recovers it
+// first.
 func (s *Server) awaitTag(o *owned) error {
 	latch, tagged := s.latchOf(o)
 	if latch == nil {
@@ -60,7 +67,7 @@ func (s *Server) awaitTag(o *owned) error {
 	}
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx; each journal is finished once.
+	// Bound: the deadline of ctx. Each further iteration follows the recovery of a journal.
 	for {
 		err := s.acquire(ctx, latch, false)
 		if err == nil {
@@ -76,6 +83,7 @@ func (s *Server) awaitTag(o *owned) error {
 	}
 }
 
+// finishJournal locks the tag of an operation's key, and recovers the tag's journal.
 func (s *Server) finishJournal(ctx context.Context, o *owned, latch *tagLatch) error {
 	if err := s.acquire(ctx, latch, true); err != nil {
 		return err
@@ -88,7 +96,7 @@ func (s *Server) finishJournal(ctx context.Context, o *owned, latch *tagLatch) e
 	return tx.recoverJournal()
 }
 
-// lockTag waits until the latch is shut, and no single operation is under way.
+// lockTag locks a latch exclusively. It waits for up to ReplicaTimeout for the operations that hold the latch.
 func (s *Server) lockTag(latch *tagLatch) error {
 	locked := latch.tryLock()
 	if locked {
@@ -102,7 +110,9 @@ func (s *Server) lockTag(latch *tagLatch) error {
 	return nil
 }
 
-// acquire waits for its turn to enter or shut a latch.
+// acquire waits in the queue of a latch until the caller has entered it or, if exclusive is true, locked it. It
+// succeeds if the latch is granted at the same moment as ctx ends, so the caller holds the latch exactly if the error
+// is nil.
 func (s *Server) acquire(ctx context.Context, latch *tagLatch, exclusive bool) error {
 	var t *ticket
 	err := s.Runtime.Await(ctx, func(wake func()) {

@@ -11,37 +11,43 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// turn is one batch of programs from one queue, from its first read to its replies. All of its reads and its commit use
-// one ballot. Otherwise a server that lost the key range and regained it could commit on the basis of stale reads.
+// turn is one batch of programs from one queue, from its first read to its replies. A turn reads only committed
+// records, runs the programs on them in memory, and then commits all writes and receipts together. No program is
+// answered with its reply before that commit has succeeded.
+//
+// All reads of a turn and its commit use one ballot. Otherwise a server that lost the key range and regained it could
+// commit on the basis of stale reads (mutant.BallotPerCommit).
 type turn struct {
 	view
 	queue   *queue
-	jobs    []*job // that have no answer yet
-	journal *cell  // nil for a key without a tag
+	jobs    []*job // the programs that have not been answered yet
+	journal *cell  // the record of the tag's journal, or nil for a key without a tag
 	batch   kv.Batch
 
-	journaled bool      // the turn commits through the journal, and otherwise by op
+	journaled bool      // the turn commits through the journal instead of with op
 	op        kv.Op     // a conditional write, or a get that confirms the ballot
-	by        authority // of the commit
-	blob      blob      // that holds the turn's large replies
-	unused    []blob    // that no receipt refers to after the commit
-	outcome   error     // unknown until reply sets it
+	by        authority // the ballot and the receipts of the commit
+	blob      blob      // holds the turn's large replies
+	unused    []blob    // the blobs that no receipt will refer to after the commit
+	outcome   error     // the result of the commit; ErrUnknown until reply sets it
 }
 
-// maxConflicts is how many turns in a row may be discarded because their keys have changed. Only writes that began
-// before the queue existed, and expiry, can cause that.
+// maxConflicts is how many consecutive turns may be discarded because their keys have changed since they were read. The
+// latch keeps other writes out, so the only causes are expiry and writes that began before the queue existed.
 const maxConflicts = 8
 
-// maxExpiryConflicts is how many of those may be discarded for view.straddlesExpiry. Without a limit, a long program
-// could never finish on a tag whose keys keep expiring.
+// maxExpiryConflicts is how many of those turns may be discarded because of view.straddlesExpiry. Without a limit, a
+// long program could never finish on a tag whose keys keep expiring.
 const maxExpiryConflicts = 2
 
+// newTurn takes the next programs from a queue. The caller must have locked the queue's latch.
 func (s *Server) newTurn(q *queue) *turn {
 	return &turn{view: view{server: s, name: q.name, tagged: q.tagged}, queue: q, jobs: q.take(), outcome: kv.ErrUnknown}
 }
 
-// run runs the programs and prepares their commit. If it returns false there is nothing to commit, and every program
-// has been answered or put back. The caller must call end in any case. For applied, see runTagTurn.
+// run runs the programs and prepares their commit. If it returns false, there is nothing to commit, and every program
+// has been answered or returned to the queue. The caller must call end in either case. See runTagTurn for the meaning
+// of applied.
 func (t *turn) run(applied *txn) bool {
 	var out replies
 	defer out.flush()
@@ -52,7 +58,8 @@ func (t *turn) run(applied *txn) bool {
 	err := t.begin(applied)
 	if err == nil {
 		err = t.deduplicate(&out)
-		t.dropLate(&out) // the reads so far may have waited for other replicas, or finished an earlier journal
+		// Check again, because the reads so far may have waited for other replicas or recovered a journal.
+		t.dropLate(&out)
 	}
 	out.flush()
 	if err == nil && len(t.jobs) > 0 {
@@ -67,7 +74,7 @@ func (t *turn) run(applied *txn) bool {
 	return err == nil && len(t.jobs) > 0
 }
 
-// dropLate answers the programs whose senders have stopped waiting, so that they do not start.
+// dropLate fails the programs whose senders have stopped waiting, so that they do not start.
 func (t *turn) dropLate(out *replies) {
 	now, known := t.server.Agreed()
 	t.jobs = slices.DeleteFunc(t.jobs, func(j *job) bool {
@@ -82,7 +89,7 @@ func (t *turn) dropLate(out *replies) {
 	})
 }
 
-// begin fixes the turn's ballot.
+// begin fixes the turn's ballot, checks that every replica can store receipts, and reads the tag's journal.
 func (t *turn) begin(applied *txn) error {
 	s, first := t.server, t.jobs[0]
 	t.keyRange = s.owner.Owning(first.place, first.Op)
@@ -105,7 +112,8 @@ func (t *turn) begin(applied *txn) error {
 	return nil
 }
 
-// execute calls the Runner, and puts back the programs that it has left.
+// execute calls the Runner and checks its result. The Runner may stop early, and execute returns the programs that it
+// has not run to the queue.
 func (t *turn) execute() (err error) {
 	programs := make([][]byte, len(t.jobs))
 	for i, j := range t.jobs {
@@ -139,27 +147,33 @@ func (t *turn) execute() (err error) {
 	return nil
 }
 
-// prepare decides how the turn commits.
+// prepare decides how the turn commits: with a read that confirms the ballot, with one conditional write, or through
+// the journal.
 func (t *turn) prepare() error {
 	s := t.server
 	if mutant.BallotPerCommit.On() {
 		t.by.ballot = cmp.Or(s.owner.Ranges.At(t.queue.place), t.keyRange).Ballot
 	}
+	// A receipt must be stored even if no value has changed, as when a push and a pop cancel out. Otherwise a retry of
+	// one of those programs would run again (mutant.CanceledUnwritten).
 	writes := len(t.batch.Writes) > 0
 	for i := range t.jobs {
 		if t.needsReceipt(i) && (t.jobs[i].Retry || !mutant.CanceledUnwritten.On()) {
 			writes = true
 		}
 	}
-	if !writes { // the replies show values, so they wait until a quorum has confirmed the ballot
+	if !writes {
+		// The replies reveal stored values, so they must wait until a quorum has confirmed the ballot, as for any read
+		// (mutant.ProgramUnconfirmed).
 		t.op = kv.Op{Kind: kv.OpGet, Key: t.jobs[0].Key, Bare: true}
 		if mutant.ProgramUnconfirmed.On() {
 			t.op.Level = kv.LevelOne
 		}
 		return nil
 	}
-	// A key that was only read also needs the journal. If a single write of the other key reached only a minority, it
-	// could surface after the key that it was computed from had changed.
+	// The turn needs the journal even if it has written one key and only read the others. If a single write reached
+	// only a minority, it could surface after the keys that it was computed from had changed. A journal is applied only
+	// if all of its keys are unchanged.
 	t.journaled = len(t.cells) > 1
 	if t.journaled {
 		return t.addReceipts(t.journal)
@@ -185,7 +199,8 @@ func (t *turn) shrinks() bool {
 	return !slices.ContainsFunc(t.batch.Writes, func(w kv.Op) bool { return w.Kind == kv.OpPut && !w.Shrinks })
 }
 
-// reply answers the programs with the outcome of the commit, or puts them back if another turn may succeed.
+// reply answers the programs according to err, the result of the commit. If the commit certainly had no effect and
+// another turn may succeed, reply returns the programs to the queue instead.
 func (t *turn) reply(out *replies, acks int, err error) {
 	q := t.queue
 	requests := t.server.replica.Requests()
@@ -198,10 +213,13 @@ func (t *turn) reply(out *replies, acks int, err error) {
 		return
 	case certain && conflicts(err):
 		err = errlike.New(kv.ErrConsistency, "other writes kept changing the key: %v", err)
-	case certain && errors.Is(err, kv.ErrOverdue) && t.server.overdue(t.deadline()): // the next turn drops the overdue programs
+	case certain && errors.Is(err, kv.ErrOverdue) && t.server.overdue(t.deadline()):
+		// The next turn fails the overdue programs and runs the others.
 		q.putBack(t.jobs)
 		return
-	case certain && causedByPrograms(err) && len(t.jobs) > 1: // a full store, for example, admits a pop but not the push before it
+	case certain && causedByPrograms(err) && len(t.jobs) > 1:
+		// One program may have caused the failure of all, so give each a turn of its own. For example, a full store
+		// accepts a pop, but not the push before it.
 		q.alone = len(t.jobs)
 		q.putBack(t.jobs)
 		return
@@ -211,7 +229,8 @@ func (t *turn) reply(out *replies, acks int, err error) {
 	for i, j := range t.jobs {
 		changedNothing := err == nil && !t.needsReceipt(i)
 		if j.Floor != 0 && (changedNothing || rejected) {
-			requests.Refuse(j.Request) // see deduplicate
+			// The program has no receipt, so the request table must stop a duplicate of it. See deduplicate.
+			requests.Refuse(j.Request)
 		}
 		if err != nil {
 			out.fail(j, err)
@@ -221,7 +240,8 @@ func (t *turn) reply(out *replies, acks int, err error) {
 	}
 }
 
-// end tells the Runner the outcome, and deletes the replies that nobody can ask for.
+// end reports the outcome of the commit to the Runner, and deletes the blobs that no receipt refers to. If the outcome
+// is unknown, all blobs stay until their TTL ends.
 func (t *turn) end() {
 	if t.batch.Done != nil {
 		t.batch.Done(t.outcome)
@@ -240,14 +260,14 @@ func conflicts(err error) bool {
 	return errors.Is(err, kv.ErrCondition) && (!errors.As(err, &c) || c.Conflict != kv.Chunked)
 }
 
-// final reports whether err depends on what the programs do, rather than on the state of the replica set.
+// causedByPrograms reports whether err depends on what the programs do, rather than on the state of the replica set.
 func causedByPrograms(err error) bool {
 	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) ||
 		errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
 }
 
-// withoutEffect converts an error from before the commit. The sender must not conclude from it that the program may
-// have been applied, or that this server is down.
+// withoutEffect converts an error that occurred before the commit. The sender must not conclude from that error that
+// the program may have been applied, or that this server is down.
 func withoutEffect(err error) error {
 	if errors.Is(err, kv.ErrUnknown) || errors.Is(err, kv.ErrUnreachable) {
 		return errlike.New(kv.ErrConsistency, "a write that had to precede the commit failed: %v", err)

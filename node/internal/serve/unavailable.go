@@ -10,24 +10,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// unavailableRanges has the arcs that other processes have said are closed: nobody can own them, as too few members answer.
-// For a moment, operations on keys there are refused without asking again: clients that use all keys would spend most
-// of their time on those that they cannot have.
+// unavailableRanges caches the key ranges that other servers have reported as unavailable, because too few of their
+// replicas respond to elect an owner. For a short time, operations on those keys fail without an RPC. Otherwise a
+// client that uses many keys would spend most of its time waiting for the few that are unavailable.
 type unavailableRanges struct {
 	list atomic.Pointer[[]unavailableRange]
 }
 
+// unavailableRange is one report of an unavailable key range, and the time at which the report expires.
 type unavailableRange struct {
 	*kv.ClosedError
 	until time.Time
 }
 
-// maxUnavailableRanges bounds the arcs that are remembered.
+// maxUnavailableRanges limits the size of the cache.
 const maxUnavailableRanges = 256
 
-// knownUnavailable returns why an operation is refused at once, nil if the owner of its key is to be asked. A retry is
-// always sent there, as a member may know whether the request took effect, and so is a read at level one, as a member
-// may have the value.
+// knownUnavailable returns the cached error if the operation's key is known to be unavailable, and nil if the owner
+// must be asked. A retry is always forwarded, because a replica may know whether the request took effect. A read at
+// level one is also forwarded, because a single replica can answer it.
 func (s *Server) knownUnavailable(op *kv.Op, at ring.ID) error {
 	list := s.KnownClosed.list.Load()
 	if list == nil || op.Retry || (op.Reads() && op.Level == kv.LevelOne) {
@@ -42,7 +43,7 @@ func (s *Server) knownUnavailable(op *kv.Op, at ring.ID) error {
 	return nil
 }
 
-// noteUnavailable remembers the arc that another process's answer says is closed, if any.
+// noteUnavailable caches the key range that another server's error reports as unavailable, if there is one.
 func (s *Server) noteUnavailable(answer error) {
 	if answer == nil { // errors.As would allocate
 		return
@@ -58,7 +59,7 @@ func (s *Server) noteUnavailable(answer error) {
 	})
 }
 
-// Reopen forgets the arcs that were closed without a process that is back.
+// Reopen drops the cached key ranges that were missing the server at addr, because that server responds again.
 func (c *unavailableRanges) Reopen(addr string) {
 	if c.list.Load() == nil {
 		return
@@ -70,9 +71,9 @@ func (c *unavailableRanges) Reopen(addr string) {
 	})
 }
 
-// change replaces the list by what f makes of a copy.
+// change atomically replaces the list with the result of f, which receives a copy.
 func (c *unavailableRanges) change(f func([]unavailableRange) []unavailableRange) {
-	// Bound: another task has changed the list each time around.
+	// Bound: the loop repeats only if another task has changed the list in the meantime.
 	for {
 		var list []unavailableRange
 		was := c.list.Load()

@@ -8,14 +8,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// An owner that is silent, because its machine has lost power or its network, would cost each operation on its keys all
-// the time that the client has, until the ring has closed over that owner, which may take seconds. So an attempt takes
-// a part of that time, and an owner that does not answer by then is asked whether it is alive. If it does not say so
-// soon, further operations on its keys fail at once.
+// An owner whose machine has lost power or its network does not reject requests, but simply never responds. The ring
+// may take seconds to replace it, and until then every operation on its keys would use up its client's whole timeout.
+// Each attempt therefore gets only a part of that timeout, and an owner that misses an attempt is probed. If the owner
+// also misses the probe, further operations on its keys fail immediately.
 
-// limit returns how long the next attempt at another process may take: half of what the client has left, so that there
-// is time for more attempts, but at least MinTimeout. The owner may itself wait for a member that does not answer, so
-// it gets no longer than that takes.
+// attemptTimeout returns the timeout for the next attempt at another server. It is half of the client's remaining time,
+// which leaves time for more attempts, but at least MinTimeout. It never exceeds the time that a healthy owner needs
+// when it has to wait for an unresponsive replica.
 func (s *Server) attemptTimeout(ctx context.Context) time.Duration {
 	most := s.Config.ReplicaTimeout + s.Config.RingTimeout
 	end, ok := ctx.Deadline()
@@ -25,8 +25,8 @@ func (s *Server) attemptTimeout(ctx context.Context) time.Duration {
 	return min(most, max(end.Sub(s.Runtime.Now())/2, s.Config.MinTimeout))
 }
 
-// missed asks a process that has not answered an operation in time whether it is alive, until it says so or MaxAttempts
-// are over.
+// probe checks in the background whether a server that has missed an attempt is alive. If the server misses the first
+// probe, it is marked as silent until it responds, or until MaxAttempts further probes have failed.
 func (s *Server) probe(to ring.Ref) {
 	if s.Context.Err() != nil {
 		return
@@ -57,7 +57,7 @@ func (s *Server) probe(to ring.Ref) {
 	})
 }
 
-// HearBack forgets the failures that the server at addr has caused, because that server responds again.
+// HearBack clears the cached failures that involve the server at addr, because that server responds again.
 func (s *Server) HearBack(addr string) {
 	s.silent.Set(addr, false)
 	s.KnownClosed.Reopen(addr)

@@ -9,7 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// validate returns an error if an operation breaks a limit, makes no sense or is repeated too late.
+// validate returns an error if an operation is malformed, exceeds a limit, or is a retry that is too old to be
+// recognized.
 func (s *Server) validate(op *kv.Op) error {
 	conditionalRead := op.If != kv.Always && op.Reads()
 	deleteIfAbsent := op.If == kv.IfAbsent && op.Kind == kv.OpDelete
@@ -53,14 +54,15 @@ func (s *Server) validate(op *kv.Op) error {
 	return nil
 }
 
-// tooLate reports whether a retry is so old that the tombstone that proves its first attempt may have been purged. The
-// margin covers clock skew and the time that the retry has spent in flight, which its age does not include.
+// tooLate reports whether a retry is so old that the evidence of its first attempt may have been purged with a
+// tombstone. The margin covers clock skew and the time that the retry has spent in flight, which its age does not
+// include.
 func (s *Server) tooLate(age time.Duration) bool {
 	grace := s.Config.TombstoneGrace
 	return grace > 0 && age >= grace-min(grace/4, replica.RequestMemory)
 }
 
-// validateParts is validate for the operations that an OpTxn carries out.
+// validateParts validates the operations that an OpTxn contains.
 func (s *Server) validateParts(op *kv.Op) error {
 	if s.Placement() != ring.BySlot {
 		return fmt.Errorf("%w: it uses --placement sha256, which does not store keys with the same hash tag together", kv.ErrApart)
@@ -71,7 +73,7 @@ func (s *Server) validateParts(op *kv.Op) error {
 	parts, _ := op.Parts()
 	for i := range parts {
 		if part := &parts[i]; part.Reads() {
-			part.If = kv.Always // its condition is checked with the others
+			part.If = kv.Always // in a transaction, a get may have a condition
 		}
 		if err := s.validate(&parts[i]); err != nil {
 			return err

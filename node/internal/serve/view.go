@@ -12,22 +12,23 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// view implements kv.Tag. It remembers the keys that a turn has read, and the writes that the Runner has returned.
+// view implements kv.Tag, through which the Runner accesses keys during a turn. It remembers the keys that the turn has
+// read, and the writes that the Runner has returned.
 type view struct {
 	server   *Server
 	keyRange *owner.Range
-	name     []byte // of the queue
+	name     []byte // the name of the turn's queue
 	tagged   bool
 	cells    []*cell          // in the order of first use
-	byKey    map[string]*cell // only if there are several
+	byKey    map[string]*cell // nil while there are fewer than two cells
 }
 
-// cell is the state of one key at the start of a turn.
+// cell holds the state of one key at the start of a turn, and the turn's write of that key, if any.
 type cell struct {
 	kv.Result
 	key      []byte
 	receipts kv.Receipts
-	table    receiptTable // receipts, decoded on first use
+	table    receiptTable // the decoded receipts, or nil until they are needed
 	write    *kv.Op
 }
 
@@ -46,6 +47,7 @@ func (v *view) Get(key []byte) (kv.Result, error) {
 	return c.Result, nil
 }
 
+// find returns the cell of a key, or nil if the turn has not used the key.
 func (v *view) find(key []byte) *cell {
 	if len(v.cells) == 1 && bytes.Equal(v.cells[0].key, key) {
 		return v.cells[0]
@@ -53,7 +55,7 @@ func (v *view) find(key []byte) *cell {
 	return v.byKey[string(key)]
 }
 
-// use makes a key part of the turn.
+// use returns the cell of a key. It reads the key if the turn has not used it before.
 func (v *view) use(key []byte) (*cell, error) {
 	if c := v.find(key); c != nil {
 		return c, nil
@@ -89,8 +91,9 @@ func (v *view) covers(key []byte) bool {
 	return hasTag && bytes.Equal(tag, ring.Tag(v.name)) && !kv.IsJournal(key)
 }
 
-// look reads a key from the local store, if a quorum certainly has the same record. A program must not build on a write
-// that may still be lost. The turn's commit confirms that no newer owner exists.
+// readLocal reads a key from the local store, and reports whether that record is certainly committed. A program must
+// not build on a write that may still be lost (mutant.ProgramReadsUnderway). Unlike a confirmed read, readLocal does
+// not ask the replicas whether a newer owner exists, because the turn's commit checks that.
 func (v *view) readLocal(get *kv.Op) (kv.Record, bool) {
 	o, err := v.server.admit(get, &authority{ballot: v.keyRange.Ballot})
 	if err != nil {
@@ -104,7 +107,8 @@ func (v *view) readLocal(get *kv.Op) (kv.Record, bool) {
 	return seen.Record, ok
 }
 
-// read returns the committed state of a key.
+// read returns the committed state of a key. It uses the local store if it can, and a read through the replicas
+// otherwise.
 func (v *view) read(key []byte) (*cell, error) {
 	c := &cell{key: key}
 	get := kv.Op{Kind: kv.OpGet, Key: key}
@@ -114,7 +118,7 @@ func (v *view) read(key []byte) (*cell, error) {
 		return c, nil
 	}
 	place, err := v.server.PlaceOf(key)
-	if err == nil && !v.tagged { // shutting a tag has waited for all its writes
+	if err == nil && !v.tagged { // locking a tag has already waited for all of its writes
 		err = v.server.awaitOverdue(place)
 	}
 	if err != nil {
@@ -124,14 +128,15 @@ func (v *view) read(key []byte) (*cell, error) {
 	if a.Err != nil {
 		return nil, a.Err
 	}
-	// The local store now has that record or a later one. Only turns change receipts, so both have the same.
+	// A result does not include the receipts, so they come from the local store, which now has the same record or a
+	// later one. Only turns change receipts, so both records have the same receipts.
 	r, err := v.server.replica.ReadBy(v.keyRange.Ballot, place, key)
 	c.Result, c.receipts = a.Result, r.Receipts
 	return c, err
 }
 
-// straddlesExpiry reports whether the turn has found one key expired, and another alive that expires no later. The keys
-// were never in that state at the same time.
+// straddlesExpiry reports whether the turn has seen one key as expired, and another key as alive although it expires no
+// later. The keys were never in that state at the same time, so the turn must run again.
 func (v *view) straddlesExpiry() bool {
 	var passed int64
 	for _, c := range v.cells {
@@ -142,7 +147,7 @@ func (v *view) straddlesExpiry() bool {
 	return slices.ContainsFunc(v.cells, func(c *cell) bool { return c.Found && c.Expires != 0 && c.Expires <= passed })
 }
 
-// change notes a write that the Runner has returned.
+// change validates a write that the Runner has returned, and stores it in the key's cell.
 func (v *view) change(write *kv.Op) error {
 	c := v.find(write.Key)
 	allowedKind := write.Kind == kv.OpPut || write.Kind == kv.OpDelete || write.Kind == kv.OpTouch
@@ -156,7 +161,7 @@ func (v *view) change(write *kv.Op) error {
 	return v.server.validate(write)
 }
 
-// pin makes an operation conditional on the state that the turn has read.
+// pin makes an operation conditional on the version of the key that the turn has read.
 func (c *cell) pin(op *kv.Op) {
 	op.Key = c.key
 	op.If = kv.IfAbsent
@@ -165,7 +170,8 @@ func (c *cell) pin(op *kv.Op) {
 	}
 }
 
-// conditional returns the key's part of a transaction.
+// conditional returns the key's part in the turn's transaction: its write or, if it was only read, a get that checks
+// its version.
 func (c *cell) conditional() kv.Op {
 	op := kv.Op{Kind: kv.OpGet}
 	if c.write != nil {
@@ -175,7 +181,8 @@ func (c *cell) conditional() kv.Op {
 	return op
 }
 
-// rewrite returns the key's conditional write. If the value has not changed, the write only serves to store receipts.
+// rewrite returns the conditional write that commits a turn on this key alone. If the turn has not changed the key, the
+// write repeats the current state, and serves only to store the receipts.
 func (c *cell) rewrite() kv.Op {
 	op := kv.Op{Kind: kv.OpDelete}
 	switch {

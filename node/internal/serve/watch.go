@@ -9,10 +9,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Watch is Process.Watch.
+// Watch implements Process.Watch. It calls send whenever the key's state differs from the last one that the client
+// knows, which is initially the version after. Changes are not queued, so a slow client gets only the newest state.
 func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send func(kv.Result) error) error {
 	op := kv.Op{Kind: kv.OpGet, Key: key}
-	lapsed, gone := false, false // the client was told that the value with version after has expired; that the key has no value
+	// lapsed is true if the client knows that the version after has expired. gone is true if the client knows that the
+	// key has no value.
+	lapsed, gone := false, false
 	w := s.replica.Watches().Add(string(key))
 	defer s.replica.Watches().Remove(string(key), w)
 	// Bound: each iteration waits for a change, or for RepairInterval if none comes.
@@ -22,7 +25,9 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send f
 			return err
 		}
 		read := s.Steady()
-		r.Undone = after.Newer(r.Version) && !(gone && r.Version.IsZero()) // of a deleted key, not even the tombstone stays for ever
+		// The key's version has gone backward, so the version that the client knows was undone. The exception is a
+		// deleted key whose tombstone has been purged.
+		r.Undone = after.Newer(r.Version) && !(gone && r.Version.IsZero())
 		justExpired := r.Version == after && r.Expired() && !lapsed
 		if r.Version.Newer(after) || justExpired || r.Undone {
 			after = r.Version
@@ -61,8 +66,8 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 	return r, nil
 }
 
-// acknowledge passes the records that replicate has stored at a majority to the watches of their keys. It omits a retry
-// of a write that already had a version, because that write may have been overwritten without taking effect.
+// acknowledge passes the records that replicate has stored at a quorum to the watches of their keys. It omits
+// duplicates, because their records may have been overwritten without ever being visible.
 func acknowledge(watched watch.Writes, writes []write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == answered && w.acks > len(w.keyRange.Group)/2 && !w.duplicate {
@@ -71,10 +76,11 @@ func acknowledge(watched watch.Writes, writes []write) {
 	}
 }
 
-// awaitChange waits until a record is stored under a watched key, or the neighbors of the process change, and so what it
-// owns, or the time left until the value expires is over; 0 stands for a value that does not expire. It ends after
-// RepairInterval in any case, so that an owner that is cut off from the other members finds out. It reports whether a
-// txn has woken it.
+// awaitChange waits until a record is stored under a watched key, or until this server's neighbors change, which may
+// change the keys that it owns. It reports whether one of those events has ended the wait.
+//
+// The wait also ends after left, the time until the value expires, unless left is 0. It never lasts longer than
+// RepairInterval, so that an owner that is partitioned from its replicas reads the key again and notices the partition.
 func (s *Server) awaitChange(ctx context.Context, w *watch.Watch, left time.Duration) bool {
 	most := s.Config.RepairInterval
 	if left > 0 {

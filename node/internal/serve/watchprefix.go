@@ -11,7 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// WatchPrefix is Process.WatchPrefix.
+// WatchPrefix implements Process.WatchPrefix. It first lists the keys with the prefix that the local store has, and
+// then reports each key that changes. If changes were lost because the client was too slow, it lists all keys again.
 func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, send func(kv.Stored) error) error {
 	if n, limit := len(prefix), s.Config.MaxKeyBytes; n > limit {
 		return fmt.Errorf("%w: the prefix has %d bytes, but the key size limit is %d", kv.ErrInvalid, n, limit)
@@ -22,8 +23,7 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, send func(kv.St
 	}
 	defer s.replica.Watches().RemovePrefix(w)
 	t := prefixWatch{server: s, prefix: prefix, send: send}
-	// Bound: each turn waits for a change, for RepairInterval if none comes, unless there is something to send or to
-	// list.
+	// Bound: each iteration either lists a page of keys, or waits for a change for up to RepairInterval.
 	for ctx.Err() == nil {
 		if err := s.Present(); err != nil {
 			return err
@@ -49,19 +49,19 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, send func(kv.St
 	return fmt.Errorf("watch prefix %q: %w", prefix, ctx.Err())
 }
 
-// prefixWatch is what a watch of a prefix has told its client.
+// prefixWatch tracks what a watch of a prefix has sent to its client.
 type prefixWatch struct {
 	server *Server
 	prefix []byte
 	send   func(kv.Stored) error
-	at     kv.Cursor // how far the stored keys are listed
-	listed bool      // all of them are
-	around []string  // the addresses that were told last
-	quiet  bool      // nothing has happened for RepairInterval
+	at     kv.Cursor // position of the listing in the store
+	listed bool      // the listing is complete
+	around []string  // the result of Server.around that was sent last
+	quiet  bool      // the last wait ended after RepairInterval without a change
 }
 
-// news tells the client which keys have changed, and the addresses around the process if they are others than before. A
-// watch does not learn of every change of neighbors: so news also looks when nothing has happened for RepairInterval.
+// sendChanges sends the keys that have changed, and the addresses of this server's neighbors if those have changed. A
+// watch is not woken for every change of the neighbors, so sendChanges also checks them after a quiet interval.
 func (t *prefixWatch) sendChanges(entries []kv.Entry, moved bool) error {
 	if moved || t.quiet {
 		if now := t.server.around(); !slices.Equal(now, t.around) {
@@ -77,8 +77,8 @@ func (t *prefixWatch) sendChanges(entries []kv.Entry, moved bool) error {
 	return t.send(kv.Stored{Entries: entries})
 }
 
-// page tells the client the next page of the stored keys. If the process serves clients, it first rests for as long as
-// it took to read the page.
+// page sends the next page of the stored keys, in messages of limited size. If the server is busy with clients, page
+// first pauses for a time that depends on how long it took to read the page.
 func (t *prefixWatch) page(ctx context.Context) error {
 	s := t.server
 	began := s.Runtime.Now()
@@ -92,7 +92,7 @@ func (t *prefixWatch) page(ctx context.Context) error {
 	}
 	page = slices.DeleteFunc(page, func(e kv.Entry) bool { return !bytes.HasPrefix(e.Key, t.prefix) })
 	if wait := s.PauseForClients(s.Runtime.Now().Sub(began)); wait > 0 && !t.listed {
-		_ = s.Runtime.Sleep(ctx, wait) // the caller sees whether ctx has ended
+		_ = s.Runtime.Sleep(ctx, wait) // the caller checks ctx
 	}
 	for last := len(page) == 0 && !t.listed; !last; {
 		n, size := 0, 0
@@ -108,8 +108,8 @@ func (t *prefixWatch) page(ctx context.Context) error {
 	return nil
 }
 
-// around returns the addresses of the process and of those next to its nodes, on both sides: what all processes return
-// names every process of the ring.
+// around returns the addresses of this server, of the predecessors and successors of its virtual nodes, and of their
+// replica sets. A client that follows these addresses from server to server discovers the whole ring.
 func (s *Server) around() []string {
 	addrs := []string{s.Address}
 	for _, n := range s.ring.Nodes {

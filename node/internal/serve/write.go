@@ -13,14 +13,15 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// write carries out writes as the owner of their keys. It gives each write a version, stores the records in the own
-// store and at the other members of the group, and answers a write when most members (Env.Need), this process among
-// them, have its record durably.
+// write executes the writes of the batch as the owner of their keys. It assigns each write a version, sends the records
+// to all replicas, and acknowledges a write when enough replicas (Env.Need), including this server, have stored its
+// record durably. A write takes one of two paths:
 //
-// A plain write, a put or delete without a condition, goes to all members in parallel. Plain writes of one key that
-// come together need no lock: the clock gives each its own version, and every member keeps the newest. A write that
-// finds a newer version at a member has simply been overwritten, because nobody but this owner writes by this ballot.
-// Conditional operations, and plain writes of a key that has seen one, go by the local store first: see order.
+//   - A plain write is a put or delete without a condition. Its record goes to all replicas in parallel. Concurrent
+//     plain writes of one key need no lock, because the clock gives each a different version and every replica keeps
+//     the newest.
+//   - A conditional operation depends on the stored record, so it is ordered by the local store before it is replicated
+//     (see order.go). Plain writes take that path too once their key has a History.
 func (b *batch) write() {
 	s, keyRange := b.server, b.keyRange
 	entered := b.enter()
@@ -48,6 +49,7 @@ func (b *batch) write() {
 	if mutant.AckEarly.On() {
 		need--
 	}
+	// Mark the keys as being written before any store has the records, so that readLocal distrusts the local store.
 	writes := make([]write, len(b.ops))
 	for i := range writes {
 		o := &b.ops[i]
@@ -69,8 +71,9 @@ func (b *batch) write() {
 	}
 }
 
-// enter begins the writes in their ranges: an election there waits a moment for them to end. Writes that come while one
-// is under way get ErrElecting. It returns the latches of the ranges, which the caller leaves in the end.
+// enter registers the writes with the latches of their key ranges, so that an election waits briefly for them to
+// finish. If an election has already fenced a range, its writes fail with ErrElecting. enter returns the latches that
+// the caller must leave when the writes have ended.
 func (b *batch) enter() (entered []*env.Latch) {
 	var last *owner.Range
 	closed := false
@@ -91,38 +94,42 @@ func (b *batch) enter() (entered []*env.Latch) {
 	return entered
 }
 
-// write is a write that the owner is carrying out.
+// write is the state of one write while the owner executes it.
 type write struct {
 	*owned
 	stage
-	record      kv.Record
-	previous    kv.Record   // the key's record in the local store, which the new one replaces
-	duplicate   bool        // the request was given a version before: the record has that one, or a newer one
-	past        *quorumRead // what the members know of versions that the request was given before; nil: none was asked
-	unwitnessed bool        // too few members remember requests for long enough to know of this one
-	answer      kv.Outcome  // that the client gets
-	replaced    []byte      // the manifest that the record replaces
-	chain       int         // position among the writes of its key in one call of storeLocally, from 1
-	fenced      bool        // this write keeps plain writes of the key from beginning
-	position    int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
-	traced      traced
-	original    *kv.Outcome // of the request, if a trace has found it
+	record   kv.Record // the record to replicate
+	previous kv.Record // the record in the local store that it replaces
+	// duplicate is true if an earlier attempt of the request was assigned a version. record then has that version or a
+	// newer one.
+	duplicate   bool
+	past        *quorumRead // the replicas' responses to recall, or nil if they were not asked
+	unwitnessed bool        // too few replicas would remember an earlier attempt
+	answer      kv.Outcome  // the outcome to report to the client
+	replaced    []byte      // the replaced value, if it refers to blocks or pages that are now unused
+	chain       int         // position among its key's writes in one call of storeLocally, from 1
+	fenced      bool        // the write has called fence, and must call unfence
+	// position is the value of Latch.Begun after a plain write has entered its key's latch. It is -1 if another write
+	// was in the latch at that time, and so may have come between previous and record.
+	position int32
+	traced   traced
+	original *kv.Outcome // the outcome of an earlier attempt, if a trace has found one
 	tally
 }
 
-// stage is how far a write is.
+// stage is the progress of a write.
 type stage uint8
 
 const (
 	begun         stage = iota
-	parallel            // the record is made, and the local store gets it when the other members do
-	ordered             // it has to be decided by the record that is in the local store
-	storedLocally       // the local store has the record
+	parallel            // the record is ready, and goes to all replicas at the same time
+	ordered             // the write must first be evaluated against the local store
+	storedLocally       // the local store has the record, and the other replicas are next
 	answered
 )
 
-// each runs f for each write that has no answer yet. It answers the writes for which f fails, and returns the others,
-// in the same array.
+// each calls f for every write that has not been answered. It fails the writes for which f returns an error, and
+// returns the others, reusing the memory of writes.
 func (b *batch) each(writes []write, f func(w *write) error) []write {
 	kept := writes[:0]
 	for i := range writes {
@@ -143,12 +150,14 @@ func (b *batch) each(writes []write, f func(w *write) error) []write {
 	return kept
 }
 
-// begin makes the record of a plain write, unless the write has to go by the local store first.
+// begin chooses the path of a write. A plain write of a key without a History gets its record here, and holds the key's
+// latch until the local store has that record. Every other write is left in the stage ordered.
 func (w *write) begin() error {
 	w.stage = ordered
 	l := w.latch()
 	before := l.Begun.Load()
-	needsReserve := w.Shrinks && w.server.replica.Store.Writable() != nil // which only Store.Replace is sure to use
+	// Only Store.Replace, which ordered writes use, is certain to use the reserve of a full store.
+	needsReserve := w.Shrinks && w.server.replica.Store.Writable() != nil
 	if w.Conditional() || needsReserve {
 		return nil
 	}
@@ -172,7 +181,9 @@ func (w *write) begin() error {
 	return err
 }
 
-// make makes the record of a plain write. latest is the record of the key so far.
+// makeRecord builds the record of a plain write. latest is the key's record in the local store. A new request gets a
+// version that is newer than latest, or else the replicas would ignore it (mutant.VersionBelow). A duplicate gets the
+// version of its earlier attempt.
 func (w *write) makeRecord(latest kv.Record) error {
 	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request}
 	if !w.record.Tombstone {
@@ -188,14 +199,18 @@ func (w *write) makeRecord(latest kv.Record) error {
 	if err != nil {
 		return err
 	}
-	if known && w.server.overdue(w.Deadline) { // no record may have that version yet
+	if known && w.server.overdue(w.Deadline) {
+		// The earlier attempt may not have been stored anywhere, so repeating it could apply the write after its
+		// deadline.
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrOverdue)
 	}
 	if !known {
 		if v, err = w.nextVersion(latest.Version); err != nil {
 			return err
 		}
-		if w.Request != (kv.RequestID{}) && !mutant.RetryAnew.On() { // an earlier owner may have given it a version that no record has
+		if w.Request != (kv.RequestID{}) && !mutant.RetryAnew.On() {
+			// The request table may hold a version that an earlier owner assigned, but that no record has. The write
+			// then reuses that version.
 			v, known = w.server.replica.Requests().Claim(w.Request, v)
 		}
 	}
@@ -209,8 +224,8 @@ func (w *write) makeRecord(latest kv.Record) error {
 	return nil
 }
 
-// latest returns the key's record in the local store, which has every acknowledged write. Its version is zero if there
-// is none. If the local store cannot read the record, latest fetches it from other members first.
+// latest returns the key's record in the local store, which contains every acknowledged write. The version is zero if
+// there is no record. If the record is corrupt, latest first restores it from the other replicas.
 func (w *write) latest() (kv.Record, error) {
 	r, _, err := w.server.replica.Stored(w.place, w.Key)
 	if errors.Is(err, kv.ErrCorrupt) {
@@ -221,8 +236,8 @@ func (w *write) latest() (kv.Record, error) {
 	return r, err
 }
 
-// confirm reads the key as a get does, and returns the version of its newest record, which the local store has
-// afterwards.
+// gatherVersion runs a gathered read of the key, and returns the version that it finds. Afterward, the local store has
+// that record.
 func (w *write) gatherVersion() (kv.Version, error) {
 	s := w.server
 	need := s.Need(w.Level, s.Config.ReadQuorum, len(w.keyRange.Group))
@@ -235,9 +250,12 @@ func (w *write) gatherVersion() (kv.Version, error) {
 	return q.newest.Version, err
 }
 
+// latch returns the latch that keeps the key's plain writes apart from its first conditional operation and from a
+// rollback. Many keys share each latch.
 func (w *write) latch() *env.Latch { return w.server.replica.Requests().Latch(w.Key) }
 
-// releaseLatches leaves the latches of plain writes when the local store has their records, or will never have them.
+// releaseLatches leaves the latches of the plain writes. The caller calls it once the local store has either stored or
+// rejected their records.
 func releaseLatches(writes []write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == parallel {
@@ -246,8 +264,8 @@ func releaseLatches(writes []write) {
 	}
 }
 
-// fence waits until the local store has all plain writes of the key that are under way, and keeps others from beginning
-// until unfence.
+// fence waits until all plain writes of the key that are in flight have reached the local store. Until unfence is
+// called, new plain writes take the ordered path.
 func (w *write) fence() error {
 	l := w.latch()
 	l.Fences.Add(1)
@@ -263,6 +281,7 @@ func (w *write) fence() error {
 	return nil
 }
 
+// unfence removes the write's fence, if it has one.
 func (w *write) unfence() {
 	if w.fenced {
 		w.fenced = false
@@ -270,7 +289,7 @@ func (w *write) unfence() {
 	}
 }
 
-// toDecide returns the writes that have to be decided by the records in the local store.
+// toDecide returns the writes that are in the stage ordered.
 func toDecide(writes []write) (some []*write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == ordered {

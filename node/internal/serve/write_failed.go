@@ -8,17 +8,27 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// failure returns the error of a write whose record too few members have. The write counts as not applied only if no
-// store has the record, not even the own one: else the next owner may find it there.
+// This file decides what to report for a write that did not get enough acknowledgments. A client that is told that its
+// write was not applied may rely on that, so the record must never become visible later. But a record that is in even
+// one store can still be committed by a read repair, by background repair or by the next election. The owner therefore
+// reports a definite failure only if it can prove that no store has the record. In every other case the error includes
+// ErrUnknown.
+
+// failure returns the error for a write that replicate has left unanswered. need is the number of acknowledgments that
+// the write required.
 func (w *write) failure(need int) error {
 	if w.stage == answered {
 		return nil
 	}
 	failed := errors.Join(w.failures...)
 
+	// Only an explicit refusal proves that a replica has not stored the record. After a timeout, it may have. For a
+	// duplicate, even refusals prove nothing, because the earlier attempt may have been stored.
 	notApplied := false
 	allRefused := w.refused == len(w.failures)
 	if allRefused && !w.duplicate {
+		// An ordered write is in the local store before it is replicated, even if no acknowledgment says so. The next
+		// election could find it there (mutant.OwnStoreForgotten).
 		storedNowhere := w.acks == 0 && w.stage != storedLocally
 		storedOnlyHere := w.ownerStored && w.acks == 1
 		switch {
@@ -30,38 +40,51 @@ func (w *write) failure(need int) error {
 		notApplied = notApplied || mutant.OwnStoreForgotten.On()
 	}
 	if !notApplied {
+		// Until repair has synchronized the replicas, reads must not trust the local store. See readLocal.
 		w.node.Doubt(true)
 		return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w",
 			kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
 	}
 
+	// The request table still has the version of this attempt, which would make a later attempt look like a duplicate.
 	requests := w.server.replica.Requests()
 	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
 	switch {
 	case w.Request == (kv.RequestID{}):
 	case full && w.by == nil:
+		// The client is about to be told that the write was not applied, so no late attempt may be applied either.
 		requests.RefuseAsFull(w.Request, w.record.Version)
 	default:
+		// The request may be retried under the same ID, and must then be executed as a new one.
 		requests.Forget(w.Request, w.record.Version)
 	}
 	return failed
 }
 
-// rollBack puts the former record back into the local store if no other member has taken the new one, maybe for want of
-// room: else nobody could read the key until other members take it, too. It reports false if a member may have got the
-// record since from a read or a repair, or if another write was decided by it.
+// rollBack removes the record of a write that only the local store has accepted, and restores the previous record. The
+// usual cause is that the other replicas are full. Without the rollback, the key would be unreadable until they had
+// space again, because a read must first copy the newest record to a quorum.
+//
+// rollBack reports true only if the record is gone and has left no effect. Three things can copy or use the record in
+// the meantime, and rollBack rules out each of them: a read repair, background repair, and a later write of the key.
 func (w *write) rollBack() bool {
 	s := w.server
 	defer w.unfence()
 	compares := s.replica.Compares.Load()
+	// The fence waits for the read repairs and plain writes in flight, and keeps new ones from starting.
 	if err := w.fence(); err != nil {
 		return false
 	}
+	// If another plain write has overlapped this one, w.previous may not be the record that this write replaced. A read
+	// repair also enters the latch, and has the same effect on the count.
 	overlapped := w.stage == parallel && w.latch().Begun.Load() != w.position
+	// The low half of Compares counts the background repairs in progress, any of which may be sending the record.
 	repairing := uint32(compares) > 0
 	if overlapped || repairing {
 		return false
 	}
+	// A repair that has already ended may have copied the record, so every other replica must confirm that it has
+	// another version.
 	others := w.keyRange.Group[1:]
 	lack := 0
 	s.Runtime.Gather(len(others), func(i int) error {
@@ -79,6 +102,8 @@ func (w *write) rollBack() bool {
 	if lack < len(others) {
 		return false
 	}
+	// Both store calls compare versions, so they fail if a later write has replaced the record. Compares must be
+	// unchanged, because a background repair that began in the meantime may have read the record.
 	if w.previous.Version.IsZero() {
 		n, err := s.replica.DropBy(w.keyRange.Ballot, []kv.Entry{w.record.Entry()})
 		return err == nil && n == 1 && s.replica.Compares.Load() == compares
