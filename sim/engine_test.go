@@ -8,19 +8,23 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// startedHost returns a world and its only host, which is running.
-func startedHost(t *testing.T) (*sim.World, *sim.Host) {
-	w := newWorld(t, sim.DefaultOptions())
+// startHost adds a running host to an empty world.
+func startHost(t *testing.T, w *sim.World) *sim.Host {
 	h := w.AddHost()
 	if err := w.Exec(func() { _ = h.Join() }); err != nil {
 		t.Fatal(err)
 	}
-	return w, h
+	return h
 }
 
 // TestLivelock: a timer that keeps restarting itself without a delay fails the run instead of hanging it.
 func TestLivelock(t *testing.T) {
-	w, h := startedHost(t)
+	w, err := sim.New(sim.DefaultOptions())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close() // it returns the livelock again
+	h := startHost(t, w)
 	var again func()
 	again = func() { h.Runtime().AfterFunc(0, again) }
 	again()
@@ -32,7 +36,8 @@ func TestLivelock(t *testing.T) {
 // TestFastClockReachesDeadline: timers of a fast clock fire early, so code that waits for the remaining time ends up
 // waiting for one nanosecond. That wait must end too.
 func TestFastClockReachesDeadline(t *testing.T) {
-	w, h := startedHost(t)
+	w := newWorld(t, sim.DefaultOptions())
+	h := startHost(t, w)
 	h.SetClock(0, 0.0001)
 	rt := h.Runtime()
 	deadline, reached := w.Now()+time.Second, false
