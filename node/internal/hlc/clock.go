@@ -104,7 +104,7 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 		if t > wall+SpanOf(c.MaxAhead) {
 			return kv.Version{}, fmt.Errorf("%w: the timestamp of an earlier write is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(t, wall))
 		}
-		if err := c.cover(t); err != nil {
+		if err := c.ensureBound(t); err != nil {
 			return kv.Version{}, err
 		}
 		if c.Last.CompareAndSwap(last, t) {
@@ -113,24 +113,24 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 	}
 }
 
-// cover makes sure that a time at or above t is on the disk. Mostly one is there already: the next time is noted in the
+// ensureBound makes sure that a time at or above t is on the disk. Mostly one is there already: the next time is noted in the
 // background while versions still lie below the one before, so that no write waits for the disk.
-func (c *Clock) cover(t uint64) error {
+func (c *Clock) ensureBound(t uint64) error {
 	if c.Note == nil {
 		return nil
 	}
 	const half = noteAhead / 2
 	upTo := (t/SpanOf(half) + 2) * SpanOf(half) // the same for all writes of one half, so that one note is enough for them
 	if t > c.Noted.Load() {
-		return c.notedUpTo(upTo)
+		return c.saveBound(upTo)
 	}
 	if asked := c.asked.Load(); asked < upTo && c.asked.CompareAndSwap(asked, upTo) {
-		c.Runtime.Go(func() { _ = c.notedUpTo(upTo) }) // if it fails, so does the first write that needs it
+		c.Runtime.Go(func() { _ = c.saveBound(upTo) }) // if it fails, so does the first write that needs it
 	}
 	return nil
 }
 
-func (c *Clock) notedUpTo(t uint64) error {
+func (c *Clock) saveBound(t uint64) error {
 	if err := c.Note(time.UnixMilli(int64(t >> 16))); err != nil {
 		return fmt.Errorf("cannot save the clock's state before assigning a timestamp to a write: %w", err)
 	}

@@ -17,18 +17,18 @@ import (
 type Timekeeper struct {
 	kv.Steadier // the underlying Runtime, which provides the system clock and the monotonic clock
 
-	most  time.Duration // by how much two clocks may differ and still agree
-	doubt func()        // asks for a comparison: see NewTimekeeper
-	began time.Time     // by Steady
-	found atomic.Pointer[timeFound]
+	maxSkew time.Duration // by how much two clocks may differ and still agree
+	onJump  func()        // asks for a comparison: see NewTimekeeper
+	began   time.Time     // by Steady
+	found   atomic.Pointer[timeEstimate]
 }
 
-// oneShift is for how long after a comparison has shifted the time no other one can. Answers of other machines that
+// shiftCooldown is for how long after a comparison has shifted the time no other one can. Answers of other machines that
 // were under way at the shift were compared with the time before it, and would shift the time twice.
-const oneShift = 5 * time.Second
+const shiftCooldown = 5 * time.Second
 
-// timeFound is the result of a comparison.
-type timeFound struct {
+// timeEstimate is the result of a comparison.
+type timeEstimate struct {
 	began time.Time     // the right time at Timekeeper.began
 	off   time.Duration // how far the wall clock was ahead of the right time
 	known bool          // another machine has confirmed it
@@ -41,8 +41,8 @@ type timeFound struct {
 // tolerated difference between two clocks. After a jump, the Timekeeper calls onJump repeatedly until Compare is
 // called. The function onJump should schedule a call of Compare and must not block.
 func NewTimekeeper(rt kv.Steadier, maxSkew time.Duration, onJump func()) *Timekeeper {
-	k := &Timekeeper{Steadier: rt, most: maxSkew, doubt: onJump, began: rt.Steady()}
-	k.found.Store(&timeFound{began: rt.Now().Round(0)})
+	k := &Timekeeper{Steadier: rt, maxSkew: maxSkew, onJump: onJump, began: rt.Steady()}
+	k.found.Store(&timeEstimate{began: rt.Now().Round(0)})
 	return k
 }
 
@@ -50,17 +50,17 @@ func NewTimekeeper(rt kv.Steadier, maxSkew time.Duration, onJump func()) *Timeke
 func (k *Timekeeper) Now() time.Time {
 	f := k.found.Load()
 	now, wall, right := k.clocks(f)
-	if (wall.Sub(right) - f.off).Abs() > k.most/2 {
-		k.doubt()
+	if (wall.Sub(right) - f.off).Abs() > k.maxSkew/2 {
+		k.onJump()
 	}
 	return now
 }
 
 // clocks returns the time that the process goes by, the wall clock's, and the right time by the comparison f and the
 // steady clock. The process goes by the wall clock unless that differs from the right time.
-func (k *Timekeeper) clocks(f *timeFound) (now, wall, right time.Time) {
+func (k *Timekeeper) clocks(f *timeEstimate) (now, wall, right time.Time) {
 	wall, right = k.Steadier.Now(), f.began.Add(k.Steady().Sub(k.began))
-	if wall.Sub(right).Abs() <= k.most/2 {
+	if wall.Sub(right).Abs() <= k.maxSkew/2 {
 		return wall, wall, right
 	}
 	return right, wall, right
@@ -96,8 +96,8 @@ func (k *Timekeeper) Agreed() (now time.Time, ok bool) {
 func (k *Timekeeper) checked() (time.Time, error) {
 	f := k.found.Load()
 	now, wall, right := k.clocks(f)
-	if f.err == nil && wall.Sub(right)-f.off > k.most/2 {
-		k.doubt()
+	if f.err == nil && wall.Sub(right)-f.off > k.maxSkew/2 {
+		k.onJump()
 		return now, errJumped
 	}
 	return now, f.err
@@ -105,7 +105,7 @@ func (k *Timekeeper) checked() (time.Time, error) {
 
 // Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's
 // response suggests that their clocks disagree.
-func (k *Timekeeper) Recheck() { k.doubt() }
+func (k *Timekeeper) Recheck() { k.onJump() }
 
 // Compare corrects the time by comparing clocks. Each element of others is how far another machine's clock is ahead of
 // Now. Compare adopts the time on which a majority of the machines agree, counting this machine.
@@ -118,33 +118,33 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	now, wall, right := k.clocks(&f)
 	told := now
 	clocks := append([]time.Duration{wall.Round(0).Sub(now)}, others...)
-	most := slices.IndexFunc(clocks, func(c time.Duration) bool { return 2*len(k.agreeing(clocks, c)) > len(clocks) })
+	majority := slices.IndexFunc(clocks, func(c time.Duration) bool { return 2*len(k.agreeing(clocks, c)) > len(clocks) })
 	switch {
-	case most == 0:
+	case majority == 0:
 		now = wall
-	case most > 0:
-		agreeing := k.agreeing(clocks, clocks[most])
+	case majority > 0:
+		agreeing := k.agreeing(clocks, clocks[majority])
 		now = now.Add(agreeing[len(agreeing)/2])
 	case !f.known:
-		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.most })
-		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
+		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.maxSkew })
+		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
-	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.most {
-		if !f.shifted.IsZero() && since.Sub(f.shifted) < oneShift {
+	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.maxSkew {
+		if !f.shifted.IsZero() && since.Sub(f.shifted) < shiftCooldown {
 			return
 		}
 		f.shifted = since
 	}
-	if most >= 0 {
+	if majority >= 0 {
 		f.known, f.err = len(others) > 0, nil
 	}
 	f.began, f.off = f.began.Add(now.Sub(right)), wall.Round(0).Sub(now)
 	k.found.CompareAndSwap(last, &f) // if it fails, another comparison was faster, and this one went by the time before that
 }
 
-// agreeing returns, sorted, the clocks that differ from one of them by at most k.most.
+// agreeing returns, sorted, the clocks that differ from one of them by at most k.maxSkew.
 func (k *Timekeeper) agreeing(clocks []time.Duration, with time.Duration) []time.Duration {
-	agreeing := slices.DeleteFunc(slices.Clone(clocks), func(c time.Duration) bool { return (c - with).Abs() > k.most })
+	agreeing := slices.DeleteFunc(slices.Clone(clocks), func(c time.Duration) bool { return (c - with).Abs() > k.maxSkew })
 	slices.Sort(agreeing)
 	return agreeing
 }

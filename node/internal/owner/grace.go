@@ -17,3 +17,6 @@ func (o *Owner) grace() time.Duration {
 	copying := time.Duration(max(stored.DiskBytes, stored.MemoryBytes)/copyRate) * time.Second
 	return min(o.Config.Grace, max(copying, leastGrace))
 }
+
+// CurrentGrace is Process.Grace.
+func (o *Owner) CurrentGrace() time.Duration { return o.grace() }

@@ -169,26 +169,9 @@ func (q *Span) outdated(v *Voter) bool {
 	return h != nil && outdates(&q.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
 }
 
-// learn updates the span's newest promise from a voter's promise.
-func (q *Span) learn(d *kv.Promise) {
-	switch {
-	case d.Settled.Newer(q.newest.Settled):
-		q.newest = *d
-	case d.Settled == q.newest.Settled:
-		known := q.newest
-		if len(d.Before) == 0 {
-			q.newest = *d
-		}
-		if !known.Synced.Newer(d.Synced) {
-			known = *d
-		}
-		q.newest.Synced, q.newest.SyncedMembers = known.Synced, known.SyncedMembers
-	}
-}
-
-// remembered reports whether every majority of a replica set includes a voter that has responded and is not outdated.
+// halfUpToDate reports whether every majority of a replica set includes a voter that has responded and is not outdated.
 // That is so if at least half of the replicas are such voters.
-func (c *Election) remembered(q *Span, group []kv.Member, responded func(v *Voter) bool) bool {
+func (c *Election) halfUpToDate(q *Span, group []kv.Member, responded func(v *Voter) bool) bool {
 	n := 0
 	for _, m := range group {
 		if slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && responded(v) && !q.outdated(v) }) {

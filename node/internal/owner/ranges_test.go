@@ -25,7 +25,7 @@ func TestTakePossession(t *testing.T) {
 			t.Errorf("got %v by %v since %v", e.Arc, e.Ballot, e.Since)
 		}
 	}
-	if lost := own.yield([]kv.Promise{{Arc: arc(0, 12), Promised: kv.Ballot{Epoch: 10}}}); len(lost) != 1 || own.At(at(11)) != nil || own.At(at(13)) == nil {
+	if lost := own.dropSuperseded([]kv.Promise{{Arc: arc(0, 12), Promised: kv.Ballot{Epoch: 10}}}); len(lost) != 1 || own.At(at(11)) != nil || own.At(at(13)) == nil {
 		t.Errorf("a newer promise takes %d estates and leaves %v", len(lost), own.All())
 	}
 }

@@ -22,7 +22,7 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 			arcs = append(arcs, why.Arc.Overlap(within)...)
 		}
 		if parts += len(arcs); len(arcs) > 0 {
-			errs = append(errs, n.giveUp(ctx, arcs))
+			errs = append(errs, n.forceElection(ctx, arcs))
 		}
 	}
 	if parts == 0 {
@@ -34,8 +34,8 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 	return nil
 }
 
-// giveUp has the node elected as the owner of arcs by the members that are left, and gives up the others.
-func (n *Node) giveUp(ctx context.Context, arcs []ring.Arc) error {
+// forceElection has the node elected as the owner of arcs by the members that are left, and gives up the others.
+func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	if !n.electing.CompareAndSwap(false, true) {
 		return errBusy
 	}

@@ -48,7 +48,7 @@ func (n *Node) repairNow(ctx context.Context) {
 	if ctx.Err() != nil || !s.Serving || n.Yields() {
 		return
 	}
-	began, then, doubts := n.owner.Steady(), n.state(s), n.copies.doubts.Load()
+	began, then, doubts := n.owner.Steady(), n.state(s), n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
 	left, err := n.maintainGroup(ctx, s, then, nil)
 	if renewed = errors.Is(err, errRenewed); renewed {
@@ -64,7 +64,7 @@ func (n *Node) repairNow(ctx context.Context) {
 	}
 	next := n.owner.Config.RepairInterval
 	if n.owner.Ranges.within(n, s.Arc) {
-		n.copies.settled.Store(doubts)
+		n.syncStatus.settled.Store(doubts)
 	} else if n.Doubts() { // maybe about what the node owns until another one is elected
 		next = min(next, 10*n.owner.Config.SettleDelay)
 	}
@@ -87,13 +87,13 @@ func (n *Node) Doubt(unknown bool) {
 	if mutant.UnknownForgotten.On() {
 		return
 	}
-	if n.copies.doubts.Add(1); unknown {
+	if n.syncStatus.doubts.Add(1); unknown {
 		n.repairAfter(n.owner.Config.SettleDelay)
 	}
 }
 
 // Doubts reports whether there may be such a record.
-func (n *Node) Doubts() bool { return n.copies.doubts.Load() != n.copies.settled.Load() }
+func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus.settled.Load() }
 
 // maintainGroup makes the records of all members of the arc's ranges equal to those of this process, and brings the
 // groups closer to what the ring wants. left is for how long an absent member still keeps its place in a group.
@@ -113,8 +113,8 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	var full error // of a member that leaves, and has no room for what it lacks: the next group is without it
 	for _, e := range owned {
 		for _, m := range e.Group[1:] {
-			err := n.equalize(ctx, e, m, g, report)
-			if errors.Is(err, kv.ErrStoreFull) && o.leaves(ctx, m) {
+			err := n.syncReplica(ctx, e, m, g, report)
+			if errors.Is(err, kv.ErrStoreFull) && o.isLeaving(ctx, m) {
 				full = err
 				continue
 			}
@@ -125,7 +125,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 			}
 			gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
 			since := o.Steady()
-			if errors.Is(err, kv.ErrAnother) && o.forgotten(ctx, m) {
+			if errors.Is(err, kv.ErrAnother) && o.lostData(ctx, m) {
 				since = time.Time{}
 			}
 			if n.noteAbsent(m, gone, since); gone {
@@ -136,7 +136,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 		}
 	}
 	// A part of the arc that is closed may be so for long, and the others get their groups without it.
-	if n.forsake(owned) || len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
+	if n.markNoQuorum(owned) || len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
 		return 0, ErrElecting
 	}
 	unfinished := false // whether a change of the group is not over: it has to be before the next one
@@ -170,26 +170,14 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	if n.state(n.Snap.Load()) != then { // the arc, the group that the ring wants, or the owner has changed meanwhile
 		return 0, ErrElecting
 	}
-	err = n.regroup(ctx, s, owned, targets, func(e *Range, m kv.Member) error { return n.prepare(ctx, e, m, g, report) })
+	err = n.regroup(ctx, s, owned, targets, func(e *Range, m kv.Member) error { return n.copyRangeTo(ctx, e, m, g, report) })
 	return left, cmp.Or(err, full)
 }
 
-// forgotten reports whether the process of member m has lost its memory, so that it is another member for good.
-func (o *Owner) forgotten(ctx context.Context, m kv.Member) bool {
-	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
-	return err == nil && g.Member.Process == m.Process && g.Member.Birth != m.Birth
-}
-
-// leaves reports whether member m waits until other processes keep its records.
-func (o *Owner) leaves(ctx context.Context, m kv.Member) bool {
-	g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
-	return err == nil && g.Leaving
-}
-
-// forsake gives up ranges that nobody can read or write by quorum, because most members are absent. They still serve
+// markNoQuorum gives up ranges that nobody can read or write by quorum, because most members are absent. They still serve
 // operations of level one; for others they are closed until enough members are back for an election. It reports
 // whether there are any.
-func (n *Node) forsake(owned []*Range) (some bool) {
+func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	now := n.owner.Steady()
 	for _, e := range owned {
 		if !kv.Most(e.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 }) {
@@ -199,68 +187,6 @@ func (n *Node) forsake(owned []*Range) (some bool) {
 		}
 	}
 	return some
-}
-
-// equalize makes the records of this process and of member m equal in a range, and gives m the promise if it has
-// missed it.
-func (n *Node) equalize(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
-	o := n.owner
-	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
-	if err != nil {
-		if report != nil {
-			report(kv.Repaired{Node: n.Self, Peer: kv.RefOf(m), Arc: e.Arc, Err: err})
-		}
-		return err
-	}
-	filled, told, over := true, true, o.replica.Promises.At(e.Arc.Through).Over()
-	for _, h := range granted.Holdings {
-		filled = filled && h.Deed.Promised == e.Ballot && h.Deed.Filled == e.Ballot
-		told = told && h.Deed.Settled == e.Ballot && (h.Deed.Over() || !over)
-	}
-	if o.isOutdated(m, granted.Holdings) {
-		if err := e.checkRefill(ctx, m); err != nil {
-			return fmt.Errorf("%s: %w", m.Addr, err)
-		}
-	}
-	if !filled {
-		if err := n.prepare(ctx, e, m, g, report); err != nil {
-			return err
-		}
-	}
-	if !filled || !told {
-		var promises []kv.Promise
-		for _, d := range o.replica.Promises.Within(e.Arc) {
-			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers})
-		}
-		if err := o.replica.CallSettle(ctx, m, promises); err != nil || !filled {
-			return err
-		}
-	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)
-}
-
-// prepare gives process m the records of a range, because it is to be a member, or has missed that it is one.
-func (n *Node) prepare(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
-	if _, err := n.owner.replica.CallGrant(ctx, m, e.Ballot, []ring.Arc{e.Arc}); err != nil {
-		var by *kv.SupersededError
-		if errors.As(err, &by) && n.owner.Ranges.At(e.Arc.Through) != nil {
-			n.owner.replica.Promises.Observe(by.Epoch)
-			_ = n.renew(ctx, e.Arc, nil) // m has promised a newer ballot to a proposer that did not get far, or to itself
-		}
-		return err
-	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Direction: reconcile.GiveAll, Progress: g}, report)
-}
-
-func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
-	err := r.Perform(ctx, e.Arc)
-	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
-		n.owner.Events.Reconciled(n.Self, r.Ref(), r.Sent, r.Received, err)
-	}
-	if report != nil {
-		report(kv.Repaired{Node: n.Self, Peer: r.Ref(), Arc: e.Arc, Sent: r.Sent, Received: r.Received, Err: err})
-	}
-	return err
 }
 
 // Repair is Process.Repair: it repairs the own ranges within an arc at once.
@@ -304,10 +230,10 @@ func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv
 			one := *e
 			one.Arc = part
 			for _, m := range e.Group[1:] {
-				errs = append(errs, n.equalize(ctx, &one, m, g, count))
+				errs = append(errs, n.syncReplica(ctx, &one, m, g, count))
 			}
 			for i := 1; i < len(e.Group) && received > 0; i++ { // the first members may lack what the last one had
-				errs = append(errs, n.equalize(ctx, &one, e.Group[i], g, report))
+				errs = append(errs, n.syncReplica(ctx, &one, e.Group[i], g, report))
 			}
 		}
 	}

@@ -65,20 +65,20 @@ func (s *Ranges) At(id ring.ID) *Range {
 // take adds ranges that a node owns from now on, in place of what was owned there before. It leaves out arcs in which
 // this process has promised a newer ballot meanwhile.
 func (s *Ranges) take(by *replica.Promises, added ...*Range) {
-	defer s.stir()
+	defer s.wakeWaiters()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := s.All()
 	for _, e := range added {
-		for _, part := range e.less(*by.Table.Load()) {
+		for _, part := range e.withoutSuperseded(*by.Table.Load()) {
 			list = append(without(list, part.Arc), part)
 		}
 	}
 	s.set(list)
 }
 
-// less returns the parts of a range in which no newer ballot was promised.
-func (e *Range) less(promised []kv.Promise) []*Range {
+// withoutSuperseded returns the parts of a range in which no newer ballot was promised.
+func (e *Range) withoutSuperseded(promised []kv.Promise) []*Range {
 	left := []*Range{e}
 	for _, d := range promised {
 		if d.Promised.Newer(e.Ballot) {
@@ -91,7 +91,7 @@ func (e *Range) less(promised []kv.Promise) []*Range {
 // drop removes an arc, which this process does not own any more, from all ranges with the ballot upTo or an older
 // one.
 func (s *Ranges) drop(arc ring.Arc, upTo kv.Ballot) {
-	defer s.stir()
+	defer s.wakeWaiters()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var kept, concerned []*Range
@@ -105,14 +105,14 @@ func (s *Ranges) drop(arc ring.Arc, upTo kv.Ballot) {
 	s.set(append(kept, without(concerned, arc)...))
 }
 
-// yield removes the arcs in which this process has promised newer ballots, to other proposers or to itself. It
+// dropSuperseded removes the arcs in which this process has promised newer ballots, to other proposers or to itself. It
 // returns the nodes that have lost something.
-func (s *Ranges) yield(table []kv.Promise) (lost []*Node) {
+func (s *Ranges) dropSuperseded(table []kv.Promise) (lost []*Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var kept []*Range
 	for _, e := range s.All() {
-		left := e.less(table)
+		left := e.withoutSuperseded(table)
 		if len(left) != 1 || left[0] != e {
 			lost = append(lost, e.Node)
 		}
@@ -131,8 +131,8 @@ func (s *Ranges) Await(wake func()) {
 	s.waiting = append(s.waiting, wake)
 }
 
-// stir wakes the tasks that wait for a change.
-func (s *Ranges) stir() {
+// wakeWaiters wakes the tasks that wait for a change.
+func (s *Ranges) wakeWaiters() {
 	s.mu.Lock()
 	waiting := s.waiting
 	s.waiting = nil
@@ -147,19 +147,19 @@ func (s *Ranges) set(list []*Range) {
 	kept := make([]*Range, 0, len(list))
 	for _, e := range list {
 		if last := len(kept) - 1; last >= 0 && kept[last].Arc.Through == e.Arc.After && kept[last].alike(e) && !e.Arc.IsFull() {
-			kept[last] = e.behind(kept[last])
+			kept[last] = e.mergedWith(kept[last])
 			continue
 		}
 		kept = append(kept, e)
 	}
 	if last := len(kept) - 1; last > 0 && kept[last].Arc.Through == kept[0].Arc.After && kept[last].alike(kept[0]) {
-		kept = append([]*Range{kept[0].behind(kept[last])}, kept[1:last]...) // round the end of the circle
+		kept = append([]*Range{kept[0].mergedWith(kept[last])}, kept[1:last]...) // round the end of the circle
 	}
 	s.list.Store(&kept)
 }
 
-// behind returns a range and the one before it as one. Its Since is that of the part that was owned last.
-func (e *Range) behind(before *Range) *Range {
+// mergedWith returns a range and the one before it as one. Its Since is that of the part that was owned last.
+func (e *Range) mergedWith(before *Range) *Range {
 	one := *e
 	one.Arc.After, one.Since = before.Arc.After, max(before.Since, one.Since)
 	return &one

@@ -26,13 +26,13 @@ type Comparison struct {
 	// restored.
 	Linked func(*kv.Record) bool
 
-	Hurry    bool        // an election, or a new ring, waits for it: no rests
-	Urgent   func() bool // asked before each rest whether there are to be none any more; may be nil
-	Sent     int
-	Received int
-	each     int           // size of a record, on average, in the last batch that was fetched
-	travel   time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
-	Progress *Progress     // of the repair that this is a part of; may be nil
+	Hurry       bool        // an election, or a new ring, waits for it: no rests
+	Urgent      func() bool // asked before each rest whether there are to be none any more; may be nil
+	Sent        int
+	Received    int
+	averageSize int           // size of a record, on average, in the last batch that was fetched
+	roundTrip   time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
+	Progress    *Progress     // of the repair that this is a part of; may be nil
 
 	// Records that are known to differ, and wait to become a batch.
 	extra   []kv.Entry   // here, and not at the peer in this version
@@ -79,7 +79,7 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	if err != nil {
 		return err
 	}
-	r.travel = r.Replica.Runtime.Now().Sub(began)
+	r.roundTrip = r.Replica.Runtime.Now().Sub(began)
 	if len(theirs) != 1 {
 		return errlike.New(kv.ErrInvalid, "the replica returned %d digests for one key range", len(theirs))
 	}
@@ -93,7 +93,7 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	case us == them || them.Count == 0 && r.Direction == TakeNewer:
 		return nil
 	case us.Count/4 > them.Count || them.Count/4 > us.Count || us.Count == 0 || them.Count == 0:
-		return r.exchange(ctx, arc) // nearly all records differ
+		return r.compareLists(ctx, arc) // nearly all records differ
 	}
 	open := []ring.Arc{arc}
 	// Each turn settles arcs or replaces them with their parts, of which there are no more than 80 levels.
@@ -163,15 +163,15 @@ func (r *Comparison) match(arc ring.Arc, theirs []uint64) error {
 			r.extra = append(r.extra, e)
 		}
 	}
-	var strange []uint64
+	var unknown []uint64
 	for i, h := range theirs {
 		if !met[i] {
-			strange = append(strange, h)
+			unknown = append(unknown, h)
 		}
 	}
-	if len(strange) > 0 {
-		r.unnamed = append(r.unnamed, kv.Unnamed{Arc: arc, Hashes: strange})
-		r.hashes += len(strange)
+	if len(unknown) > 0 {
+		r.unnamed = append(r.unnamed, kv.Unnamed{Arc: arc, Hashes: unknown})
+		r.hashes += len(unknown)
 	}
 	return ours.err
 }
@@ -206,19 +206,19 @@ func (r *Comparison) moveNamed(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			r.differ(difference{e.Place, e.Key, have, e.Version})
+			r.addDifference(difference{e.Place, e.Key, have, e.Version})
 		}
 	}
 	for _, e := range r.extra {
-		r.differ(difference{e.Place, e.Key, e.Version, theirs[string(e.Key)]})
+		r.addDifference(difference{e.Place, e.Key, e.Version, theirs[string(e.Key)]})
 	}
 	r.unnamed, r.hashes, r.extra = nil, 0, r.extra[:0]
 	r.Progress.expect(uint64(len(r.sends) + len(r.fetches)))
 	return r.transfer(ctx, 1)
 }
 
-// differ decides by Way whether a record that differs is sent, fetched or left as it is.
-func (r *Comparison) differ(d difference) {
+// addDifference decides by Way whether a record that differs is sent, fetched or left as it is.
+func (r *Comparison) addDifference(d difference) {
 	newer := d.theirs.Newer(d.ours)
 	switch {
 	case d.ours == d.theirs:

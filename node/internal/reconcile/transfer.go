@@ -31,8 +31,8 @@ func (r *Comparison) transfer(ctx context.Context, enough int) error {
 	return nil
 }
 
-// exchange merges the two sides' lists of an arc, page by page, and sends and fetches the records that differ.
-func (r *Comparison) exchange(ctx context.Context, arc ring.Arc) error {
+// compareLists merges the two sides' lists of an arc, page by page, and sends and fetches the records that differ.
+func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 	ours := pager{limit: r.Replica.Config.BatchRecords, page: func(from kv.Cursor, limit int) ([]kv.Entry, error) {
 		return r.Replica.Store.List(arc, from, limit)
 	}}
@@ -44,13 +44,13 @@ func (r *Comparison) exchange(ctx context.Context, arc ring.Arc) error {
 		switch order := inRingOrder(arc, &ours, &theirs); {
 		case order < 0:
 			us := ours.pop()
-			r.differ(difference{us.Place, us.Key, us.Version, kv.Version{}})
+			r.addDifference(difference{us.Place, us.Key, us.Version, kv.Version{}})
 		case order > 0:
 			them := theirs.pop()
-			r.differ(difference{them.Place, them.Key, kv.Version{}, them.Version})
+			r.addDifference(difference{them.Place, them.Key, kv.Version{}, them.Version})
 		default:
 			us, them := ours.pop(), theirs.pop()
-			r.differ(difference{us.Place, us.Key, us.Version, them.Version})
+			r.addDifference(difference{us.Place, us.Key, us.Version, them.Version})
 		}
 		if err := r.transfer(ctx, r.Replica.Config.BatchRecords); err != nil {
 			return err
@@ -168,7 +168,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		if err != nil {
 			return err
 		}
-		r.Received, r.each = r.Received+len(batch), size/max(1, len(batch))
+		r.Received, r.averageSize = r.Received+len(batch), size/max(1, len(batch))
 		if err := r.moved(ctx, began, 0, len(batch), size); err != nil {
 			return err
 		}
@@ -189,10 +189,10 @@ func (r *Comparison) peerBallot() kv.Ballot {
 // batch returns how many records to fetch at once: more if they are small, because others wait for the bytes.
 func (r *Comparison) batch() int {
 	p, most := r.portion(), r.Replica.Config.BatchRecords
-	if r.each == 0 {
+	if r.averageSize == 0 {
 		return p.Of(most)
 	}
-	return max(p.Of(most), min(most, p.Of(r.Replica.Config.BatchBytes)/r.each))
+	return max(p.Of(most), min(most, p.Of(r.Replica.Config.BatchBytes)/r.averageSize))
 }
 
 // hurries reports whether clients wait for the comparison, so that it must not rest for their sake.
@@ -202,7 +202,7 @@ func (r *Comparison) portion() env.Portion {
 	if r.hurries() {
 		return 1
 	}
-	return r.Replica.Portion(r.travel)
+	return r.Replica.Portion(r.roundTrip)
 }
 
 // moved notes how many records were sent and received since began, and rests.
@@ -215,6 +215,6 @@ func (r *Comparison) moved(ctx context.Context, began time.Time, sent, received,
 		return nil
 	}
 	took := r.Replica.Runtime.Now().Sub(began)
-	r.travel = min(r.travel, took)
-	return r.Replica.Rest(ctx, took, took-r.travel, bytes)
+	r.roundTrip = min(r.roundTrip, took)
+	return r.Replica.Rest(ctx, took, took-r.roundTrip, bytes)
 }

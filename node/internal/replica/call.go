@@ -69,13 +69,13 @@ func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.F
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
 	if err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err); err == nil {
-		err = cmp.Or(aboutFirst(wants, found), r.placeFound(found))
+		err = cmp.Or(checkFound(wants, found), r.placeFound(found))
 	}
 	return found, err
 }
 
-// aboutFirst returns an error unless an answer is about the first of the wants, one at least.
-func aboutFirst(wants []kv.Want, found []kv.Found) error {
+// checkFound returns an error unless an answer is about the first of the wants, one at least.
+func checkFound(wants []kv.Want, found []kv.Found) error {
 	if len(found) < 1 || len(found) > len(wants) {
 		return errlike.New(kv.ErrInvalid, "the response covers %d keys, but the request had %d", len(found), len(wants))
 	}

@@ -57,9 +57,9 @@ func (r *Replica) ExpireSome() (more bool) {
 	return err == nil && len(keys) == r.Config.BatchRecords
 }
 
-// forgettable reports whether this process may drop a record at its owner's request: what is stored has exactly the
+// mayPurge reports whether this process may drop a record at its owner's request: what is stored has exactly the
 // given version, is a tombstone or has expired, and is old enough by the own clock.
-func (r *Replica) forgettable(at kv.Record, v kv.Version) bool {
+func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	rec, ok, err := r.Store.GetAt(at.Place, at.Key)
 	rec = r.Lapsed(rec)
 	return err == nil && ok && rec.Tombstone && rec.Version == v && !r.Early(&rec) && v.Time < hlc.WallOf(r.Runtime.Now().Add(-r.Config.TombstoneGrace)) && r.Config.TombstoneGrace > 0

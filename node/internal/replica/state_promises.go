@@ -40,7 +40,7 @@ func (d *Promises) Observe(epoch uint64) { hlc.Raise(&d.Highest, epoch) }
 func (d *Promises) Load(stored []kv.Promise) {
 	var table []kv.Promise
 	for _, s := range stored {
-		table = changed(table, s.Arc, func(d *kv.Promise) { s.Arc, *d = d.Arc, s })
+		table = withChange(table, s.Arc, func(d *kv.Promise) { s.Arc, *d = d.Arc, s })
 		d.Observe(s.Promised.Epoch)
 	}
 	d.mu.Lock()
@@ -64,9 +64,9 @@ func (d *Promises) At(id ring.ID) *kv.Promise {
 	return &(*table)[covering(*table, id)]
 }
 
-// all reports whether the promises of an arc are all to one ballot. A replica whose records are older than
+// allPromisedTo reports whether the promises of an arc are all to one ballot. A replica whose records are older than
 // Promise.Synced may have forgotten a newer promise, so it vouches for no ballot.
-func (d *Promises) all(arc ring.Arc, to kv.Ballot) bool {
+func (d *Promises) allPromisedTo(arc ring.Arc, to kv.Ballot) bool {
 	if last := d.At(arc.Through); last.Arc == arc { // as nearly always
 		return last.Promised == to && !last.Synced.Newer(last.Filled)
 	}
@@ -99,7 +99,7 @@ func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func
 	defer d.mu.Unlock()
 	table := d.next
 	for _, arc := range arcs {
-		table = changed(table, arc, func(old *kv.Promise) {
+		table = withChange(table, arc, func(old *kv.Promise) {
 			if check != nil && err == nil {
 				err = check(old)
 			}
@@ -109,7 +109,7 @@ func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func
 	if err != nil {
 		return 0, err
 	}
-	if table = joined(table); !slices.EqualFunc(table, d.next, kv.SamePromise) {
+	if table = mergeAdjacent(table); !slices.EqualFunc(table, d.next, kv.SamePromise) {
 		d.next = table
 		d.changes++
 	}
@@ -182,8 +182,8 @@ func covering(table []kv.Promise, id ring.ID) int {
 	return i % len(table)
 }
 
-// changed returns a copy of a table in which f has changed the promises of an arc.
-func changed(table []kv.Promise, arc ring.Arc, f func(*kv.Promise)) []kv.Promise {
+// withChange returns a copy of a table in which f has changed the promises of an arc.
+func withChange(table []kv.Promise, arc ring.Arc, f func(*kv.Promise)) []kv.Promise {
 	table = cut(cut(slices.Clone(table), arc.After), arc.Through)
 	for i := range table {
 		if arc.Contains(table[i].Arc.Through) {
@@ -208,8 +208,8 @@ func cut(table []kv.Promise, at ring.ID) []kv.Promise {
 	return slices.Insert(table, i, before)
 }
 
-// joined makes one promise of neighbors that differ only in their arcs.
-func joined(table []kv.Promise) []kv.Promise {
+// mergeAdjacent makes one promise of neighbors that differ only in their arcs.
+func mergeAdjacent(table []kv.Promise) []kv.Promise {
 	kept := make([]kv.Promise, 0, len(table))
 	for i := range table {
 		if next := &table[(i+1)%len(table)]; i == len(table)-1 && len(kept) == 0 || !next.Alike(&table[i]) {
@@ -220,57 +220,4 @@ func joined(table []kv.Promise) []kv.Promise {
 		kept[i].Arc.After = kept[(i+len(kept)-1)%len(kept)].Arc.Through
 	}
 	return kept
-}
-
-// inflight counts the reads and writes of records that were let in, in turns. So a promise waits only for those that
-// were let in before it: under load their total may never be zero.
-type inflight struct {
-	turn atomic.Uint32
-	in   [2]struct {
-		atomic.Int32
-		_ [60]byte // a cache line each
-	}
-	mu   sync.Mutex
-	wake func() // called when all of the last turn have left
-}
-
-// Enter lets a read or write in, and returns its turn, for Leave.
-func (g *inflight) Enter() (turn uint32) {
-	// Bound: a turn ends each time around.
-	for {
-		turn = g.turn.Load()
-		g.in[turn&1].Add(1)
-		if g.turn.Load() == turn {
-			return turn
-		}
-		g.Leave(turn)
-	}
-}
-
-func (g *inflight) Leave(turn uint32) {
-	if g.in[turn&1].Add(-1) == 0 && g.turn.Load() != turn {
-		g.ended()
-	}
-}
-
-// ended wakes the task that waits for the turn before the present one, if nothing is left of that turn.
-func (g *inflight) ended() {
-	g.mu.Lock()
-	var wake func()
-	if g.in[(g.turn.Load()+1)&1].Load() == 0 {
-		wake, g.wake = g.wake, nil
-	}
-	g.mu.Unlock()
-	if wake != nil {
-		wake()
-	}
-}
-
-// drain begins another turn, and calls wake when all that entered before have left. One task may wait at a time.
-func (g *inflight) drain(wake func()) {
-	g.mu.Lock()
-	g.wake = wake
-	g.turn.Add(1) // under the lock: else a late Leave of an earlier turn could wake the task that waits for this one
-	g.mu.Unlock()
-	g.ended()
 }

@@ -152,11 +152,11 @@ func (w *requests) Refuse(r kv.RequestID) bool {
 
 // RefuseAsFull notes that there was no room for the record of a request, unless the request has been given a version
 // other than vain, which is known to have come to nothing.
-func (w *requests) RefuseAsFull(r kv.RequestID, vain kv.Version) {
+func (w *requests) RefuseAsFull(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, ok := s.find(r); !ok || earlier == vain {
+	if earlier, ok := s.find(r); !ok || earlier == discarded {
 		s.add(r, refusedAsFull)
 	}
 }
@@ -171,12 +171,12 @@ func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 }
 
 // Forget notes that a version of a request has come to nothing, though the request may still take effect.
-func (w *requests) Forget(r kv.RequestID, vain kv.Version) {
+func (w *requests) Forget(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.young.remove(r, vain)
-	s.old.remove(r, vain)
+	s.young.remove(r, discarded)
+	s.old.remove(r, discarded)
 }
 
 // Find returns the version that a request was given, zero if the request was refused.

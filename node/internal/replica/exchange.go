@@ -17,7 +17,7 @@ func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) [
 		if part := &parts[i]; len(part.Wants) > 0 {
 			answers[i].Found, answers[i].Err = r.Fetch(ctx, to, part.By, part.Wants)
 		} else {
-			answers[i].Err = r.accept(to, part.Records)
+			answers[i].Err = r.checkIncoming(to, part.Records)
 		}
 	}
 	r.applyParts(parts, answers)
@@ -32,8 +32,8 @@ func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) [
 	return answers
 }
 
-// accept returns an error if records are meant for another member, or their versions lie too far in the future.
-func (r *Replica) accept(to kv.Member, records []kv.Record) error {
+// checkIncoming returns an error if records are meant for another member, or their versions lie too far in the future.
+func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	if err := r.checkAddressee(to); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (r *Replica) accept(to kv.Member, records []kv.Record) error {
 func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	var records []kv.Record
-	heeded := 0
+	accepted := 0
 	for i := range parts {
 		part, by := &parts[i], parts[i].By
 		if mutant.FirstBallotForAll.On() {
@@ -66,16 +66,16 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 		if answers[i].Err != nil || len(part.Records) == 0 {
 			continue
 		}
-		if heeded++; heeded == 1 {
+		if accepted++; accepted == 1 {
 			records = part.Records[:len(part.Records):len(part.Records)]
 		} else {
-			if heeded == 2 { // records are large, so they are copied only once
+			if accepted == 2 { // records are large, so they are copied only once
 				records = slices.Grow(records, recordsIn(parts[i:]))
 			}
 			records = append(records, part.Records...)
 		}
 	}
-	if heeded == 0 {
+	if accepted == 0 {
 		return
 	}
 	versions, err := r.apply(records)
@@ -85,7 +85,7 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 		case a.Err != nil || n == 0:
 		case err == nil:
 			a.Versions, versions = versions[:n:n], versions[n:]
-		case heeded == 1:
+		case accepted == 1:
 			a.Err = err
 		default: // one record may be the reason, or there is room only for deletes
 			a.Versions, a.Err = r.apply(parts[i].Records)
@@ -129,7 +129,7 @@ func (r *Replica) exchangeAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 			a.Err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, a.Err)
 		}
 		if a.Err == nil && asked {
-			a.Err = cmp.Or(aboutFirst(parts[i].Wants, a.Found), r.placeFound(a.Found))
+			a.Err = cmp.Or(checkFound(parts[i].Wants, a.Found), r.placeFound(a.Found))
 		}
 	}
 	return answers

@@ -1,7 +1,5 @@
 package owner
 
-// Which processes are to keep an arc, and how they get there.
-
 import (
 	"cmp"
 	"context"
@@ -10,10 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
+
+// Which processes are to keep an arc, and how they get there.
 
 // regroup gives ranges the groups in targets: it prepares the new members, and has the node elected anew. If all
 // ranges are to have the same group, it makes one range of them. The error is errRenewed if it has changed anything.
@@ -120,4 +121,69 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 	add(o.Config.Replicas, here)
 	add(min(len(group), o.Config.Replicas), gone)
 	return target, left, nil
+}
+
+// nextGroup decides which group a span gets, and which group that replaces. If another proposer has begun to change
+// the group, that change is finished first.
+func (c *Election) nextGroup(q *Span) {
+	if c.forced {
+		q.group = []kv.Member{c.Node.owner.replica.Self()}
+		for _, v := range c.Voters[1:] {
+			if q.holdingFrom(v.granted) != nil && len(q.group) < c.Node.owner.Config.Replicas {
+				q.group = append(q.group, v.Member)
+			}
+		}
+		return
+	}
+	if len(q.newest.Before) > 0 && !mutant.UnfinishedIgnored.On() {
+		q.before, q.group = q.newest.Before, kv.OwnFirst(q.newest.Group, c.Node.owner.replica.Self())
+		return
+	}
+	if q.before, q.group = q.newest.Group, c.wish; q.group == nil {
+		q.group = c.leastChange(q)
+	}
+	if kv.SameMembers(q.before, q.group, kv.Has) {
+		q.before = nil
+	}
+}
+
+// leastChange returns the newest group of the span, with this process in it. If it is no member, it replaces the one
+// that had its identifier or its address, as before it lost its records. Else, if the group is complete, it replaces
+// a member that the ring does not want there.
+func (c *Election) leastChange(q *Span) []kv.Member {
+	o, own := c.Node.owner, c.Node.owner.replica.Self()
+	group := q.newest.Group
+	if kv.Has(group, own) {
+		return kv.OwnFirst(group, own)
+	}
+	if out := slices.IndexFunc(group, func(m kv.Member) bool { return m.Process == own.Process || m.Addr == own.Addr }); out >= 0 {
+		group = slices.Delete(slices.Clone(group), out, out+1)
+	} else if len(group) >= o.Config.Replicas {
+		wanted := c.Node.Snap.Load().Group
+		out = len(group) - 1
+		for i, m := range group {
+			if !slices.ContainsFunc(wanted, kv.At(m.Addr)) {
+				out = i
+			}
+		}
+		group = slices.Delete(slices.Clone(group), out, out+1)
+	}
+	return append([]kv.Member{own}, group...)
+}
+
+// conclude tells all members that the change of a group is over. Members that leave the group need not be asked any
+// more, and may drop their records; so all others must have the records before.
+func (o *Owner) conclude(ctx context.Context, d kv.Promise) {
+	if len(d.Before) == 0 {
+		return
+	}
+	everybody := slices.Concat(d.Group, d.Before)
+	over := []kv.Promise{{Arc: d.Arc, Settled: d.Settled, Group: d.Group}}
+	_ = o.replica.Settle(ctx, kv.Member{}, over)
+	o.Runtime.Gather(len(everybody), func(i int) error {
+		if everybody[i].Addr == o.Address {
+			return nil
+		}
+		return o.replica.CallSettle(ctx, everybody[i], over)
+	}, nil, func(int, error) (enough bool) { return false })
 }

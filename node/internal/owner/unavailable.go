@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// besides returns the parts of an election's error that concern a place: it leaves out those about other arcs.
-func besides(err error, id ring.ID) (rest []error) {
+// errorsAt returns the parts of an election's error that concern a place: it leaves out those about other arcs.
+func errorsAt(err error, id ring.ID) (rest []error) {
 	var closed *kv.ClosedError
 	if err == nil || !errors.As(err, &closed) {
 		return []error{err}
@@ -21,7 +21,7 @@ func besides(err error, id ring.ID) (rest []error) {
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, one := range joined.Unwrap() {
-			rest = append(rest, besides(one, id)...)
+			rest = append(rest, errorsAt(one, id)...)
 		}
 	}
 	return rest
@@ -30,15 +30,15 @@ func besides(err error, id ring.ID) (rest []error) {
 // closedAt returns why the node does not own a place in its arc: the place is closed, or else the node is about to be
 // elected.
 func (n *Node) closedAt(id ring.ID) error {
-	why := errors.Join(besides(n.closed(), id)...)
+	why := errors.Join(errorsAt(n.closed(), id)...)
 	if closed := closedIn(why); len(closed) > 0 {
-		return n.expected(closed[0])
+		return n.withReopenTime(closed[0])
 	}
 	return cmp.Or(why, error(ErrElecting))
 }
 
-// expected adds to an error how soon absent members are given up (Config.ForgetDead), which opens the arc.
-func (n *Node) expected(e *kv.ClosedError) error {
+// withReopenTime adds to an error how soon absent members are given up (Config.ForgetDead), which opens the arc.
+func (n *Node) withReopenTime(e *kv.ClosedError) error {
 	last := n.attempt.Load()
 	if n.owner.Config.ForgetDead == 0 || last == nil {
 		return e

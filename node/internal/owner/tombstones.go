@@ -92,8 +92,8 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	for len(records) > 0 {
 		batch := records[:o.batch(records)]
 		records = records[len(batch):]
-		entries := e.confirmed(batch)
-		if len(entries) == 0 || !e.forget(entries) {
+		entries := e.storedByAll(batch)
+		if len(entries) == 0 || !e.purgeOnOthers(entries) {
 			continue
 		}
 		if dropped, err := o.replica.DropBy(e.Ballot, entries); err == nil && dropped > 0 && o.Events.Collected != nil {
@@ -102,9 +102,9 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	}
 }
 
-// forget has the other members drop tombstones. It reports whether all have: as long as one has not, they are asked
+// purgeOnOthers has the other members drop tombstones. It reports whether all have: as long as one has not, they are asked
 // again.
-func (e *Range) forget(entries []kv.Entry) bool {
+func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
 	o, others, done := e.Node.owner, e.Group[1:], 0
 	removed, versions := make([]kv.Record, len(entries)), make([]kv.Version, len(entries))
 	for i, t := range entries {
@@ -132,9 +132,9 @@ func (o *Owner) batch(records []kv.Record) int {
 	return count
 }
 
-// confirmed returns the entries of those records that all other members have on their disks, and nothing newer. A
+// storedByAll returns the entries of those records that all other members have on their disks, and nothing newer. A
 // member that lacks a record gets it by being asked.
-func (e *Range) confirmed(records []kv.Record) (entries []kv.Entry) {
+func (e *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
 	o, others := e.Node.owner, e.Group[1:]
 	have := make([]int, len(records))
 	answers := make([][]kv.Version, len(others))

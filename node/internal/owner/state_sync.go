@@ -10,9 +10,9 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// copies is what a node knows of the copies of its arc: whether all members have the records, and which members are
+// syncStatus is what a node knows of the copies of its arc: whether all members have the records, and which members are
 // absent.
-type copies struct {
+type syncStatus struct {
 	elections atomic.Uint64 // how many gave a part of the arc another owner, or a newer ballot
 	doubts    atomic.Uint32 // writes so far that have ended without most members: see Doubt
 	settled   atomic.Uint32 // of these, those that had ended when a repair began that has found all copies equal
@@ -32,34 +32,34 @@ type absent struct {
 }
 
 // state returns the present state, given the node's snapshot.
-func (n *Node) state(s *overlay.Snapshot) state { return state{s.Epoch, n.copies.elections.Load()} }
+func (n *Node) state(s *overlay.Snapshot) state { return state{s.Epoch, n.syncStatus.elections.Load()} }
 
 // lockCopies locks copies.mu, as overlay.Node.lock does with its own: a simulator may run another task first.
 func (n *Node) lockCopies() {
 	if n.owner.Yield != nil {
 		n.owner.Yield()
 	}
-	n.copies.mu.Lock()
+	n.syncStatus.mu.Lock()
 }
 
 // Settled reports whether the node owns its arc, and all members have its records; held, whether that is so but for
 // absent members, which may come back.
 func (n *Node) Settled() (settled, held bool) {
-	n.copies.mu.Lock()
-	defer n.copies.mu.Unlock()
-	settled = n.copies.equal == n.state(n.Snap.Load())
-	return settled, settled && n.copies.held
+	n.syncStatus.mu.Lock()
+	defer n.syncStatus.mu.Unlock()
+	settled = n.syncStatus.equal == n.state(n.Snap.Load())
+	return settled, settled && n.syncStatus.held
 }
 
 // setSettled notes that all members of the group that the ring wants had the records in a state, or, if held, all but
 // absent ones. It reports false if the state has changed since.
 func (n *Node) setSettled(then state, held bool) bool {
 	n.lockCopies()
-	defer n.copies.mu.Unlock()
+	defer n.syncStatus.mu.Unlock()
 	if n.state(n.Snap.Load()) != then {
 		return false
 	}
-	n.copies.equal, n.copies.held = then, held
+	n.syncStatus.equal, n.syncStatus.held = then, held
 	n.losses.Store(0)
 	return true
 }
@@ -68,16 +68,16 @@ func (n *Node) setSettled(then state, held bool) bool {
 // members have is not known yet.
 func (n *Node) unsettle() {
 	n.lockCopies()
-	defer n.copies.mu.Unlock()
-	n.copies.elections.Add(1)
+	defer n.syncStatus.mu.Unlock()
+	n.syncStatus.elections.Add(1)
 }
 
 // noteAbsent notes that a member answers, or, if gone, since when it does not; the zero time says that it never comes
 // back.
 func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	n.lockCopies()
-	defer n.copies.mu.Unlock()
-	c := &n.copies
+	defer n.syncStatus.mu.Unlock()
+	c := &n.syncStatus
 	i := slices.IndexFunc(c.away, func(a absent) bool { return a.Is(m) })
 	switch {
 	case gone && i < 0:
@@ -92,8 +92,8 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 // absent returns for how long a member has not answered; 0 if it answers.
 func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 	n.lockCopies()
-	defer n.copies.mu.Unlock()
-	for _, a := range n.copies.away {
+	defer n.syncStatus.mu.Unlock()
+	for _, a := range n.syncStatus.away {
 		if a.Is(m) {
 			return max(now.Sub(a.since), 1)
 		}
@@ -104,8 +104,8 @@ func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 // heldFor returns for how long absent members still keep their places, at most.
 func (n *Node) heldFor(now time.Time, grace time.Duration) (left time.Duration) {
 	n.lockCopies()
-	defer n.copies.mu.Unlock()
-	for _, a := range n.copies.away {
+	defer n.syncStatus.mu.Unlock()
+	for _, a := range n.syncStatus.away {
 		left = max(left, grace-now.Sub(a.since))
 	}
 	return left

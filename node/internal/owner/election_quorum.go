@@ -1,0 +1,64 @@
+package owner
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// quorum reports whether f is true of most members of the newest group and, unless the change to that group is over,
+// of most members of the group before. If the election is forced, one member is enough.
+func (c *Election) quorum(q *Span, f func(v *Voter) bool) bool {
+	is := func(m kv.Member) bool {
+		return slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && f(v) })
+	}
+	d := &q.newest
+	if c.forced {
+		return slices.ContainsFunc(slices.Concat(d.Group, d.Before), is)
+	}
+	most := func(group []kv.Member) bool { return kv.Most(group, is) && c.halfUpToDate(q, group, f) }
+	return most(d.Group) && (len(d.Before) == 0 || most(d.Before) || mutant.OneMajority.On())
+}
+
+// reachable reports whether a quorum of members has answered about the span.
+func (c *Election) reachable(q *Span) bool {
+	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.Seen) != nil })
+}
+
+// granted reports whether a quorum of members has promised to accept no older ballot in the span.
+func (c *Election) granted(q *Span) bool {
+	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.granted) != nil })
+}
+
+// noQuorumError returns why the node cannot get a span, and which members it has missed.
+func (c *Election) noQuorumError(q *Span) error {
+	e := &kv.ClosedError{Arc: q.Arc, Keep: q.newest.Group}
+	there := func(m kv.Member) bool {
+		return slices.ContainsFunc(c.Voters, func(v *Voter) bool {
+			return v.Is(m) && !q.outdated(v) && (q.holdingFrom(v.granted) != nil || c.Ballot.IsZero() && q.holdingFrom(v.Seen) != nil)
+		})
+	}
+	if len(q.newest.Before) > 0 && kv.Most(q.newest.Group, there) {
+		e.Keep = q.newest.Before
+	}
+	var errs []error
+	for _, m := range e.Keep {
+		if there(m) {
+			continue
+		}
+		e.Missed = append(e.Missed, m)
+		for _, v := range c.Voters {
+			if v.Addr == m.Addr && v.err != nil {
+				errs = append(errs, v.err)
+			} else if v.Is(m) && q.outdated(v) {
+				errs = append(errs, fmt.Errorf("%s: %w", m.Addr, errOutdated))
+				c.Node.owner.reportOutdated(m, q.Arc)
+			}
+		}
+	}
+	e.Err = errors.Join(errs...)
+	return e
+}

@@ -1,0 +1,85 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/chordkv/chord/node/internal/reconcile"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// syncReplica makes the records of this process and of member m equal in a range, and gives m the promise if it has
+// missed it.
+func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
+	o := n.owner
+	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
+	if err != nil {
+		if report != nil {
+			report(kv.Repaired{Node: n.Self, Peer: kv.RefOf(m), Arc: e.Arc, Err: err})
+		}
+		return err
+	}
+	filled, told, over := true, true, o.replica.Promises.At(e.Arc.Through).Over()
+	for _, h := range granted.Holdings {
+		filled = filled && h.Deed.Promised == e.Ballot && h.Deed.Filled == e.Ballot
+		told = told && h.Deed.Settled == e.Ballot && (h.Deed.Over() || !over)
+	}
+	if o.isOutdated(m, granted.Holdings) {
+		if err := e.checkRefill(ctx, m); err != nil {
+			return fmt.Errorf("%s: %w", m.Addr, err)
+		}
+	}
+	if !filled {
+		if err := n.copyRangeTo(ctx, e, m, g, report); err != nil {
+			return err
+		}
+	}
+	if !filled || !told {
+		var promises []kv.Promise
+		for _, d := range o.replica.Promises.Within(e.Arc) {
+			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers})
+		}
+		if err := o.replica.CallSettle(ctx, m, promises); err != nil || !filled {
+			return err
+		}
+	}
+	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)
+}
+
+// copyRangeTo gives process m the records of a range, because it is to be a member, or has missed that it is one.
+func (n *Node) copyRangeTo(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
+	if _, err := n.owner.replica.CallGrant(ctx, m, e.Ballot, []ring.Arc{e.Arc}); err != nil {
+		var by *kv.SupersededError
+		if errors.As(err, &by) && n.owner.Ranges.At(e.Arc.Through) != nil {
+			n.owner.replica.Promises.Observe(by.Epoch)
+			_ = n.renew(ctx, e.Arc, nil) // m has promised a newer ballot to a proposer that did not get far, or to itself
+		}
+		return err
+	}
+	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Direction: reconcile.GiveAll, Progress: g}, report)
+}
+
+func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
+	err := r.Perform(ctx, e.Arc)
+	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
+		n.owner.Events.Reconciled(n.Self, r.Ref(), r.Sent, r.Received, err)
+	}
+	if report != nil {
+		report(kv.Repaired{Node: n.Self, Peer: r.Ref(), Arc: e.Arc, Sent: r.Sent, Received: r.Received, Err: err})
+	}
+	return err
+}
+
+// lostData reports whether the process of member m has lost its memory, so that it is another member for good.
+func (o *Owner) lostData(ctx context.Context, m kv.Member) bool {
+	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
+	return err == nil && g.Member.Process == m.Process && g.Member.Birth != m.Birth
+}
+
+// isLeaving reports whether member m waits until other processes keep its records.
+func (o *Owner) isLeaving(ctx context.Context, m kv.Member) bool {
+	g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+	return err == nil && g.Leaving
+}
