@@ -79,11 +79,11 @@ func (c *Clock) CatchUp(ctx context.Context) error {
 		}
 	}
 	last, now := c.Read()
-	most := WallOf(now) + SpanOf(c.MaxAhead*9/10)
-	if last <= most || c.Trusted(last, now) != nil {
+	limit := WallOf(now) + SpanOf(c.MaxAhead*9/10)
+	if last <= limit || c.Trusted(last, now) != nil {
 		return nil
 	}
-	return c.Runtime.Sleep(ctx, Ahead(last, most)+time.Millisecond)
+	return c.Runtime.Sleep(ctx, Ahead(last, limit)+time.Millisecond)
 }
 
 // Next returns a version that is newer than after, and than every version that the clock has given or seen. It fails
@@ -124,8 +124,12 @@ func (c *Clock) ensureBound(t uint64) error {
 	if t > c.Noted.Load() {
 		return c.saveBound(upTo)
 	}
-	if asked := c.asked.Load(); asked < upTo && c.asked.CompareAndSwap(asked, upTo) {
-		c.Runtime.Go(func() { _ = c.saveBound(upTo) }) // if it fails, so does the first write that needs it
+	asked := c.asked.Load()
+	if asked >= upTo {
+		return nil
+	}
+	if c.asked.CompareAndSwap(asked, upTo) {
+		c.Runtime.Go(func() { _ = c.saveBound(upTo) })
 	}
 	return nil
 }
@@ -140,7 +144,11 @@ func (c *Clock) saveBound(t uint64) error {
 
 func Raise(to *atomic.Uint64, t uint64) {
 	for {
-		if old := to.Load(); old >= t || to.CompareAndSwap(old, t) {
+		old := to.Load()
+		if old >= t {
+			return
+		}
+		if to.CompareAndSwap(old, t) {
 			return
 		}
 	}

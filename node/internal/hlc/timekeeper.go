@@ -59,7 +59,8 @@ func (k *Timekeeper) Now() time.Time {
 // clocks returns the time that the process goes by, the wall clock's, and the right time by the comparison f and the
 // steady clock. The process goes by the wall clock unless that differs from the right time.
 func (k *Timekeeper) clocks(f *timeEstimate) (now, wall, right time.Time) {
-	wall, right = k.Steadier.Now(), f.began.Add(k.Steady().Sub(k.began))
+	wall = k.Steadier.Now()
+	right = f.began.Add(k.Steady().Sub(k.began))
 	if wall.Sub(right).Abs() <= k.maxSkew/2 {
 		return wall, wall, right
 	}
@@ -129,16 +130,20 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.maxSkew })
 		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
-	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.maxSkew {
-		if !f.shifted.IsZero() && since.Sub(f.shifted) < shiftCooldown {
+	shift := now.Sub(told)
+	steady := k.Steady()
+	if shift.Abs() > k.maxSkew {
+		if !f.shifted.IsZero() && steady.Sub(f.shifted) < shiftCooldown {
 			return
 		}
-		f.shifted = since
+		f.shifted = steady
 	}
 	if majority >= 0 {
-		f.known, f.err = len(others) > 0, nil
+		f.known = len(others) > 0
+		f.err = nil
 	}
-	f.began, f.off = f.began.Add(now.Sub(right)), wall.Round(0).Sub(now)
+	f.began = f.began.Add(now.Sub(right))
+	f.off = wall.Round(0).Sub(now)
 	k.found.CompareAndSwap(last, &f) // if it fails, another comparison was faster, and this one went by the time before that
 }
 

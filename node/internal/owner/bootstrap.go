@@ -30,14 +30,18 @@ func (o *Owner) Found(members kv.Membership) error {
 		return err
 	}
 	var since uint64
-	if o.replica.Founder.Store(len(first) == 0); len(first) > 0 { // a ring of the first release, whose requests nobody remembers
+	o.replica.Founder.Store(len(first) == 0)
+	if len(first) > 0 {
 		o.replica.Clock.ExpiryTime()
 		since = max(o.replica.Clock.Last.Load(), 1)
 	}
 	var owned []*Range
 	for _, d := range promises {
 		if n, err := o.ring.Node(d.Settled.Owner); err == nil {
-			owned = append(owned, &Range{Node: o.Nodes[n.Index], Arc: d.Arc, Ballot: d.Settled, Group: d.Group, Refs: kv.RefsOf(d.Group), Writes: new(env.Latch), Since: since})
+			owned = append(owned, &Range{
+				Node: o.Nodes[n.Index], Arc: d.Arc, Ballot: d.Settled, Group: d.Group, Refs: kv.RefsOf(d.Group),
+				Writes: new(env.Latch), Since: since,
+			})
 		}
 	}
 	if err := o.replica.Store.SetDeeds(nil, promises); err != nil {
@@ -59,7 +63,8 @@ func (o *Owner) KeptIn(m kv.Membership) (promises []kv.Promise) {
 				continue
 			}
 			seen[i] = true
-			if d := o.promiseIn(m, i); slices.ContainsFunc(d.Group, func(m kv.Member) bool { return m.Process == o.ring.Nodes[0].Self.ID }) {
+			d := o.promiseIn(m, i)
+			if slices.ContainsFunc(d.Group, func(m kv.Member) bool { return m.Process == o.ring.Nodes[0].Self.ID }) {
 				promises = append(promises, d)
 			}
 		}

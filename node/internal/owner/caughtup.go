@@ -19,7 +19,8 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 	}
 	for _, n := range o.Nodes {
 		s := n.Snap.Load()
-		switch closed := n.ClosedArcs(); {
+		closed := n.ClosedArcs()
+		switch {
 		case !s.Serving || n.Yields():
 			return nil, errlike.New(kv.ErrNotReady, "other servers are serving this server's keys")
 		case len(closed) > 0:
@@ -28,7 +29,8 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 			return nil, ErrElecting
 		}
 		for _, e := range o.Ranges.of(n, s.Arc) {
-			if !e.current(ctx) {
+			confirmed := e.current(ctx)
+			if !confirmed {
 				return nil, fmt.Errorf("%w: this server could not verify with a majority of the replicas that it still owns key range %v", kv.ErrConsistency, e.Arc)
 			}
 			owned = append(owned, kv.OwnedRange{By: e.Ballot, Arc: e.Arc})
@@ -42,7 +44,9 @@ var errSuperseded = errors.New("the replica has already voted in a newer electio
 // current reports whether a majority of the replicas has promised no newer ballot. A server that was paused does not
 // know yet that it has been replaced.
 func (e *Range) current(ctx context.Context) bool {
-	o, others, votes := e.Node.owner, e.Group[1:], 1
+	o := e.Node.owner
+	others := e.Group[1:]
+	votes := 1 // this server's own
 	if len(others) > 0 {
 		o.Runtime.Gather(len(others), func(i int) error {
 			g, err := o.replica.CallGrant(ctx, others[i], kv.Ballot{}, []ring.Arc{e.Arc})

@@ -64,7 +64,9 @@ func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 		return err
 	}
 	for _, h := range g.Holdings {
-		if by := h.Deed; by.Filled != by.Promised || d.Filled.Newer(by.Filled) || len(by.Group) == 0 || !by.Group[0].Is(g.Member) {
+		by := h.Deed
+		isOwner := by.Filled == by.Promised && len(by.Group) > 0 && by.Group[0].Is(g.Member)
+		if !isOwner || d.Filled.Newer(by.Filled) {
 			return errlike.New(kv.ErrConsistency, "key range %v currently has no owner", by.Arc)
 		}
 		if err := o.refillFrom(ctx, g.Member, h.Deed.Arc, d.Promised, reconcile.TakeAll); err != nil {

@@ -26,7 +26,8 @@ func (c *Election) deferToCloser(ctx context.Context) {
 	defers := make(map[ring.Ref]bool) // several spans often have the same owner
 	for _, q := range c.Spans {
 		incumbent, closer := c.closerOwner(q)
-		if _, asked := defers[incumbent]; closer && !asked {
+		_, asked := defers[incumbent]
+		if closer && !asked {
 			defers[incumbent] = c.Node.deferTo(ctx, incumbent)
 		}
 		if !closer || !defers[incumbent] {

@@ -31,7 +31,8 @@ func (c *Election) install(ctx context.Context) error {
 			}
 		}
 	}
-	o, own := c.Node.owner, c.Node.owner.replica.Self()
+	o := c.Node.owner
+	own := o.replica.Self()
 	purgeLimit := o.purgeLimit()
 	var members []kv.Member
 	for _, q := range c.Spans {
@@ -45,7 +46,7 @@ func (c *Election) install(ctx context.Context) error {
 		return err
 	}
 	c.noteInstalled(own)
-	finishes := !c.every(func(q *Span) bool { return kv.Has(q.group, own) })
+	onlyCompletes := !c.every(func(q *Span) bool { return kv.Has(q.group, own) })
 	var errs []error
 	if len(members) > 0 {
 		o.Runtime.Gather(len(members), func(i int) error {
@@ -58,7 +59,7 @@ func (c *Election) install(ctx context.Context) error {
 			c.noteInstalled(members[i])
 			// Otherwise forsake would give the range up at once, and repair, which skips such ranges, would never find out.
 			c.Node.noteAbsent(members[i], false, o.Steady())
-			return c.every((*Span).won) && !finishes // a change that is only finished here is declared over below, when all members must have the records
+			return c.every((*Span).won) && !onlyCompletes
 		})
 	}
 	var got []*Range
@@ -70,7 +71,10 @@ func (c *Election) install(ctx context.Context) error {
 		case !q.won() && !mutant.OwnerUnfilled.On():
 			closed = append(closed, &kv.ClosedError{Arc: q.Arc, Keep: q.group, Err: errors.Join(errs...)})
 		case kv.Has(q.group, own):
-			got = append(got, &Range{Node: c.Node, Arc: q.Arc, Ballot: c.Ballot, Group: q.group, Refs: kv.RefsOf(q.group), Writes: writes, Since: c.since(q), purgeLimit: purgeLimit})
+			got = append(got, &Range{
+				Node: c.Node, Arc: q.Arc, Ballot: c.Ballot, Group: q.group, Refs: kv.RefsOf(q.group),
+				Writes: writes, Since: c.since(q), purgeLimit: purgeLimit,
+			})
 		default:
 			closed = append(closed, errFinished)
 			finished = append(finished, kv.Promise{Arc: q.Arc, Settled: c.Ballot, Group: q.group, Before: q.before})
@@ -130,8 +134,9 @@ func (c *Election) noteInstalled(m kv.Member) {
 // won reports whether the next proposer for the span is sure to find out about this election: from most of the
 // group, which has the records, and from most of the group before, which knows of the new one.
 func (q *Span) won() bool {
-	return kv.Most(q.group, func(m kv.Member) bool { return kv.Has(q.filled, m) }) &&
-		(len(q.before) == 0 || kv.Most(q.before, func(m kv.Member) bool { return kv.Has(q.told, m) }) || mutant.OldNotTold.On())
+	newFilled := kv.Most(q.group, func(m kv.Member) bool { return kv.Has(q.filled, m) })
+	oldTold := len(q.before) == 0 || kv.Most(q.before, func(m kv.Member) bool { return kv.Has(q.told, m) })
+	return newFilled && (oldTold || mutant.OldNotTold.On())
 }
 
 // fill makes the records of member m equal to those in the local store, in the spans whose group m is in, and gives m

@@ -21,10 +21,11 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 		return nil
 	}
 	newest := q.holdingFrom(from.Seen).Deed.Filled
-	here := func() bool {
-		return slices.ContainsFunc(o.replica.Promises.Within(q.Arc), func(d kv.Promise) bool { return !newest.Newer(d.Filled) }) && !mutant.FetchedFromAll.On()
+	haveNewest := func() bool {
+		upToDate := func(d kv.Promise) bool { return !newest.Newer(d.Filled) }
+		return slices.ContainsFunc(o.replica.Promises.Within(q.Arc), upToDate) && !mutant.FetchedFromAll.On()
 	}
-	if here() {
+	if haveNewest() {
 		return nil
 	}
 	if !mutant.FetchUnpromised.On() {
@@ -32,7 +33,7 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 			return err
 		}
 	}
-	if here() {
+	if haveNewest() {
 		return nil // meanwhile an owner has filled this store, and has written records here that the other voter may lack
 	}
 	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: c.Ballot, Direction: reconcile.TakeNewer, Urgent: c.urgent}
@@ -56,7 +57,11 @@ func (c *Election) urgent() bool {
 // returns what a voter has.
 func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	for _, v := range voters {
-		if h := of(v); h != nil && !h.Deed.Filled.IsZero() && (best == nil || h.Deed.Filled.Newer(of(best).Deed.Filled)) {
+		h := of(v)
+		if h == nil || h.Deed.Filled.IsZero() {
+			continue
+		}
+		if best == nil || h.Deed.Filled.Newer(of(best).Deed.Filled) {
 			best = v
 		}
 	}
@@ -84,7 +89,10 @@ func (c *Election) merge(ctx context.Context, q *Span) error {
 	}
 	for _, v := range c.Voters[1:] {
 		h := has(v)
-		if v == from || h == nil || h.Deed.Filled != newest.Deed.Filled && !mutant.NewestWins.On() {
+		if v == from || h == nil {
+			continue
+		}
+		if h.Deed.Filled != newest.Deed.Filled && !mutant.NewestWins.On() {
 			continue
 		}
 		if h.Deed.Arc == newest.Deed.Arc && h.Summary == newest.Summary {

@@ -28,8 +28,15 @@ func (c *Election) survey(ctx context.Context) {
 				open = append(open, v)
 			}
 		}
-		if c.every(c.reachable) && !c.forced && !(c.askAll && len(open) > 0) || len(open) == 0 && !c.relocateVoters(ctx) {
+		mustAskMore := c.forced || (c.askAll && len(open) > 0)
+		if c.every(c.reachable) && !mustAskMore {
 			return
+		}
+		if len(open) == 0 {
+			moved := c.relocateVoters(ctx)
+			if !moved {
+				return
+			}
 		}
 		c.poll(ctx, open, kv.Ballot{}, func(*Voter) []ring.Arc { return c.arcs }, c.reachable)
 	}
@@ -42,8 +49,11 @@ func (c *Election) relocateVoters(ctx context.Context) (found bool) {
 		if v.Seen != nil || v.IsZero() {
 			continue
 		}
-		if at, err := c.Node.owner.ring.Locate(ctx, v.Process, ring.Ref{}); err == nil && at.Self.ID == v.Process && at.Self.Addr != v.Addr {
-			v.Addr, v.err, found = at.Self.Addr, nil, true
+		at, err := c.Node.owner.ring.Locate(ctx, v.Process, ring.Ref{})
+		if err == nil && at.Self.ID == v.Process && at.Self.Addr != v.Addr {
+			v.Addr = at.Self.Addr
+			v.err = nil
+			found = true
 		}
 	}
 	return found
@@ -56,7 +66,9 @@ func (c *Election) gatherPromises(ctx context.Context) error {
 	if err != nil && !errors.Is(err, replica.ErrIncomplete) { // if this store has lost records, those of the other members may be enough
 		return err
 	}
-	own.granted, own.asked, own.err = granted.Holdings, true, err
+	own.granted = granted.Holdings
+	own.asked = true
+	own.err = err
 	c.computeSpans()
 	c.askOwners(ctx)
 	for range c.Node.owner.Config.MaxAttempts {
@@ -66,7 +78,7 @@ func (c *Election) gatherPromises(ctx context.Context) error {
 				open = append(open, v)
 			}
 		}
-		if len(open) == 0 || c.every(c.granted) && !c.forced {
+		if len(open) == 0 || (c.every(c.granted) && !c.forced) {
 			break
 		}
 		c.poll(ctx, open, c.Ballot, c.missingPromises, c.granted)
@@ -109,7 +121,8 @@ func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 		return nil
 	}
 	for _, q := range c.Spans {
-		if (kv.Has(q.newest.Group, v.Member) || kv.Has(q.newest.Before, v.Member)) && q.holdingFrom(v.granted) == nil {
+		isReplica := kv.Has(q.newest.Group, v.Member) || kv.Has(q.newest.Before, v.Member)
+		if isReplica && q.holdingFrom(v.granted) == nil {
 			arcs = append(arcs, q.Arc)
 		}
 	}
@@ -120,9 +133,14 @@ func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 // without one it only looks.
 func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, arcsFor func(*Voter) []ring.Arc, enough func(*Span) bool) {
 	o := c.Node.owner
-	answers, to, arcs := make([]kv.Granted, len(open)), make([]kv.Member, len(open)), make([][]ring.Arc, len(open))
-	for i, v := range open { // copied first, because a voter changes while others are asked
-		if to[i], arcs[i] = v.Member, arcsFor(v); ballot.IsZero() {
+	answers := make([]kv.Granted, len(open))
+	to := make([]kv.Member, len(open))
+	arcs := make([][]ring.Arc, len(open))
+	// Copy the arguments first, because the callback below modifies voters while other RPCs are in flight.
+	for i, v := range open {
+		to[i] = v.Member
+		arcs[i] = arcsFor(v)
+		if ballot.IsZero() {
 			to[i] = kv.Member{Addr: v.Addr} // whichever process is at that address
 		}
 	}
@@ -131,7 +149,8 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		return err
 	}, nil, func(i int, err error) bool {
 		v := open[i]
-		v.err, v.asked = err, !ballot.IsZero()
+		v.err = err
+		v.asked = !ballot.IsZero()
 		if err != nil {
 			var by *kv.SupersededError
 			if errors.As(err, &by) {
@@ -139,14 +158,16 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 			}
 			return false
 		}
-		if v.Member = answers[i].Member; ballot.IsZero() {
+		v.Member = answers[i].Member
+		if ballot.IsZero() {
 			v.Seen = answers[i].Holdings
 		} else {
 			v.granted = append(v.granted, answers[i].Holdings...)
 		}
 		o.replica.Clock.Follow(answers[i].Last)
 		c.computeSpans()
-		return c.every(enough) && !c.forced && !(c.askAll && ballot.IsZero())
+		waitForAll := c.forced || (c.askAll && ballot.IsZero())
+		return c.every(enough) && !waitForAll
 	})
 }
 

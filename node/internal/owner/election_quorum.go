@@ -38,7 +38,11 @@ func (c *Election) noQuorumError(q *Span) error {
 	e := &kv.ClosedError{Arc: q.Arc, Keep: q.newest.Group}
 	there := func(m kv.Member) bool {
 		return slices.ContainsFunc(c.Voters, func(v *Voter) bool {
-			return v.Is(m) && !q.outdated(v) && (q.holdingFrom(v.granted) != nil || c.Ballot.IsZero() && q.holdingFrom(v.Seen) != nil)
+			if !v.Is(m) || q.outdated(v) {
+				return false
+			}
+			surveyOnly := c.Ballot.IsZero()
+			return q.holdingFrom(v.granted) != nil || (surveyOnly && q.holdingFrom(v.Seen) != nil)
 		})
 	}
 	if len(q.newest.Before) > 0 && kv.Most(q.newest.Group, there) {

@@ -14,19 +14,22 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	first := arc.After.Next()
 	l.Deed = *o.replica.Promises.At(first)
 	e := o.Ranges.At(first)
-	l.Owned = l.Deed.Over() || e != nil && e.Ballot == l.Deed.Filled
-	if l.Deed.Arc.After = arc.After; l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
+	l.Owned = l.Deed.Over() || (e != nil && e.Ballot == l.Deed.Filled)
+	l.Deed.Arc.After = arc.After
+	if l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
 		l.Deed.Arc.Through = arc.Through
 	}
 	if l.Entries, err = o.replica.List(ctx, arc, from, limit); err != nil {
 		return kv.Listing{}, err
 	}
 	for i := range l.Entries {
-		if e := &l.Entries[i]; o.replica.Early(&kv.Record{Tombstone: e.Tombstone, Expires: e.Expires}) {
-			e.Tombstone = false // a scan must not skip a key that this server expired prematurely
+		entry := &l.Entries[i]
+		if o.replica.Early(&kv.Record{Tombstone: entry.Tombstone, Expires: entry.Expires}) {
+			entry.Tombstone = false // A scan must not skip a key that this server expired prematurely.
 		}
 	}
-	if l.Deed.Promised != l.Deed.Filled || slices.ContainsFunc(o.replica.Store.Lost(), func(lost ring.Arc) bool { return len(lost.Overlap(l.Deed.Arc)) > 0 }) {
+	overlaps := func(lost ring.Arc) bool { return len(lost.Overlap(l.Deed.Arc)) > 0 }
+	if l.Deed.Promised != l.Deed.Filled || slices.ContainsFunc(o.replica.Store.Lost(), overlaps) {
 		l.Deed.Filled = kv.Ballot{}
 	}
 	return l, nil

@@ -36,7 +36,8 @@ func outdates(d *kv.Promise, m kv.Member, own *kv.Promise) bool {
 // versions, except that a retry can keep the version of its first attempt. The margin covers such retries.
 func (o *Owner) purgeLimit() uint64 {
 	o.replica.Clock.ExpiryTime() // advances Last to the current time, if the clock can be trusted
-	last, margin := o.replica.Clock.Last.Load(), min(replica.RequestMemory+replica.RequestDelay, o.Config.TombstoneGrace/4)
+	last := o.replica.Clock.Last.Load()
+	margin := min(replica.RequestMemory+replica.RequestDelay, o.Config.TombstoneGrace/4)
 	return last - min(last, hlc.SpanOf(margin))
 }
 
@@ -83,7 +84,10 @@ func (e *Range) recordSynced(ctx context.Context) bool {
 	var promises []kv.Promise
 	for _, d := range o.replica.Promises.Within(e.Arc) {
 		if d.Synced != e.Ballot {
-			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Synced: e.Ballot, SyncedMembers: e.Group})
+			promises = append(promises, kv.Promise{
+				Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before,
+				Synced: e.Ballot, SyncedMembers: e.Group,
+			})
 		}
 	}
 	if len(promises) == 0 || len(e.Group) == 1 || mutant.SyncedUnrecorded.On() {
@@ -100,7 +104,11 @@ func (e *Range) recordSynced(ctx context.Context) bool {
 		return false
 	}
 	stored := e.countOthers(func(m kv.Member) error { return o.replica.CallSettle(ctx, m, promises) })
-	return stored == len(e.Group)-1 && o.replica.Settle(ctx, kv.Member{}, promises) == nil
+	if stored < len(e.Group)-1 {
+		return false
+	}
+	err := o.replica.Settle(ctx, kv.Member{}, promises)
+	return err == nil
 }
 
 // recordSyncedEarly runs recordSynced after a repair, for the ranges that may never have a tombstone to purge. It does

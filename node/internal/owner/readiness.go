@@ -17,7 +17,8 @@ import (
 
 // CheckQuorum is Process.CheckQuorum.
 func (o *Owner) CheckQuorum(ctx context.Context) error {
-	groups, responded := o.ownGroups(), []string{o.Address}
+	groups := o.ownGroups()
+	responded := []string{o.Address}
 	reached := func() bool {
 		return len(groups) == 0 || slices.ContainsFunc(groups, func(group []kv.Member) bool {
 			return kv.Most(group, func(m kv.Member) bool { return m.Is(o.replica.Self()) || slices.Contains(responded, m.Addr) })
@@ -119,7 +120,8 @@ func (c *census) take(ctx context.Context) error {
 	named := c.add(o.Address, &own)
 	// Bound: the servers of the ring, each of which is asked once.
 	for addrs := addressesOf(named, c.asked); len(addrs) > 0 && ctx.Err() == nil; addrs = addressesOf(named, c.asked) {
-		c.asked, named = append(c.asked, addrs...), nil
+		c.asked = append(c.asked, addrs...)
+		named = nil
 		responses := make([]kv.Granted, len(addrs))
 		o.Runtime.Gather(len(addrs), func(i int) (err error) {
 			responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, []ring.Arc{ring.FullArc()})
@@ -160,7 +162,11 @@ func (c *census) check() error {
 		}
 		for i := range g.Holdings {
 			d := &g.Holdings[i].Deed
-			if !kv.Has(d.Group, g.Member) || !c.wholeRing && !c.concerns(d) || c.superseded(d) {
+			if !kv.Has(d.Group, g.Member) {
+				continue
+			}
+			inScope := c.wholeRing || c.concerns(d)
+			if !inScope || c.superseded(d) {
 				continue
 			}
 			if err := c.checkSet(d); err != nil {
@@ -181,7 +187,8 @@ func (c *census) concerns(d *kv.Promise) bool {
 func (c *census) superseded(d *kv.Promise) bool {
 	return slices.ContainsFunc(d.Group, func(m kv.Member) bool {
 		return c.anyPromise(m, d.Arc, func(e *kv.Promise) bool {
-			return e.Settled.Newer(d.Settled) || e.Settled == d.Settled && e.Over() && !d.Over()
+			completed := e.Settled == d.Settled && e.Over() && !d.Over()
+			return e.Settled.Newer(d.Settled) || completed
 		})
 	})
 }
@@ -194,7 +201,9 @@ func (c *census) anyPromise(m kv.Member, arc ring.Arc, f func(*kv.Promise) bool)
 
 // checkSet returns why a replica set may not survive the loss of another server.
 func (c *census) checkSet(d *kv.Promise) error {
-	concerned, spare := c.concerns(d), c.available
+	concerned := c.concerns(d)
+	spare := c.available
+	notInSync := func(p *kv.Promise) bool { return p.Filled != d.Settled || p.Promised != d.Settled }
 	var down []string
 	for _, m := range d.Group {
 		switch g := c.responses[m.Addr]; {
@@ -202,7 +211,7 @@ func (c *census) checkSet(d *kv.Promise) error {
 			down = append(down, m.Addr)
 		case !g.Member.Is(m):
 			return fmt.Errorf("the replica set still lists a former identity of %s", m.Addr)
-		case concerned && c.anyPromise(m, d.Arc, func(e *kv.Promise) bool { return e.Filled != d.Settled || e.Promised != d.Settled }):
+		case concerned && c.anyPromise(m, d.Arc, notInSync):
 			return fmt.Errorf("the replica on %s is not in sync", m.Addr)
 		case !g.Joining && !g.Leaving:
 			spare--
@@ -211,7 +220,8 @@ func (c *census) checkSet(d *kv.Promise) error {
 	if !c.wholeRing {
 		return nil
 	}
-	owner, short := c.responses[d.Group[0].Addr], len(d.Group) < c.owner.Config.Replicas && spare > 0
+	owner := c.responses[d.Group[0].Addr]
+	short := len(d.Group) < c.owner.Config.Replicas && spare > 0
 	switch {
 	case len(down) > 0 && spare > 0:
 		return fmt.Errorf("the replica on %s is down, and has not been replaced yet", down[0])

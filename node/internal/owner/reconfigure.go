@@ -19,10 +19,11 @@ import (
 // regroup gives ranges the groups in targets: it prepares the new members, and has the node elected anew. If all
 // ranges are to have the same group, it makes one range of them. The error is errRenewed if it has changed anything.
 func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
-	apart := slices.ContainsFunc(targets, func(t []kv.Member) bool { return !kv.SameMembers(t, targets[0], kv.Has) })
-	one := !apart && slices.ContainsFunc(owned, func(e *Range) bool { return e.Ballot != owned[0].Ballot })
+	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool { return !kv.SameMembers(t, targets[0], kv.Has) })
+	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(e *Range) bool { return e.Ballot != owned[0].Ballot })
 	for i, e := range owned {
-		if kv.SameMembers(e.Group, targets[i], slices.Contains) && !one { // slices.Contains compares the addresses, too
+		// Unlike kv.Has, slices.Contains also compares addresses, so a replica that has moved causes an election.
+		if kv.SameMembers(e.Group, targets[i], slices.Contains) && !mergeRanges {
 			continue
 		}
 		for _, m := range targets[i] {
@@ -32,13 +33,14 @@ func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range,
 				}
 			}
 		}
-		if err = errRenewed; !one {
+		err = errRenewed
+		if !mergeRanges {
 			if err := n.renew(ctx, e.Arc, targets[i]); err != nil {
 				return err
 			}
 		}
 	}
-	if one {
+	if mergeRanges {
 		return cmp.Or(n.renew(ctx, s.Arc, targets[0]), errRenewed)
 	}
 	return err
@@ -52,7 +54,9 @@ var errRenewed = errors.New("the repair was interrupted because the key range's 
 // a ring that is young, or has lost sight of a member: one that the ring does not want keeps its place until another
 // process can take it, or it leaves.
 func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Member) (target []kv.Member, left time.Duration, err error) {
-	o, now, grace := n.owner, n.owner.Steady(), n.owner.grace()
+	o := n.owner
+	now := o.Steady()
+	grace := o.grace()
 	target = []kv.Member{o.replica.Self()}
 	var fresh []kv.Member
 	var failed error
@@ -83,7 +87,8 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 		var g kv.Granted
 		var err error
 		if away == 0 && !kv.Has(target, m) {
-			if g, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{s.Arc}); kv.Dead(err) { // although m answered a moment ago
+			g, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{s.Arc})
+			if kv.Dead(err) { // The replica has failed since this repair last reached it.
 				n.noteAbsent(m, true, now)
 				away = n.absent(m, now)
 			}
@@ -115,7 +120,8 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 			}
 		}
 	}
-	if add(o.Config.Replicas, fresh); failed != nil && len(target) < o.Config.Replicas {
+	add(o.Config.Replicas, fresh)
+	if failed != nil && len(target) < o.Config.Replicas {
 		return nil, 0, failed
 	}
 	add(o.Config.Replicas, here)
@@ -136,10 +142,13 @@ func (c *Election) nextGroup(q *Span) {
 		return
 	}
 	if len(q.newest.Before) > 0 && !mutant.UnfinishedIgnored.On() {
-		q.before, q.group = q.newest.Before, kv.OwnFirst(q.newest.Group, c.Node.owner.replica.Self())
+		q.before = q.newest.Before
+		q.group = kv.OwnFirst(q.newest.Group, c.Node.owner.replica.Self())
 		return
 	}
-	if q.before, q.group = q.newest.Group, c.wish; q.group == nil {
+	q.before = q.newest.Group
+	q.group = c.wish
+	if q.group == nil {
 		q.group = c.leastChange(q)
 	}
 	if kv.SameMembers(q.before, q.group, kv.Has) {
@@ -151,12 +160,14 @@ func (c *Election) nextGroup(q *Span) {
 // that had its identifier or its address, as before it lost its records. Else, if the group is complete, it replaces
 // a member that the ring does not want there.
 func (c *Election) leastChange(q *Span) []kv.Member {
-	o, own := c.Node.owner, c.Node.owner.replica.Self()
+	o := c.Node.owner
+	own := o.replica.Self()
 	group := q.newest.Group
 	if kv.Has(group, own) {
 		return kv.OwnFirst(group, own)
 	}
-	if out := slices.IndexFunc(group, func(m kv.Member) bool { return m.Process == own.Process || m.Addr == own.Addr }); out >= 0 {
+	formerSelf := func(m kv.Member) bool { return m.Process == own.Process || m.Addr == own.Addr }
+	if out := slices.IndexFunc(group, formerSelf); out >= 0 {
 		group = slices.Delete(slices.Clone(group), out, out+1)
 	} else if len(group) >= o.Config.Replicas {
 		wanted := c.Node.Snap.Load().Group

@@ -21,7 +21,8 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 		for _, why := range n.ClosedArcs() {
 			arcs = append(arcs, why.Arc.Overlap(within)...)
 		}
-		if parts += len(arcs); len(arcs) > 0 {
+		parts += len(arcs)
+		if len(arcs) > 0 {
 			errs = append(errs, n.forceElection(ctx, arcs))
 		}
 	}

@@ -47,7 +47,12 @@ func (o *Owner) nearestNode(id ring.ID) *Node {
 	i, _ := slices.BinarySearchFunc(o.Nodes, id, func(n *Node, id ring.ID) int { return n.Self.ID.Compare(id) })
 	for k := range o.Nodes {
 		n := o.Nodes[(i+k)%len(o.Nodes)]
-		if s := n.Snap.Load(); s.Serving || s.View.Pred != n.Self && kv.FirstSuccessor(s.View).Addr != o.Address {
+		s := n.Snap.Load()
+		if s.Serving {
+			return n
+		}
+		linked := s.View.Pred != n.Self && kv.FirstSuccessor(s.View).Addr != o.Address
+		if linked {
 			return n
 		}
 	}
@@ -61,7 +66,8 @@ func (o *Owner) ownerByPromise(id ring.ID) ring.Ref {
 	if o.replica.Store == nil {
 		return ring.Ref{}
 	}
-	self, d := o.replica.Self(), o.replica.Promises.At(id)
+	self := o.replica.Self()
+	d := o.replica.Promises.At(id)
 	if !kv.Has(d.Group, self) || d.Group[0].Is(self) || o.Suspected(kv.RefOf(d.Group[0])) {
 		return ring.Ref{}
 	}
@@ -96,6 +102,7 @@ func (n *Node) redirectTo(owners []kv.Promise) {
 // stopRedirecting has requests for the arc wait at this node, because the present owner has just given it up.
 func (n *Node) stopRedirecting() {
 	now := n.currentAttempt()
-	now.owners, now.closed = nil, n.owner.Steady()
+	now.owners = nil
+	now.closed = n.owner.Steady()
 	n.attempt.Store(&now)
 }

@@ -28,7 +28,8 @@ func (n *Node) repair(ctx context.Context) {
 		n.repairAfter(n.owner.Config.SettleDelay)
 		return
 	}
-	if n.owner.repairs.begin(n, n.owner.Config.RepairArcs) {
+	admitted := n.owner.repairs.begin(n, n.owner.Config.RepairArcs)
+	if admitted {
 		n.repairNow(ctx)
 	}
 }
@@ -37,7 +38,8 @@ func (n *Node) repair(ctx context.Context) {
 func (n *Node) repairNow(ctx context.Context) {
 	renewed := false
 	defer func() {
-		if n.Repairing.Store(false); renewed {
+		n.Repairing.Store(false)
+		if renewed {
 			n.repairAfter(0) // to see whether all members have the records
 		}
 		if next := n.owner.repairs.end(); next != nil {
@@ -48,10 +50,13 @@ func (n *Node) repairNow(ctx context.Context) {
 	if ctx.Err() != nil || !s.Serving || n.Yields() {
 		return
 	}
-	began, then, doubts := n.owner.Steady(), n.state(s), n.syncStatus.doubts.Load()
+	began := n.owner.Steady()
+	then := n.state(s)
+	doubts := n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
 	left, err := n.maintainGroup(ctx, s, then, nil)
-	if renewed = errors.Is(err, errRenewed); renewed {
+	renewed = errors.Is(err, errRenewed)
+	if renewed {
 		return
 	}
 	if len(n.owner.Ranges.Unowned(n, s.Arc)) > 0 {
@@ -72,8 +77,12 @@ func (n *Node) repairNow(ctx context.Context) {
 		next = min(next, left, 10*n.owner.Config.SettleDelay)
 	}
 	n.repairAfter(next)
-	switch events := n.owner.Events; {
-	case !n.setSettled(then, left > 0): // whatever has changed the arc meanwhile has asked for the next repair
+	events := n.owner.Events
+	unchanged := n.setSettled(then, left > 0)
+	if !unchanged {
+		return // The change that made this result obsolete has scheduled the next repair.
+	}
+	switch {
 	case left > 0 && !wasHeld && events.Held != nil:
 		events.Held(n.Self, s.Arc, left)
 	case left == 0 && (!wasSettled || wasHeld) && events.Settled != nil:
@@ -87,7 +96,8 @@ func (n *Node) Doubt(unknown bool) {
 	if mutant.UnknownForgotten.On() {
 		return
 	}
-	if n.syncStatus.doubts.Add(1); unknown {
+	n.syncStatus.doubts.Add(1)
+	if unknown {
 		n.repairAfter(n.owner.Config.SettleDelay)
 	}
 }
@@ -114,9 +124,12 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	for _, e := range owned {
 		for _, m := range e.Group[1:] {
 			err := n.syncReplica(ctx, e, m, g, report)
-			if errors.Is(err, kv.ErrStoreFull) && o.isLeaving(ctx, m) {
-				full = err
-				continue
+			if errors.Is(err, kv.ErrStoreFull) {
+				leaving := o.isLeaving(ctx, m)
+				if leaving {
+					full = err
+					continue
+				}
 			}
 			if errors.Is(err, errOutdated) { // m does not count toward the quorum, and the repair must be retried
 				n.noteAbsent(m, true, o.Steady())
@@ -125,10 +138,14 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 			}
 			gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
 			since := o.Steady()
-			if errors.Is(err, kv.ErrAnother) && o.lostData(ctx, m) {
-				since = time.Time{}
+			if errors.Is(err, kv.ErrAnother) {
+				neverReturns := o.lostData(ctx, m)
+				if neverReturns {
+					since = time.Time{} // Skip the grace period.
+				}
 			}
-			if n.noteAbsent(m, gone, since); gone {
+			n.noteAbsent(m, gone, since)
+			if gone {
 				awaited = max(awaited, grace-n.absent(m, o.Steady()))
 			} else {
 				errs = append(errs, err)
@@ -136,13 +153,19 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 		}
 	}
 	// A part of the arc that is closed may be so for long, and the others get their groups without it.
-	if n.markNoQuorum(owned) || len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
+	quorumLost := n.markNoQuorum(owned)
+	if quorumLost {
+		return 0, ErrElecting
+	}
+	if len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
 		return 0, ErrElecting
 	}
 	unfinished := false // whether a change of the group is not over: it has to be before the next one
 	for _, e := range owned {
 		for _, d := range o.replica.Promises.Within(e.Arc) {
-			if unfinished = unfinished || !d.Over(); d.Settled == e.Ballot && awaited == 0 && full == nil && errors.Join(errs...) == nil {
+			unfinished = unfinished || !d.Over()
+			allInSync := awaited == 0 && full == nil && errors.Join(errs...) == nil
+			if d.Settled == e.Ballot && allInSync {
 				o.conclude(ctx, d)
 			}
 		}
@@ -160,7 +183,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 		if targets[i], rest, err = n.target(ctx, s, e.Group); err != nil {
 			return 0, err
 		}
-		if left == 0 || rest > 0 && rest < left {
+		if left == 0 || (rest > 0 && rest < left) {
 			left = rest
 		}
 	}
@@ -182,7 +205,8 @@ func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	for _, e := range owned {
 		if !kv.Most(e.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 }) {
 			short := *e
-			short.lacksQuorum, some = true, true
+			short.lacksQuorum = true
+			some = true
 			n.owner.Ranges.take(&n.owner.replica.Promises, &short)
 		}
 	}
@@ -198,7 +222,8 @@ func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repa
 	var errs []error
 	for _, n := range o.Nodes {
 		compared, err := n.repairWithin(ctx, within, report)
-		parts, errs = parts+compared, append(errs, err)
+		parts += compared
+		errs = append(errs, err)
 	}
 	if parts == 0 {
 		return fmt.Errorf("repair: %w: %s owns no keys in key range %v", kv.ErrInvalid, o.Address, within)
@@ -219,7 +244,8 @@ func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv
 	}
 	received := 0
 	count := func(r kv.Repaired) {
-		if received += r.Received; report != nil {
+		received += r.Received
+		if report != nil {
 			report(r)
 		}
 	}

@@ -21,7 +21,9 @@ func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconc
 		}
 		return err
 	}
-	filled, told, over := true, true, o.replica.Promises.At(e.Arc.Through).Over()
+	filled := true // The replica has the records of the range's ballot.
+	told := true   // The replica knows as much about the election's result as this server does.
+	over := o.replica.Promises.At(e.Arc.Through).Over()
 	for _, h := range granted.Holdings {
 		filled = filled && h.Deed.Promised == e.Ballot && h.Deed.Filled == e.Ballot
 		told = told && h.Deed.Settled == e.Ballot && (h.Deed.Over() || !over)
@@ -39,10 +41,16 @@ func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconc
 	if !filled || !told {
 		var promises []kv.Promise
 		for _, d := range o.replica.Promises.Within(e.Arc) {
-			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers})
+			promises = append(promises, kv.Promise{
+				Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before,
+				Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers,
+			})
 		}
-		if err := o.replica.CallSettle(ctx, m, promises); err != nil || !filled {
+		if err := o.replica.CallSettle(ctx, m, promises); err != nil {
 			return err
+		}
+		if !filled {
+			return nil // copyRangeTo has just compared the records.
 		}
 	}
 	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)

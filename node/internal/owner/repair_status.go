@@ -23,7 +23,9 @@ func (o *Owner) RepairStatus() kv.RepairStatus {
 		}
 		s.Comparing++
 		moved, left := g.Moved.Load(), g.Left.Load()
-		s.Moved, s.Bytes, s.Left = s.Moved+moved, s.Bytes+g.Bytes.Load(), s.Left+left
+		s.Moved += moved
+		s.Bytes += g.Bytes.Load()
+		s.Left += left
 		if moved > 0 { // arcs are repaired side by side, so the slowest counts
 			s.LeftTime = max(s.LeftTime, time.Duration(float64(o.Steady().Sub(g.Began))/float64(moved)*float64(left)))
 		}

@@ -146,7 +146,9 @@ func (s *Ranges) set(list []*Range) {
 	slices.SortFunc(list, func(a, b *Range) int { return a.Arc.Through.Compare(b.Arc.Through) })
 	kept := make([]*Range, 0, len(list))
 	for _, e := range list {
-		if last := len(kept) - 1; last >= 0 && kept[last].Arc.Through == e.Arc.After && kept[last].alike(e) && !e.Arc.IsFull() {
+		last := len(kept) - 1
+		adjacent := last >= 0 && kept[last].Arc.Through == e.Arc.After
+		if adjacent && kept[last].alike(e) && !e.Arc.IsFull() {
 			kept[last] = e.mergedWith(kept[last])
 			continue
 		}
@@ -161,7 +163,8 @@ func (s *Ranges) set(list []*Range) {
 // mergedWith returns a range and the one before it as one. Its Since is that of the part that was owned last.
 func (e *Range) mergedWith(before *Range) *Range {
 	one := *e
-	one.Arc.After, one.Since = before.Arc.After, max(before.Since, one.Since)
+	one.Arc.After = before.Arc.After
+	one.Since = max(before.Since, one.Since)
 	return &one
 }
 

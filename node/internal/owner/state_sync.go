@@ -34,8 +34,8 @@ type absent struct {
 // state returns the present state, given the node's snapshot.
 func (n *Node) state(s *overlay.Snapshot) state { return state{s.Epoch, n.syncStatus.elections.Load()} }
 
-// lockCopies locks copies.mu, as overlay.Node.lock does with its own: a simulator may run another task first.
-func (n *Node) lockCopies() {
+// lockSyncStatus locks copies.mu, as overlay.Node.lock does with its own: a simulator may run another task first.
+func (n *Node) lockSyncStatus() {
 	if n.owner.Yield != nil {
 		n.owner.Yield()
 	}
@@ -54,7 +54,7 @@ func (n *Node) Settled() (settled, held bool) {
 // setSettled notes that all members of the group that the ring wants had the records in a state, or, if held, all but
 // absent ones. It reports false if the state has changed since.
 func (n *Node) setSettled(then state, held bool) bool {
-	n.lockCopies()
+	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	if n.state(n.Snap.Load()) != then {
 		return false
@@ -67,7 +67,7 @@ func (n *Node) setSettled(then state, held bool) bool {
 // unsettle notes that the arc, or a part of it, has another owner, or a newer ballot of the same one: what its
 // members have is not known yet.
 func (n *Node) unsettle() {
-	n.lockCopies()
+	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	n.syncStatus.elections.Add(1)
 }
@@ -75,7 +75,7 @@ func (n *Node) unsettle() {
 // noteAbsent notes that a member answers, or, if gone, since when it does not; the zero time says that it never comes
 // back.
 func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
-	n.lockCopies()
+	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	c := &n.syncStatus
 	i := slices.IndexFunc(c.away, func(a absent) bool { return a.Is(m) })
@@ -91,7 +91,7 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 
 // absent returns for how long a member has not answered; 0 if it answers.
 func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
-	n.lockCopies()
+	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	for _, a := range n.syncStatus.away {
 		if a.Is(m) {
@@ -103,7 +103,7 @@ func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 
 // heldFor returns for how long absent members still keep their places, at most.
 func (n *Node) heldFor(now time.Time, grace time.Duration) (left time.Duration) {
-	n.lockCopies()
+	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	for _, a := range n.syncStatus.away {
 		left = max(left, grace-now.Sub(a.since))

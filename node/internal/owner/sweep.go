@@ -34,7 +34,8 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 			_ = o.sweepPromise(ctx, d)
 		}
 	}
-	if first, err := o.replica.Store.List(ring.FullArc(), kv.Cursor{}, 1); err == nil && len(first) == 0 {
+	first, err := o.replica.Store.List(ring.FullArc(), kv.Cursor{}, 1)
+	if err == nil && len(first) == 0 {
 		o.idle = 3
 	}
 	return o.Config.SweepInterval
@@ -63,7 +64,8 @@ func (o *Owner) sweepPromise(ctx context.Context, d kv.Promise) error {
 		if !last {
 			arc.Through = owner.Self.ID
 		}
-		if errs = append(errs, o.sweepArc(ctx, arc, owner)); last {
+		errs = append(errs, o.sweepArc(ctx, arc, owner))
+		if last {
 			return errors.Join(errs...)
 		}
 		rest.After = arc.Through
@@ -97,12 +99,16 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.Member, wanted bool) error {
 	self := o.replica.Self()
 	if own.Settled.Newer(theirs.Settled) {
-		return o.replica.CallSettle(ctx, owner, []kv.Promise{{Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before, Synced: own.Synced, SyncedMembers: own.SyncedMembers}})
+		return o.replica.CallSettle(ctx, owner, []kv.Promise{{
+			Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before,
+			Synced: own.Synced, SyncedMembers: own.SyncedMembers,
+		}})
 	}
 	// A process that has stepped aside keeps the records, which the ring wants here again when it is back; but not when it
 	// has stepped aside for want of room, or it would never have any.
 	aside := o.ring.Nodes[0].Aside.Load() && o.replica.Store.Writable() == nil
-	if wanted || !theirs.Over() || kv.Has(theirs.Group, self) || o.Phase.Load() != env.Joined || aside {
+	mayBeNeeded := wanted || !theirs.Over() || kv.Has(theirs.Group, self)
+	if mayBeNeeded || o.Phase.Load() != env.Joined || aside {
 		return nil
 	}
 	// From now on this process refuses an owner that is about to fill it, because the ring wants it here again. If it
@@ -117,12 +123,14 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 	}, func(d *kv.Promise) {
 		*d = kv.Promise{Arc: d.Arc, Promised: ballot, Settled: theirs.Settled, Group: theirs.Group}
 	})
-	if err = cmp.Or(err, o.replica.Note(change)); err != nil {
+	saveErr := o.replica.Note(change)
+	if err := cmp.Or(err, saveErr); err != nil {
 		return err
 	}
 	if mutant.PromiseForgotten.On() || mutant.GroupForgotten.On() {
 		change, _ := o.replica.Promises.Change([]ring.Arc{own.Arc}, nil, func(d *kv.Promise) {
-			if *d = (kv.Promise{Arc: d.Arc, Promised: d.Promised}); mutant.PromiseForgotten.On() {
+			*d = kv.Promise{Arc: d.Arc, Promised: d.Promised}
+			if mutant.PromiseForgotten.On() {
 				d.Promised = kv.Ballot{}
 			}
 		})

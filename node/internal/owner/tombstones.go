@@ -24,16 +24,20 @@ import (
 
 // Collect purges the tombstones in this server's key ranges that are no longer needed. It returns when to run next.
 func (o *Owner) Collect(ctx context.Context) time.Duration {
-	interval, now := o.CollectInterval(), o.Runtime.Now()
-	if first, err := o.replica.Store.Tombstones(math.MaxUint64, kv.Entry{}, 1); err != nil || len(first) == 0 || !o.Ready() {
+	interval := o.CollectInterval()
+	now := o.Runtime.Now()
+	first, err := o.replica.Store.Tombstones(math.MaxUint64, kv.Entry{}, 1)
+	if err != nil || len(first) == 0 || !o.Ready() {
 		o.polled.Store(nil)
 		return interval
 	}
-	previous, latest := o.polled.Load(), o.pollGrace(ctx)
+	previous := o.polled.Load()
+	latest := o.pollGrace(ctx)
 	// Bound: the old tombstones of the store; each turn moves on past a page of them.
 	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil && o.replica.Clock.Known(now) == nil; {
 		if kv.Elapsed(latest.ended, o.Runtime.Now()) >= interval { // a long round must not look like a pause to the next one
-			previous, latest = latest, o.pollGrace(ctx)
+			previous = latest
+			latest = o.pollGrace(ctx)
 		}
 		if previous == nil || kv.Elapsed(previous.ended, latest.began) > 3*interval {
 			break // this server may itself have been paused
@@ -82,21 +86,31 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 		if !e.Arc.Contains(t.Place) || !e.mayPurge(t) {
 			continue
 		}
-		if r, ok, err := o.replica.Store.GetAt(t.Place, t.Key); err == nil && ok && r.Version == t.Version && !o.replica.Early(&r) {
+		r, ok, err := o.replica.Store.GetAt(t.Place, t.Key)
+		if err == nil && ok && r.Version == t.Version && !o.replica.Early(&r) {
 			records = append(records, r)
 		}
 	}
-	if len(records) == 0 || !e.recordSynced(ctx) {
+	if len(records) == 0 {
+		return
+	}
+	recorded := e.recordSynced(ctx)
+	if !recorded {
 		return
 	}
 	for len(records) > 0 {
 		batch := records[:o.batch(records)]
 		records = records[len(batch):]
 		entries := e.storedByAll(batch)
-		if len(entries) == 0 || !e.purgeOnOthers(entries) {
+		if len(entries) == 0 {
 			continue
 		}
-		if dropped, err := o.replica.DropBy(e.Ballot, entries); err == nil && dropped > 0 && o.Events.Collected != nil {
+		purged := e.purgeOnOthers(entries)
+		if !purged {
+			continue
+		}
+		dropped, err := o.replica.DropBy(e.Ballot, entries)
+		if err == nil && dropped > 0 && o.Events.Collected != nil {
 			o.Events.Collected(e.Node.Self, dropped)
 		}
 	}
@@ -105,10 +119,14 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 // purgeOnOthers has the other members drop tombstones. It reports whether all have: as long as one has not, they are asked
 // again.
 func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
-	o, others, done := e.Node.owner, e.Group[1:], 0
-	removed, versions := make([]kv.Record, len(entries)), make([]kv.Version, len(entries))
+	o := e.Node.owner
+	others := e.Group[1:]
+	done := 0
+	removed := make([]kv.Record, len(entries))
+	versions := make([]kv.Version, len(entries))
 	for i, t := range entries {
-		removed[i], versions[i] = kv.Record{Place: t.Place, Key: t.Key}, t.Version
+		removed[i] = kv.Record{Place: t.Place, Key: t.Key}
+		versions[i] = t.Version
 	}
 	o.Runtime.Gather(len(others), func(i int) error {
 		_, err := o.replica.CallApply(o.Context, others[i], e.Ballot, removed, versions)
@@ -135,7 +153,8 @@ func (o *Owner) batch(records []kv.Record) int {
 // storedByAll returns the entries of those records that all other members have on their disks, and nothing newer. A
 // member that lacks a record gets it by being asked.
 func (e *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
-	o, others := e.Node.owner, e.Group[1:]
+	o := e.Node.owner
+	others := e.Group[1:]
 	have := make([]int, len(records))
 	answers := make([][]kv.Version, len(others))
 	if !mutant.TombstoneUnconfirmed.On() {

@@ -43,7 +43,8 @@ func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 	slices.Sort(addrs)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" || addr == o.Address })
 
-	p, responses := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}, make([]kv.Granted, len(addrs))
+	p := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}
+	responses := make([]kv.Granted, len(addrs))
 	o.Runtime.Gather(len(addrs), func(i int) (err error) {
 		responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, nil)
 		return err

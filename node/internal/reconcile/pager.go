@@ -22,7 +22,8 @@ func (g *pager) fill() bool {
 	if len(g.entries) > 0 || g.last {
 		return true
 	}
-	if g.entries, g.err = g.page(g.from, g.limit); g.err != nil {
+	g.entries, g.err = g.page(g.from, g.limit)
+	if g.err != nil {
 		return false
 	}
 	g.last = len(g.entries) < g.limit

@@ -89,11 +89,13 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	}
 	us, them := ours[0], theirs[0]
 	r.Progress.expect(max(us.Count, them.Count) - min(us.Count, them.Count))
-	switch {
-	case us == them || them.Count == 0 && r.Direction == TakeNewer:
+	nothingToTake := them.Count == 0 && r.Direction == TakeNewer
+	if us == them || nothingToTake {
 		return nil
-	case us.Count/4 > them.Count || them.Count/4 > us.Count || us.Count == 0 || them.Count == 0:
-		return r.compareLists(ctx, arc) // nearly all records differ
+	}
+	mostDiffer := us.Count/4 > them.Count || them.Count/4 > us.Count || us.Count == 0 || them.Count == 0
+	if mostDiffer {
+		return r.compareLists(ctx, arc) // Hashes would save nothing.
 	}
 	open := []ring.Arc{arc}
 	// Each turn settles arcs or replaces them with their parts, of which there are no more than 80 levels.
@@ -134,7 +136,8 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		if len(split) != len(theirs[i].Hashes) || len(split) == 1 { // no store has many records at one identifier
 			return nil, errlike.New(kv.ErrInvalid, "the replica returned %d hashes for %d subranges of %v", len(theirs[i].Hashes), len(split), arc)
 		}
-		parts, hashes = append(parts, split...), append(hashes, theirs[i].Hashes...)
+		parts = append(parts, split...)
+		hashes = append(hashes, theirs[i].Hashes...)
 	}
 	ours, err := r.Replica.Store.Digest(parts)
 	if err != nil {
@@ -155,7 +158,10 @@ func (r *Comparison) match(arc ring.Arc, theirs []uint64) error {
 	ours := pager{limit: r.Replica.Config.BatchRecords, page: func(from kv.Cursor, limit int) ([]kv.Entry, error) {
 		return r.Replica.Store.List(arc, from, limit)
 	}}
-	for ours.fill() && !ours.done() {
+	for {
+		if ok := ours.fill(); !ok || ours.done() {
+			break
+		}
 		e := ours.pop()
 		if i, ok := slices.BinarySearch(theirs, e.Hash); ok {
 			met[i] = true
@@ -199,7 +205,8 @@ func (r *Comparison) moveNamed(ctx context.Context) error {
 		}
 		r.unnamed = r.unnamed[n:]
 		for _, e := range named {
-			if theirs[string(e.Key)] = e.Version; here[string(e.Key)] {
+			theirs[string(e.Key)] = e.Version
+			if here[string(e.Key)] {
 				continue
 			}
 			have, err := r.Replica.Store.VersionAt(e.Place, e.Key)
@@ -224,8 +231,13 @@ func (r *Comparison) addDifference(d difference) {
 	case d.ours == d.theirs:
 	case r.Direction == GiveAll, r.Direction == Level && !newer:
 		r.sends = append(r.sends, d)
-	case r.Direction == TakeAll, newer, r.Direction == TakeLinked && r.linkedHere(d):
+	case r.Direction == TakeAll, newer:
 		r.fetches = append(r.fetches, d)
+	case r.Direction == TakeLinked:
+		linked := r.linkedHere(d)
+		if linked {
+			r.fetches = append(r.fetches, d)
+		}
 	}
 }
 
@@ -233,7 +245,8 @@ func (r *Comparison) addDifference(d difference) {
 func firstHashes(unnamed []kv.Unnamed) int {
 	hashes := 0
 	for n, u := range unnamed {
-		if hashes += len(u.Hashes); n > 0 && (hashes > kv.OutlineHashes || n == kv.OutlineArcs) {
+		hashes += len(u.Hashes)
+		if n > 0 && (hashes > kv.OutlineHashes || n == kv.OutlineArcs) {
 			return n
 		}
 	}

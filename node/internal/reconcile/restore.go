@@ -12,7 +12,7 @@ import (
 // record replaces it.
 func (r *Comparison) linkedHere(d difference) bool {
 	rec, ok, err := r.Replica.Store.GetAt(d.place, d.key)
-	return err != nil || ok && r.Linked(&rec)
+	return err != nil || (ok && r.Linked(&rec))
 }
 
 // storeRestored stores fetched records in place of the given versions. A record without a version removes the local
@@ -30,7 +30,8 @@ func (r *Comparison) storeRestored(batch []kv.Record, replaces []kv.Version) err
 		if rec.Version.IsZero() {
 			drop = append(drop, kv.Entry{Place: rec.Place, Key: rec.Key, Version: replaces[i]})
 		} else {
-			put, was = append(put, rec), append(was, replaces[i])
+			put = append(put, rec)
+			was = append(was, replaces[i])
 		}
 	}
 	if _, err := r.Replica.Replace(put, was); err != nil {

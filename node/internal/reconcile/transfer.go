@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"time"
 
@@ -40,7 +39,16 @@ func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 		return r.Replica.CallList(ctx, r.Ref(), arc, from, limit)
 	}}
 	// Bound: each turn takes an entry off a list, and both lists end.
-	for ours.fill() && theirs.fill() && (!ours.done() || !theirs.done()) {
+	for {
+		if ok := ours.fill(); !ok {
+			return ours.err
+		}
+		if ok := theirs.fill(); !ok {
+			return theirs.err
+		}
+		if ours.done() && theirs.done() {
+			break
+		}
 		switch order := inRingOrder(arc, &ours, &theirs); {
 		case order < 0:
 			us := ours.pop()
@@ -56,16 +64,15 @@ func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 			return err
 		}
 	}
-	if err := cmp.Or(ours.err, theirs.err); err != nil {
-		return err
-	}
 	return r.transfer(ctx, 1)
 }
 
 // send stores records at the peer. It fails if the peer has other versions afterwards.
 func (r *Comparison) send(ctx context.Context, all []difference) error {
 	portion := r.portion()
-	batch, replaces, size := make([]kv.Record, 0, len(all)), make([]kv.Version, 0, len(all)), 0
+	batch := make([]kv.Record, 0, len(all))
+	replaces := make([]kv.Version, 0, len(all))
+	size := 0
 	for i, d := range all {
 		rec, ok, err := r.Replica.Store.GetAt(d.place, d.key)
 		if err != nil {
@@ -78,7 +85,9 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 			rec = kv.Record{Place: d.place, Key: d.key}
 		}
 		if ok || r.Direction == GiveAll {
-			batch, replaces, size = append(batch, rec), append(replaces, d.theirs), size+rec.Size()
+			batch = append(batch, rec)
+			replaces = append(replaces, d.theirs)
+			size += rec.Size()
 		}
 		full := size >= portion.Of(r.Replica.Config.BatchBytes) || len(batch) >= r.Replica.Config.BatchRecords
 		if len(batch) > 0 && (full || i == len(all)-1) {
@@ -108,15 +117,22 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 	var unlisted []kv.Record
 	var stored []kv.Version
 	for i, v := range versions {
-		if replaces != nil && replaces[i].IsZero() && !v.IsZero() && batch[i].Version.Newer(v) {
-			unlisted, stored = append(unlisted, batch[i]), append(stored, v)
-		} else if batch[i].Version.Newer(v) || batch[i].Version.IsZero() && v == replaces[i] {
+		sentIsNewer := batch[i].Version.Newer(v)
+		if replaces != nil && replaces[i].IsZero() && !v.IsZero() && sentIsNewer {
+			unlisted = append(unlisted, batch[i])
+			stored = append(stored, v)
+			continue
+		}
+		if sentIsNewer || (batch[i].Version.IsZero() && v == replaces[i]) {
 			return errlike.New(kv.ErrInvalid, "the replica was sent version %v of the record at %v, but then reported version %v", batch[i].Version, batch[i].Place, v)
 		}
 	}
 	r.Sent += len(batch) - len(unlisted)
-	if err := r.moved(ctx, began, len(batch), 0, size); err != nil || len(unlisted) == 0 {
+	if err := r.moved(ctx, began, len(batch), 0, size); err != nil {
 		return err
+	}
+	if len(unlisted) == 0 {
+		return nil
 	}
 	return r.apply(ctx, unlisted, stored, 0)
 }
@@ -141,12 +157,15 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		if found[0].Busy && !r.Replica.Overseer.OwnsAny() { // a process that owns ranges goes by its own clients
 			r.Replica.Pace.Busy.Store(began.UnixNano())
 		}
-		batch, replaces, size := make([]kv.Record, 0, len(found)), make([]kv.Version, 0, len(found)), 0
+		batch := make([]kv.Record, 0, len(found))
+		replaces := make([]kv.Version, 0, len(found))
+		size := 0
 		for i, f := range found {
 			d := part[i]
 			if f.Record.Version.IsZero() { // the peer may have dropped it since it was listed
 				if r.Direction == TakeAll || r.Direction == TakeLinked {
-					batch, replaces = append(batch, kv.Record{Place: d.place, Key: d.key}), append(replaces, d.ours)
+					batch = append(batch, kv.Record{Place: d.place, Key: d.key})
+					replaces = append(replaces, d.ours)
 				}
 				continue
 			}
@@ -154,7 +173,9 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 				return errlike.New(kv.ErrInvalid, "the replica returned a different record than requested")
 			}
 			r.Replica.Clock.Follow(f.Record.Version.Time)
-			batch, replaces, size = append(batch, f.Record), append(replaces, d.ours), size+f.Record.Size()
+			batch = append(batch, f.Record)
+			replaces = append(replaces, d.ours)
+			size += f.Record.Size()
 		}
 		switch {
 		case r.Linked != nil:
@@ -168,7 +189,8 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		if err != nil {
 			return err
 		}
-		r.Received, r.averageSize = r.Received+len(batch), size/max(1, len(batch))
+		r.Received += len(batch)
+		r.averageSize = size / max(1, len(batch))
 		if err := r.moved(ctx, began, 0, len(batch), size); err != nil {
 			return err
 		}
@@ -196,7 +218,7 @@ func (r *Comparison) batch() int {
 }
 
 // hurries reports whether clients wait for the comparison, so that it must not rest for their sake.
-func (r *Comparison) hurries() bool { return r.Hurry || r.Urgent != nil && r.Urgent() }
+func (r *Comparison) hurries() bool { return r.Hurry || (r.Urgent != nil && r.Urgent()) }
 
 func (r *Comparison) portion() env.Portion {
 	if r.hurries() {

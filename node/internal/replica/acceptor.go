@@ -24,14 +24,21 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 		return kv.Granted{}, kv.ErrNotReady
 	}
 	if !ballot.IsZero() {
-		defer r.Overseer.FinishWrites(ballot, arcs)()
+		resumeWrites := r.Overseer.FinishWrites(ballot, arcs)
+		defer resumeWrites()
 		if err := r.Promise(ballot, arcs); err != nil {
 			return kv.Granted{}, err
 		}
 	}
 	phase := r.Phase.Load()
-	g := kv.Granted{Member: r.Self(), Last: r.Clock.Last.Load(), Joining: r.Overseer.Joining(), Leaving: phase == env.Closing, Strained: r.Strained() != nil}
-	g.Repairing = r.Overseer.Repairing()
+	g := kv.Granted{
+		Member:    r.Self(),
+		Last:      r.Clock.Last.Load(),
+		Joining:   r.Overseer.Joining(),
+		Leaving:   phase == env.Closing,
+		Strained:  r.Strained() != nil,
+		Repairing: r.Overseer.Repairing(),
+	}
 	if len(arcs) == 0 {
 		g.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
 		return g, nil
@@ -93,7 +100,7 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 		}
 		r.Promises.Observe(s.Settled.Epoch)
 		change, _ = r.Promises.Change([]ring.Arc{s.Arc}, nil, func(d *kv.Promise) {
-			newcomer := !kv.Has(d.Group, r.Self()) || len(s.Before) > 0 && !kv.Has(s.Before, r.Self())
+			newcomer := !kv.Has(d.Group, r.Self()) || (len(s.Before) > 0 && !kv.Has(s.Before, r.Self()))
 			smallerQuorum := len(s.Group)/2 < len(d.Group)/2 // which need not overlap the quorums of earlier writes
 			if s.Filled != d.Filled && !s.Filled.IsZero() && (newcomer || smallerQuorum) {
 				r.memory.joined(d.Arc, r.Steady().Sub(r.Began))
@@ -112,7 +119,8 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 				err = kv.Superseded(d.Promised)
 				return
 			}
-			if d.Promised = s.Settled; !s.Filled.IsZero() {
+			d.Promised = s.Settled
+			if !s.Filled.IsZero() {
 				d.Filled = s.Filled
 			}
 		})
@@ -131,7 +139,8 @@ func (r *Replica) Note(change uint64) error {
 			failed = err
 			wake()
 		}
-		if r.Promises.await(change, done) {
+		mustSave := r.Promises.await(change, done)
+		if mustSave {
 			r.Runtime.Go(r.savePromises)
 		}
 	})

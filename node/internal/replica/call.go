@@ -51,7 +51,8 @@ func (r *Replica) ConfirmAt(to kv.Member, ranges []kv.OwnedRange) (refused []boo
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
-	if err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err); err == nil && refused != nil && len(refused) != len(ranges) {
+	err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
+	if err == nil && refused != nil && len(refused) != len(ranges) {
 		err = errlike.New(kv.ErrInvalid, "the response covers %d key ranges, but the request had %d", len(refused), len(ranges))
 	}
 	return refused, err
@@ -68,7 +69,8 @@ func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.F
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
-	if err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err); err == nil {
+	err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
+	if err == nil {
 		err = cmp.Or(checkFound(wants, found), r.placeFound(found))
 	}
 	return found, err

@@ -19,7 +19,10 @@ import (
 // Durable reports whether version v, which the caller has read from the store at a ring position, is known to be as
 // durable as an acknowledged write. It never blocks.
 func (r *Replica) Durable(at ring.ID, v kv.Version) bool {
-	return v.IsZero() || !r.unsynced.contains(at, v, nil) && !r.unsynced.failed.Load() || mutant.ReadUnsynced.On()
+	if v.IsZero() || mutant.ReadUnsynced.On() {
+		return true
+	}
+	return !r.unsynced.contains(at, v, nil) && !r.unsynced.failed.Load()
 }
 
 // AwaitDurable waits, for at most Config.ReplicaTimeout, until version v of a key is durable. Callers use it when
@@ -30,7 +33,8 @@ func (r *Replica) AwaitDurable(ctx context.Context, at ring.ID, key []byte, v kv
 	// Bound: the deadline of ctx. A further turn needs another write of the same version, such as a read repair.
 	for r.unsynced.contains(at, v, nil) {
 		err := r.Runtime.Await(ctx, func(wake func()) {
-			if !r.unsynced.contains(at, v, wake) {
+			registered := r.unsynced.contains(at, v, wake)
+			if !registered {
 				wake()
 			}
 		})

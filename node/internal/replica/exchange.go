@@ -66,7 +66,8 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 		if answers[i].Err != nil || len(part.Records) == 0 {
 			continue
 		}
-		if accepted++; accepted == 1 {
+		accepted++
+		if accepted == 1 {
 			records = part.Records[:len(part.Records):len(part.Records)]
 		} else {
 			if accepted == 2 { // records are large, so they are copied only once
@@ -118,7 +119,8 @@ func (r *Replica) ExchangeWith(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 
 // exchangeAll is ExchangeWith for several parts in one message.
 func (r *Replica) exchangeAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
-	began, asked := r.Runtime.Now(), len(parts[0].Wants) > 0
+	began := r.Runtime.Now()
+	asked := len(parts[0].Wants) > 0
 	answers := r.Peers.(kv.Exchanger).Exchange(r.RecordDeadlines.Get(r.Env), to, parts)
 	if err := answers[0].Err; asked && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
 		r.RoundTrips.Observe(to.Addr, r.Runtime.Now().Sub(began))

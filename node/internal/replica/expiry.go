@@ -37,7 +37,8 @@ func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err er
 // less than Config.MaxClockAhead off.
 func (r *Replica) Expire(ctx context.Context) {
 	// Bound: the expired records of the store.
-	for ctx.Err() == nil && r.ExpireSome() {
+	for more := true; more && ctx.Err() == nil; {
+		more = r.ExpireSome()
 	}
 }
 
@@ -62,7 +63,14 @@ func (r *Replica) ExpireSome() (more bool) {
 func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	rec, ok, err := r.Store.GetAt(at.Place, at.Key)
 	rec = r.Lapsed(rec)
-	return err == nil && ok && rec.Tombstone && rec.Version == v && !r.Early(&rec) && v.Time < hlc.WallOf(r.Runtime.Now().Add(-r.Config.TombstoneGrace)) && r.Config.TombstoneGrace > 0
+	if err != nil || !ok {
+		return false
+	}
+	if !rec.Tombstone || rec.Version != v || r.Early(&rec) {
+		return false
+	}
+	cutoff := hlc.WallOf(r.Runtime.Now().Add(-r.Config.TombstoneGrace))
+	return v.Time < cutoff && r.Config.TombstoneGrace > 0
 }
 
 // forgetDeletes is what mutant.TombstoneEarly does.

@@ -80,7 +80,8 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		}
 		if wants[i].Request != (kv.RequestID{}) {
 			f.Given, _ = r.Requests().Find(wants[i].Request)
-			f.Young, f.Trace = r.Younger(at, wants[i].Issued, wants[i].Age), r.trace(&wants[i])
+			f.Young = r.Younger(at, wants[i].Issued, wants[i].Age)
+			f.Trace = r.trace(&wants[i])
 		}
 		rec, ok, err := r.lookUp(by, at, &wants[i])
 		if err != nil {

@@ -20,10 +20,13 @@ func (r *Replica) ID() ring.ID { return r.name }
 // checkAddressee returns an error if a call about records is meant for another member, or this process keeps no records
 // at the moment.
 func (r *Replica) checkAddressee(to kv.Member) error {
-	switch {
-	case r.Store == nil || r.Phase.Load() == env.Gone || r.Founds.Load() || r.Store.Birth() == 0 && !r.Refounds.Load():
+	if r.Store == nil || r.Phase.Load() == env.Gone || r.Founds.Load() {
 		return kv.ErrNotReady
-	case to.Birth != 0 && !r.Self().Is(to):
+	}
+	if r.Store.Birth() == 0 && !r.Refounds.Load() {
+		return kv.ErrNotReady
+	}
+	if to.Birth != 0 && !r.Self().Is(to) {
 		return kv.ErrAnother
 	}
 	return nil

@@ -16,7 +16,8 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 		return nil, false
 	}
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // see Fetch
-	if d = r.Promises.At(at); d.Filled.IsZero() {
+	d = r.Promises.At(at)
+	if d.Filled.IsZero() {
 		return nil, false
 	}
 	if len(d.Group) < 2 || !mayVote(d) { // the only replica is the owner, which reads the record itself
@@ -39,14 +40,16 @@ func (r *Replica) midTxn(key []byte) bool { return r.Journaled(key) && !mutant.N
 // unexpired reports whether a near read may return a record. Only the owner can say that a record has expired, and it
 // advances the clocks of a quorum when it does.
 func (r *Replica) unexpired(rec *kv.Record) bool {
-	return rec.Expires == 0 || !rec.Tombstone && !r.Clock.Passed(rec.Expires) || mutant.NearExpired.On()
+	return rec.Expires == 0 || (!rec.Tombstone && !r.Clock.Passed(rec.Expires)) || mutant.NearExpired.On()
 }
 
 // lookUp reads the record that a call of Fetch wants. If the version is all that the caller needs, the record has no
 // other fields. A near read needs more unless it says that its record has no expiry: see Want.Bare.
 func (r *Replica) lookUp(by kv.Ballot, at ring.ID, w *kv.Want) (rec kv.Record, ok bool, err error) {
-	if !w.Have.IsZero() && w.Request == (kv.RequestID{}) && (w.Bare || !by.IsZero()) {
-		if rec.Version, err = r.Store.VersionAt(at, w.Key); err != nil || w.Bare || rec.Version == w.Have {
+	versionMaySuffice := !w.Have.IsZero() && w.Request == (kv.RequestID{}) && (w.Bare || !by.IsZero())
+	if versionMaySuffice {
+		rec.Version, err = r.Store.VersionAt(at, w.Key)
+		if err != nil || w.Bare || rec.Version == w.Have {
 			return rec, !rec.Version.IsZero(), err
 		}
 	}

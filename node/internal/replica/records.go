@@ -79,7 +79,8 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		case records[i].Version.IsZero():
 			drop = append(drop, kv.Entry{Place: records[i].Place, Key: records[i].Key, Version: replaces[i]})
 		default:
-			put, was = append(put, records[i]), append(was, replaces[i])
+			put = append(put, records[i])
+			was = append(was, replaces[i])
 		}
 	}
 	if len(put) > 0 {

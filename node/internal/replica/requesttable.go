@@ -66,7 +66,8 @@ func (t *requestTable) remove(r kv.RequestID, v kv.Version) {
 // grow doubles the capacity. Tables start small, because a simulation has thousands of servers.
 func (t *requestTable) grow() {
 	size := max(2*cap(t.entries), 2)
-	t.entries, t.index = append(make([]requestEntry, 0, size), t.entries...), make([]uint16, 2*size)
+	t.entries = append(make([]requestEntry, 0, size), t.entries...)
+	t.index = make([]uint16, 2*size)
 	for i := range t.entries {
 		*t.slot(t.entries[i].request) = uint16(i + 1)
 	}

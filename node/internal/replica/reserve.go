@@ -41,7 +41,8 @@ func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
 			}
 			return there, err
 		}
-		if done, err := r.Replace(record, []kv.Version{there}); err != nil || done[0] {
+		done, err := r.Replace(record, []kv.Version{there})
+		if err != nil || done[0] {
 			return rec.Version, err
 		}
 	}
@@ -56,7 +57,8 @@ func (r *Replica) checkFillCapacity(records []kv.Record) error {
 		return nil
 	}
 	for i := range records {
-		if !records[i].Tombstone && !records[i].Version.IsZero() && !kv.Has(r.Promises.At(records[i].Place).Group, r.Self()) {
+		hasValue := !records[i].Tombstone && !records[i].Version.IsZero()
+		if hasValue && !kv.Has(r.Promises.At(records[i].Place).Group, r.Self()) {
 			return full
 		}
 	}

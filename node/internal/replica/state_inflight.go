@@ -31,7 +31,8 @@ func (g *inflight) Enter() (turn uint32) {
 }
 
 func (g *inflight) Leave(turn uint32) {
-	if g.in[turn&1].Add(-1) == 0 && g.turn.Load() != turn {
+	remaining := g.in[turn&1].Add(-1)
+	if remaining == 0 && g.turn.Load() != turn {
 		g.ended()
 	}
 }

@@ -47,7 +47,10 @@ func (l *outcomeLog) Add(r *kv.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.young == nil || l.size >= outcomeGeneration || r.Version.Time > l.began+hlc.SpanOf(busyPeriod) {
-		l.young, l.old, l.size, l.began = make(map[string]*[]link), l.young, 0, r.Version.Time
+		l.old = l.young
+		l.young = make(map[string]*[]link)
+		l.size = 0
+		l.began = r.Version.Time
 	}
 	links := l.young[string(r.Key)]
 	if links == nil {

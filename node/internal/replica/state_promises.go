@@ -40,7 +40,10 @@ func (d *Promises) Observe(epoch uint64) { hlc.Raise(&d.Highest, epoch) }
 func (d *Promises) Load(stored []kv.Promise) {
 	var table []kv.Promise
 	for _, s := range stored {
-		table = withChange(table, s.Arc, func(d *kv.Promise) { s.Arc, *d = d.Arc, s })
+		table = withChange(table, s.Arc, func(p *kv.Promise) {
+			s.Arc = p.Arc
+			*p = s
+		})
 		d.Observe(s.Promised.Epoch)
 	}
 	d.mu.Lock()
@@ -109,7 +112,8 @@ func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func
 	if err != nil {
 		return 0, err
 	}
-	if table = mergeAdjacent(table); !slices.EqualFunc(table, d.next, kv.SamePromise) {
+	table = mergeAdjacent(table)
+	if !slices.EqualFunc(table, d.next, kv.SamePromise) {
 		d.next = table
 		d.changes++
 	}
@@ -126,7 +130,8 @@ func (d *Promises) await(change uint64, done func(err error)) (store bool) {
 		return false
 	}
 	d.waiting = append(d.waiting, waiter{change, done})
-	store, d.storing = !d.storing, true
+	store = !d.storing
+	d.storing = true
 	d.mu.Unlock()
 	return store
 }
@@ -212,7 +217,9 @@ func cut(table []kv.Promise, at ring.ID) []kv.Promise {
 func mergeAdjacent(table []kv.Promise) []kv.Promise {
 	kept := make([]kv.Promise, 0, len(table))
 	for i := range table {
-		if next := &table[(i+1)%len(table)]; i == len(table)-1 && len(kept) == 0 || !next.Alike(&table[i]) {
+		next := &table[(i+1)%len(table)]
+		allAlike := i == len(table)-1 && len(kept) == 0
+		if allAlike || !next.Alike(&table[i]) {
 			kept = append(kept, table[i])
 		}
 	}

@@ -57,7 +57,8 @@ func (w *requests) Enter(r kv.RequestID, place ring.ID, deadline int64) bool {
 		s.busy = make(map[kv.RequestID]running)
 	}
 	deadline = cmp.Or(deadline, math.MaxInt64)
-	s.busy[r], s.earliest = running{place: place, deadline: deadline}, min(s.earliest, deadline)
+	s.busy[r] = running{place: place, deadline: deadline}
+	s.earliest = min(s.earliest, deadline)
 	return true
 }
 

@@ -13,7 +13,8 @@ func (r *Replica) SentAfter(issued int64, age time.Duration) kv.Version {
 	if v, ok := r.IssuedAfter(issued, age); ok {
 		return v
 	}
-	now, since := r.Clock.Wall(), hlc.SpanOf(age+RequestDelay+2*r.Config.MaxClockAhead)
+	now := r.Clock.Wall()
+	since := hlc.SpanOf(age + RequestDelay + 2*r.Config.MaxClockAhead)
 	if age <= 0 || since > now || r.Clock.Known(r.Runtime.Now()) != nil {
 		return kv.Version{}
 	}

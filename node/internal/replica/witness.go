@@ -17,11 +17,12 @@ import (
 // has started, joined the key's replica set or dropped requests since the request's first attempt. The other arguments
 // are the request's kv.Op.Issued and kv.Op.Age.
 func (r *Replica) Younger(at ring.ID, issued int64, age time.Duration) bool {
-	came := r.memory.since(at)
-	if came == 0 && r.Founder.Load() || mutant.NewcomersWitness.On() {
+	knownSince := r.memory.since(at)
+	sinceRingBegan := knownSince == 0 && r.Founder.Load()
+	if sinceRingBegan || mutant.NewcomersWitness.On() {
 		return false
 	}
-	remembered := r.Steady().Sub(r.Began) - came
+	remembered := r.Steady().Sub(r.Began) - knownSince
 	if first, now, ok := r.firstAttempt(issued, age); ok {
 		return remembered-r.Config.MaxClockAhead < now.Sub(first)
 	}
