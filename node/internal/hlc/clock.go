@@ -11,42 +11,40 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Clock is the hybrid logical clock of a process (Kulkarni et al., "Logical physical clocks", OPODIS 2014):
-// milliseconds of the wall clock in the upper 48 bits, a counter in the lower 16, which carries into the milliseconds
-// when it overflows.
-//
-// It never gives a version at or below one that it has given, whatever the wall clock does, also after a restart:
-// before it gives a version, a time at or above that version is on the disk. See
-// docs/decisions/0017-persisted-clock.md.
+// Clock is a server's hybrid logical clock (Kulkarni et al., "Logical physical clocks", OPODIS 2014). Its timestamps
+// (Version.Time) have the wall clock's milliseconds in the upper 48 bits, and a counter in the lower 16 bits. The
+// counter carries into the milliseconds when it overflows. See docs/decisions/0017-persisted-clock.md.
 type Clock struct {
 	Runtime  kv.Runtime
-	Origin   uint64                    // Version.Origin of the versions that it gives
+	Origin   uint64                    // the Version.Origin of the versions that this clock assigns
 	MaxAhead time.Duration             // Config.MaxClockAhead
-	Last     atomic.Uint64             // the newest Version.Time that the clock has given or seen
-	Check    func(now time.Time) error // returns why the wall clock cannot be trusted; nil: it always can be
+	Last     atomic.Uint64             // the newest timestamp that the clock has assigned or observed
+	Check    func(now time.Time) error // returns an error if the wall clock cannot be trusted; may be nil
 
-	Note  func(upTo time.Time) error // writes a time to the disk, for the next run; nil: there is no next run
-	Noted atomic.Uint64              // the latest time on the disk: versions up to it may be given
-	asked atomic.Uint64              // the latest time that a background task was started to note
+	Note  func(upTo time.Time) error // saves an upper bound on the versions to disk; nil if nothing is saved
+	Noted atomic.Uint64              // the bound that is on disk, up to which versions may be assigned
+	asked atomic.Uint64              // the highest bound that a background task has been started to save
 }
 
-// noteAhead is how far above a version the noted time lies at most. While versions are given, a time is noted each half
-// of noteAhead. A process that is killed and starts again at once waits for most of noteAhead before its first write.
+// noteAhead is the greatest distance between a version and the bound that is saved for it. While the clock assigns
+// versions, it saves a new bound every noteAhead/2. A server that is killed and restarts immediately may have to wait
+// before its first write, until its wall clock is close enough to the bound.
 const noteAhead = time.Second
 
+// Wall returns the current wall clock time as a Version.Time.
 func (c *Clock) Wall() uint64 { return WallOf(c.Runtime.Now()) }
 
-// WallOf returns a time as a Version.Time, without a counter.
+// WallOf converts a time to a Version.Time whose counter is zero.
 func WallOf(t time.Time) uint64 { return uint64(t.UnixMilli()) << 16 }
 
-// SpanOf returns the difference between two Version.Times that are d apart.
+// SpanOf converts a duration to a difference between two values of Version.Time.
 func SpanOf(d time.Duration) uint64 { return uint64(d.Milliseconds()) << 16 }
 
-// Read returns Last, and then the time. The order matters: between the two reads, other tasks may be given versions for
-// a long while, and Last must not be ahead of the time for that reason.
+// Read returns Last and the current time, which it reads in that order. A task can be delayed between the two reads
+// while other tasks assign versions. In the opposite order, Last would then appear to be ahead of the wall clock.
 func (c *Clock) Read() (last uint64, now time.Time) { return c.Last.Load(), c.Runtime.Now() }
 
-// Known returns nil, or why the process does not know what time it is.
+// Known returns an error if the server does not know the correct time.
 func (c *Clock) Known(now time.Time) error {
 	if c.Check == nil {
 		return nil
@@ -54,23 +52,25 @@ func (c *Clock) Known(now time.Time) error {
 	return c.Check(now)
 }
 
-// Trusted returns nil, or why the clock gives no versions, an error that wraps ErrClockSkew. Its arguments are the
-// results of Read.
+// Trusted returns an error that wraps ErrClockSkew if the clock must not assign versions, because the time is unknown
+// or the wall clock has been set back. Its arguments are the results of Read.
 func (c *Clock) Trusted(last uint64, now time.Time) error {
 	if err := c.Known(now); err != nil {
 		return fmt.Errorf("%w: %w", kv.ErrClockSkew, err)
 	}
-	// Versions of other processes lie at most MaxAhead ahead, and the noted time at most noteAhead above these.
+	// With a correct wall clock, a version is at most MaxAhead in the future, and a saved bound at most noteAhead more.
 	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
 		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(last, wall))
 	}
 	return nil
 }
 
-// CatchUp waits, once and for a moment only, if the next version would lie so far ahead that a peer whose clock is a
-// bit behind might refuse it. That is so if this process, or another one whose versions it has seen, was killed and
-// started again at once. CatchUp also waits, up to a second, while a wall clock that has jumped is being compared with
-// others.
+// CatchUp waits briefly in two cases in which a write would otherwise be likely to fail:
+//
+//   - The system clock has jumped, and is being compared with other servers. CatchUp waits up to a second for the
+//     result.
+//   - The next version would be so far ahead that a peer whose clock is slightly behind might reject it. This happens
+//     after an immediate restart of this server, or of a server whose versions it has observed.
 func (c *Clock) CatchUp(ctx context.Context) error {
 	const turns = 50
 	for i := 0; i < turns && errors.Is(c.Known(c.Runtime.Now()), errJumped); i++ {
@@ -86,16 +86,16 @@ func (c *Clock) CatchUp(ctx context.Context) error {
 	return c.Runtime.Sleep(ctx, Ahead(last, limit)+time.Millisecond)
 }
 
-// Next returns a version that is newer than after, and than every version that the clock has given or seen. It fails
-// with ErrClockSkew if the version would lie so far ahead that peers would refuse it, and with the error of Note if
-// that fails.
+// Next returns a version that is newer than after, and newer than every version that the clock has assigned or
+// observed. It fails with ErrClockSkew if the clock cannot be trusted, or if the version would be so far ahead that
+// peers would reject it. It also fails if a new bound cannot be saved.
 func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 	if mutant.VersionBelow.On() {
 		after = kv.Version{}
 	}
-	// Bound: other tasks have been given versions each time around.
+	// Bound: each further iteration requires another task to have advanced the clock.
 	for {
-		last, now := c.Read() // again each time: cover may have waited for the disk
+		last, now := c.Read() // Read in every iteration, because ensureBound may have waited for the disk.
 		if err := c.Trusted(last, now); err != nil {
 			return kv.Version{}, err
 		}
@@ -113,14 +113,15 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 	}
 }
 
-// ensureBound makes sure that a time at or above t is on the disk. Mostly one is there already: the next time is noted in the
-// background while versions still lie below the one before, so that no write waits for the disk.
+// ensureBound returns when a bound of at least t is on disk. Under a steady stream of writes it does not wait, because
+// it saves the next bound in the background before the current one is reached.
 func (c *Clock) ensureBound(t uint64) error {
 	if c.Note == nil {
 		return nil
 	}
 	const half = noteAhead / 2
-	upTo := (t/SpanOf(half) + 2) * SpanOf(half) // the same for all writes of one half, so that one note is enough for them
+	// Round the bound, so that all writes in the same half period ask for the same bound and share one disk write.
+	upTo := (t/SpanOf(half) + 2) * SpanOf(half)
 	if t > c.Noted.Load() {
 		return c.saveBound(upTo)
 	}
@@ -128,12 +129,14 @@ func (c *Clock) ensureBound(t uint64) error {
 	if asked >= upTo {
 		return nil
 	}
+	// If the background save fails, the first write that needs the bound retries it and reports the error.
 	if c.asked.CompareAndSwap(asked, upTo) {
 		c.Runtime.Go(func() { _ = c.saveBound(upTo) })
 	}
 	return nil
 }
 
+// saveBound writes a new upper bound to disk, and then allows versions up to that bound.
 func (c *Clock) saveBound(t uint64) error {
 	if err := c.Note(time.UnixMilli(int64(t >> 16))); err != nil {
 		return fmt.Errorf("cannot save the clock's state before assigning a timestamp to a write: %w", err)
@@ -142,6 +145,7 @@ func (c *Clock) saveBound(t uint64) error {
 	return nil
 }
 
+// Raise atomically sets a value to t, unless it is already at least t.
 func Raise(to *atomic.Uint64, t uint64) {
 	for {
 		old := to.Load()
@@ -154,8 +158,8 @@ func Raise(to *atomic.Uint64, t uint64) {
 	}
 }
 
-// Observe moves the clock past a version that a peer gave. If the version lies more than MaxAhead in the future, it
-// fails with ErrClockSkew and leaves the clock as it is.
+// Observe advances the clock to a version that a peer has assigned. If the version is more than MaxAhead in the future,
+// Observe fails with ErrClockSkew and leaves the clock unchanged.
 func (c *Clock) Observe(v kv.Version) error {
 	for {
 		last := c.Last.Load()
@@ -171,8 +175,8 @@ func (c *Clock) Observe(v kv.Version) error {
 	}
 }
 
-// latest returns the time, as a Version.Time, by which keys expire: that of the wall clock, or Last if that is later.
-// But if Last is more than MaxAhead ahead, the wall clock was set back, and then it alone counts.
+// latest returns the Version.Time against which TTLs are checked, which is the later of the wall clock and Last. If
+// Last is more than MaxAhead ahead, the wall clock has been set back, and latest ignores Last.
 func (c *Clock) latest() uint64 {
 	wall := c.Wall()
 	if last := c.Last.Load(); last <= wall+SpanOf(c.MaxAhead) {
@@ -181,23 +185,25 @@ func (c *Clock) latest() uint64 {
 	return wall
 }
 
-// ExpiryTime returns the time by which keys expire. The clock never goes back behind that time afterwards.
+// ExpiryTime returns the Version.Time against which TTLs are checked. It also advances the clock to that time, so that
+// later calls do not return an earlier one; see hold.
 func (c *Clock) ExpiryTime() uint64 {
 	now := c.latest()
 	c.hold(now)
 	return now
 }
 
-// hold keeps the clock from going back behind a time that somebody was told. It does nothing while the process does not
-// know what time it is: a clock that turns out to be far ahead could give no versions until that time has come.
+// hold advances the clock to a time that a caller is about to act on, so that the clock cannot return to an earlier
+// time. It does nothing while the correct time is unknown. If the wall clock turned out to be far ahead, the clock
+// could assign no versions until that time had really come.
 func (c *Clock) hold(t uint64) {
 	if c.Known(c.Runtime.Now()) == nil {
 		Raise(&c.Last, t)
 	}
 }
 
-// Follow is Observe for a time that other processes have accepted already. It never fails: it moves the clock as far as
-// it can while the clock can still give a version.
+// Follow is like Observe, for a timestamp that other servers have already accepted. It never fails. If the timestamp is
+// too far ahead, Follow advances the clock only as far as still allows it to assign versions.
 func (c *Clock) Follow(t uint64) {
 	Raise(&c.Last, min(t, c.Wall()+SpanOf(c.MaxAhead-time.Millisecond)))
 }
@@ -207,8 +213,8 @@ func Ahead(t, wall uint64) time.Duration {
 	return time.Duration(t>>16-wall>>16) * time.Millisecond
 }
 
-// Passed reports whether a time, in milliseconds since 1970, has come. Once it has said so of a time, it says the same
-// for ever, unless the wall clock is set back by more than MaxAhead.
+// Passed reports whether a time, in milliseconds since 1970, has been reached. Once it has returned true for a time, it
+// keeps doing so, within the limits that hold and latest describe.
 func (c *Clock) Passed(millis int64) bool {
 	now := c.latest()
 	if int64(now>>16) < millis {

@@ -17,24 +17,24 @@ import (
 type Timekeeper struct {
 	kv.Steadier // the underlying Runtime, which provides the system clock and the monotonic clock
 
-	maxSkew time.Duration // by how much two clocks may differ and still agree
-	onJump  func()        // asks for a comparison: see NewTimekeeper
-	began   time.Time     // by Steady
+	maxSkew time.Duration // the greatest difference at which two clocks still agree
+	onJump  func()        // requests a call of Compare; see NewTimekeeper
+	began   time.Time     // the monotonic time at which the Timekeeper was created
 	found   atomic.Pointer[timeEstimate]
 }
 
-// shiftCooldown is for how long after a comparison has shifted the time no other one can. Answers of other machines that
-// were under way at the shift were compared with the time before it, and would shift the time twice.
+// shiftCooldown is the minimum interval between two large corrections of the time. Measurements that were in flight
+// during a correction are relative to the old time, and would apply the same correction twice.
 const shiftCooldown = 5 * time.Second
 
-// timeEstimate is the result of a comparison.
+// timeEstimate is the result of comparing clocks with other machines. A stored timeEstimate is immutable.
 type timeEstimate struct {
-	began time.Time     // the right time at Timekeeper.began
-	off   time.Duration // how far the wall clock was ahead of the right time
-	known bool          // another machine has confirmed it
-	err   error         // why the process does not know what time it is
+	began time.Time     // the correct time at Timekeeper.began
+	off   time.Duration // how far the system clock was ahead of the correct time
+	known bool          // another machine has confirmed the time
+	err   error         // why the correct time is unknown, or nil
 
-	shifted time.Time // by Steady, when a comparison last shifted the time; zero: never
+	shifted time.Time // the monotonic time of the last large correction; zero if there was none
 }
 
 // NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. The argument maxSkew is the
@@ -56,8 +56,9 @@ func (k *Timekeeper) Now() time.Time {
 	return now
 }
 
-// clocks returns the time that the process goes by, the wall clock's, and the right time by the comparison f and the
-// steady clock. The process goes by the wall clock unless that differs from the right time.
+// clocks returns three readings. The value wall is the system clock, and right is the correct time according to the
+// estimate f and the monotonic clock. The value now is the time that the server uses: wall if the two agree, and right
+// otherwise.
 func (k *Timekeeper) clocks(f *timeEstimate) (now, wall, right time.Time) {
 	wall = k.Steadier.Now()
 	right = f.began.Add(k.Steady().Sub(k.began))
@@ -77,8 +78,8 @@ func (k *Timekeeper) Off() time.Duration {
 // this Timekeeper assigns no versions to writes.
 func (k *Timekeeper) Err() error { return k.found.Load().err }
 
-// errJumped: the wall clock is ahead of the right time. Either somebody has set it, or the machine has slept, and the
-// steady clock stood still meanwhile.
+// errJumped means that the system clock has jumped ahead of the estimate. Either the clock was set, or the machine was
+// suspended and its monotonic clock stopped. Only other machines can tell which of the two clocks is right.
 var errJumped = errors.New("the system clock has jumped and is being checked against other servers")
 
 // Check returns an error if the time cannot be trusted. That is the case if Err returns an error, or if the system
@@ -94,6 +95,7 @@ func (k *Timekeeper) Agreed() (now time.Time, ok bool) {
 	return now, err == nil
 }
 
+// checked returns the current time and the result of Check.
 func (k *Timekeeper) checked() (time.Time, error) {
 	f := k.found.Load()
 	now, wall, right := k.clocks(f)
@@ -118,15 +120,17 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	f := *last
 	now, wall, right := k.clocks(&f)
 	told := now
+	// All clocks are offsets from now. This machine's system clock comes first, so it is preferred if a majority agrees
+	// with it.
 	clocks := append([]time.Duration{wall.Round(0).Sub(now)}, others...)
 	majority := slices.IndexFunc(clocks, func(c time.Duration) bool { return 2*len(k.agreeing(clocks, c)) > len(clocks) })
 	switch {
-	case majority == 0:
+	case majority == 0: // A majority agrees with the system clock.
 		now = wall
-	case majority > 0:
+	case majority > 0: // A majority agrees with another machine. Adopt the median of that majority.
 		agreeing := k.agreeing(clocks, clocks[majority])
 		now = now.Add(agreeing[len(agreeing)/2])
-	case !f.known:
+	case !f.known: // There is no majority, and no earlier result to rely on.
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.maxSkew })
 		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
@@ -144,10 +148,11 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	}
 	f.began = f.began.Add(now.Sub(right))
 	f.off = wall.Round(0).Sub(now)
-	k.found.CompareAndSwap(last, &f) // if it fails, another comparison was faster, and this one went by the time before that
+	// If another comparison has finished first, discard this one, because its offsets are relative to the old estimate.
+	k.found.CompareAndSwap(last, &f)
 }
 
-// agreeing returns, sorted, the clocks that differ from one of them by at most k.maxSkew.
+// agreeing returns the clocks that differ from the clock with by at most maxSkew, in ascending order.
 func (k *Timekeeper) agreeing(clocks []time.Duration, with time.Duration) []time.Duration {
 	agreeing := slices.DeleteFunc(slices.Clone(clocks), func(c time.Duration) bool { return (c - with).Abs() > k.maxSkew })
 	slices.Sort(agreeing)

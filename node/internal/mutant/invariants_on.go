@@ -2,5 +2,5 @@
 
 package mutant
 
-// Invariants makes a process panic when a check of its own state fails, instead of only reporting it.
+// Invariants enables costly checks of a server's own state, and makes the server panic when a check fails.
 const Invariants = true

@@ -1,27 +1,29 @@
 package mutant
 
-// Mutant is a switch that turns off one safeguard of a Process: On reports whether it is off. The comment of each
-// constant says what a process does without the safeguard. The mutants of the ring's own decisions are in package ring.
+// Mutant is a deliberate bug that disables one safeguard of a server. The comment of each constant describes the faulty
+// behavior, and the code that calls its On method explains the safeguard. Package ring has its own mutants for the
+// decisions of the ring protocol.
 type Mutant uint8
 
 const (
 	_ Mutant = iota
-	// AdoptUnasked: stabilize adopts a closer successor without asking whether it is alive, as [ToN] does.
+	// AdoptUnasked: stabilization adopts a closer successor without checking that it is alive, as the original Chord
+	// paper does.
 	AdoptUnasked
 	// RoundsOverlap: a node runs several rounds of stabilization at the same time.
 	RoundsOverlap
-	// JoinFar: a node joins behind the node that its successor names as predecessor, though others have come between
-	// since.
+	// JoinFar: a joining node adopts the predecessor that its successor has reported, although other nodes have joined
+	// between the two since.
 	JoinFar
-	// ServeEarly: a node answers for its arc before its successor has accepted it.
+	// ServeEarly: a joining node serves its key range before its successor has accepted it as predecessor.
 	ServeEarly
-	// AvoidNone: a lookup does not remember which nodes did not answer.
+	// AvoidNone: a lookup does not remember which nodes have failed to respond.
 	AvoidNone
-	// HealNever: a process does not look for other rings that were once one with its own.
+	// HealNever: a server does not search for other rings that have split off from its own.
 	HealNever
-	// CheckRarely: a node is not checked after its neighbors have changed, but only routinely.
+	// CheckRarely: a node runs only the routine ring checks, and none after its neighbors have changed.
 	CheckRarely
-	// ShortcutNever: stabilization ignores closer nodes of the same server and of the roster.
+	// ShortcutNever: stabilization ignores closer nodes that the same server hosts or that gossip has announced.
 	ShortcutNever
 	// DeferNever: a candidate deposes an owner that responds and is closer to the keys.
 	DeferNever
@@ -29,109 +31,111 @@ const (
 	OutvotedKept
 	// DisputeNever: a forwarding server passes on an owner's report of a missing quorum without verifying it.
 	DisputeNever
-	// AckEarly: a write is acknowledged when one member less has stored it than is needed.
+	// AckEarly: a write is acknowledged when one replica fewer than required has stored it.
 	AckEarly
-	// AckOwnLate: a write is acknowledged when enough members have stored it, though the owner's own store has not.
+	// AckOwnLate: a write is acknowledged when enough replicas have stored it, even if the owner has not.
 	AckOwnLate
-	// VersionBelow: an owner gives a version without looking at what is stored, and without remembering which versions
-	// its process gave in earlier runs. Either safeguard alone keeps a process above its own versions.
+	// VersionBelow: an owner assigns a version without regard to the stored version, and also forgets the versions that
+	// it assigned before a restart. The mutant disables both safeguards, because either one keeps a server's versions
+	// increasing.
 	VersionBelow
-	// RetryAnew: an owner executes a repeated request as a new one.
+	// RetryAnew: an owner executes a retried request as if it were new.
 	RetryAnew
-	// ReadUnrepaired: a read does not send the newest record to the members that lack it.
+	// ReadUnrepaired: a read does not send the newest record to the replicas that lack it.
 	ReadUnrepaired
-	// RepairNever: an arc counts as settled, though the members were not compared.
+	// RepairNever: repair reports the replicas as in sync without comparing them.
 	RepairNever
-	// TombstoneEarly: a member forgets a delete as soon as it has stored it.
+	// TombstoneEarly: a replica drops a tombstone as soon as it has stored it.
 	TombstoneEarly
 	// TombstoneUnconfirmed: an owner purges tombstones that not all replicas have stored. It includes PurgeUnelected,
 	// because an election also brings the tombstones to all replicas.
 	TombstoneUnconfirmed
-	// HistoryForgotten: an owner does not look at the History that the owner before it has left with a key.
+	// HistoryForgotten: an owner ignores the History that the previous owner has stored with a key.
 	HistoryForgotten
-	// ExpiryIgnored: a read returns an expired value until a process takes the value out of its store.
+	// ExpiryIgnored: a read returns an expired value until the store has removed it.
 	ExpiryIgnored
-	// ExpiryLost: the records that repair sends do not expire.
+	// ExpiryLost: repair sends records without their expiry time.
 	ExpiryLost
-	// LeaveBare: a process leaves before other processes have its records.
+	// LeaveBare: a server leaves the ring before other servers have its records.
 	LeaveBare
-	// ClockForgotten: a process does not remember up to which version it has given any in earlier runs.
+	// ClockForgotten: a restarted server forgets the upper bound on the versions that it has assigned.
 	ClockForgotten
-	// ResumeAny: when a ring was stopped as a whole, each of its processes starts alone, without waiting for the
-	// others.
+	// ResumeAny: after the whole ring was stopped, each server starts alone instead of waiting for the others.
 	ResumeAny
 	// PurgeUnelected: an owner purges tombstones that were written under its current ballot.
 	PurgeUnelected
 	// SyncedUnrecorded: an owner purges tombstones without recording that all replicas are in sync.
 	SyncedUnrecorded
-	// SyncedUninherited: an election drops that record.
+	// SyncedUninherited: an election does not inherit the record that all replicas were in sync (Promise.Synced).
 	SyncedUninherited
 	// OutdatedVotes: a replica whose disk was rolled back counts in elections like any other.
 	OutdatedVotes
-	// RefillUnconfirmed: an owner refills such a replica without confirming that it is still the owner.
+	// RefillUnconfirmed: an owner refills a replica whose disk was rolled back without confirming that it is still the
+	// owner.
 	RefillUnconfirmed
 	// SettledAlone: a server reports that its replicas are in sync as soon as those of its own key ranges are.
 	SettledAlone
 	// DeadlineIgnored: an owner begins a write although its deadline has passed.
 	DeadlineIgnored
-	// PromiseIgnored: a member accepts an owner, though it has promised a newer ballot.
+	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
-	// PromiseForgotten: a process forgets which ballot it has promised when it drops the records.
+	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
 	PromiseForgotten
-	// GroupForgotten: a process forgets which group keeps the records of a place when it drops its own copy.
+	// GroupForgotten: a server forgets the replica set of a key range when it drops the range's records.
 	GroupForgotten
-	// SameAfterLoss: a process that has lost its records counts as the same member as before.
+	// SameAfterLoss: a server that has lost its data counts as the same replica as before.
 	SameAfterLoss
-	// OneMajority: a proposer takes over an unfinished change of the group with the promises of a majority of the new
-	// group alone, without one of the group before.
+	// OneMajority: during an unfinished change of the replica set, a candidate needs promises only from a majority of
+	// the new set, and not from a majority of the old set.
 	OneMajority
-	// OldNotTold: an owner serves before a majority of the group before knows of the new group.
+	// OldNotTold: an owner serves before a majority of the old replica set has stored the new set.
 	OldNotTold
-	// UnfinishedIgnored: a proposer does not finish a change of the group that another one has begun.
+	// UnfinishedIgnored: a candidate does not complete a change of the replica set that another candidate has begun.
 	UnfinishedIgnored
-	// NewestWins: a proposer merges records of different ballots by their versions.
+	// NewestWins: a candidate merges the records of different ballots by comparing their versions.
 	NewestWins
-	// UnfilledCount: a member accepts an owner, though it does not have that owner's records.
-	UnfilledCount
-	// NearUnfinished: a member answers reads without the owner, though it does not know whether a change of the group
-	// is over.
-	NearUnfinished
-	// StrangersSilent: a process that never kept the records of a place promises nothing there.
-	StrangersSilent
-	// FillUnpromised: a member takes all records of an owner whose ballot it has not promised.
-	FillUnpromised
-	// FetchUnpromised: a proposer fetches records before its own process has promised its ballot.
-	FetchUnpromised
-	// FetchedFromAll: a proposer that has the newest records fetches those of other members, too.
-	FetchedFromAll
-	// GateOpen: a member promises a ballot before the writes are stored that it had accepted from the owner before.
-	GateOpen
-	// ReadAlone: an owner answers reads from its own store, without asking other members.
-	ReadAlone
-	// OwnStoreForgotten: a write that only the owner's own store has is reported as not applied.
-	OwnStoreForgotten
-	// RequestsLeft: a member that gets a record from another process does not remember the record's request.
-	RequestsLeft
-	// NewcomersWitness: a member says that a request was never applied, though it may have joined the group after that.
-	NewcomersWitness
-	// FirstBallotForAll: a member that gets records by several ballots in one message checks all of them by the first
+	// UnfilledCount: a replica accepts an owner's reads and writes although it is not in sync under that owner's
 	// ballot.
+	UnfilledCount
+	// NearUnfinished: a replica votes in a near read although a change of the replica set may be unfinished.
+	NearUnfinished
+	// StrangersSilent: a server refuses to promise a ballot for a key range for which it has no promise yet.
+	StrangersSilent
+	// FillUnpromised: a replica lets an owner replace its records although it has not promised that owner's ballot.
+	FillUnpromised
+	// FetchUnpromised: a candidate copies records into its store before its own server has promised the ballot.
+	FetchUnpromised
+	// FetchedFromAll: a candidate that already has the records of the newest ballot copies another replica's records
+	// too.
+	FetchedFromAll
+	// GateOpen: a replica grants a promise before it has stored the writes that it admitted from the previous owner.
+	GateOpen
+	// ReadAlone: an owner answers reads from its own store without contacting other replicas.
+	ReadAlone
+	// OwnStoreForgotten: a write that only the owner has stored is reported as not applied.
+	OwnStoreForgotten
+	// RequestsLeft: a replica does not remember the request IDs of the records that it receives from other servers.
+	RequestsLeft
+	// NewcomersWitness: a replica attests that a request was never applied, although it may have joined the replica set
+	// after the request's first attempt.
+	NewcomersWitness
+	// FirstBallotForAll: a replica checks all parts of a message against the ballot of the first part.
 	FirstBallotForAll
-	// ConfirmEarly: an owner counts the answer to a question that was sent before the read began.
+	// ConfirmEarly: an owner confirms a read with responses to RPCs that it sent before the read began.
 	ConfirmEarly
-	// ConfirmSuperseded: a member confirms an owner, though it has promised a newer ballot.
+	// ConfirmSuperseded: a replica confirms an owner although it has promised a newer ballot.
 	ConfirmSuperseded
-	// LookUnderway: an owner answers with the record of its own store while a write of the key is under way.
+	// LookUnderway: an owner answers a read from its own store while a write of the key is in flight.
 	LookUnderway
-	// LookOnce: an owner does not look again whether a write has begun when it has read the record.
+	// LookOnce: an owner does not check whether a write of the key began while it was reading the record.
 	LookOnce
-	// UnknownForgotten: an owner forgets that nobody knows the outcome of a write.
+	// UnknownForgotten: an owner keeps answering reads from its own store after a write whose outcome is unknown.
 	UnknownForgotten
-	// OwnerUnfilled: a process owns a range before most members have its records.
+	// OwnerUnfilled: a candidate becomes the owner before a majority of the replicas has stored its records.
 	OwnerUnfilled
 	// Unjournaled: an owner applies a transaction without a journal.
 	Unjournaled
-	// JournalMissed: an owner does not finish what the owner before it has begun to change.
+	// JournalMissed: a new owner does not finish a transaction that the previous owner has begun.
 	JournalMissed
 	// TagOpen: an owner lets operations on a tag start during a transaction on it.
 	TagOpen
@@ -139,7 +143,7 @@ const (
 	NearHalfway
 	// TxnAnew: an owner applies a retried transaction again.
 	TxnAnew
-	// MessagesOverlap: an owner carries out several messages of one request at the same time.
+	// MessagesOverlap: an owner executes several attempts of one request at the same time.
 	MessagesOverlap
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced

@@ -2,5 +2,5 @@
 
 package mutant
 
-// On returns false: this build has all safeguards.
+// On returns false, because a build without the tag mutants has all safeguards.
 func (Mutant) On() bool { return false }

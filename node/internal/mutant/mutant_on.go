@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// names has the name of each Mutant, in the order of the constants.
+// names contains the name of each Mutant, in the order of the constants.
 var names = []string{
 	"",
 	"adopt-unasked", "rounds-overlap", "join-far", "serve-early", "avoid-none", "heal-never",
@@ -26,17 +26,17 @@ var names = []string{
 	"witnesses-unasked",
 }
 
-// activeMutant is the Mutant that is on, 0 for none.
+// activeMutant is the enabled Mutant, or 0 if there is none.
 var activeMutant atomic.Uint32
 
-// Mutants returns the names of the mutants that scenarios of the simulator notice.
+// Mutants returns the names of the mutants that the simulator's scenarios must detect.
 func Mutants() []string { return slices.Clone(names[1:PromiseIgnored]) }
 
-// UnitMutants returns the names of the other mutants, which tests of package node notice.
+// UnitMutants returns the names of the remaining mutants, which the tests of package node must detect.
 func UnitMutants() []string { return slices.Clone(names[PromiseIgnored:]) }
 
-// SetMutant turns one safeguard off in the whole program, and the one that was off before on again. The name "" turns
-// all on. It panics if no mutant has that name.
+// SetMutant enables the named mutant in the whole program, and disables the previous one. The empty name restores all
+// safeguards. SetMutant panics if no mutant has the name.
 func SetMutant(name string) {
 	i := slices.Index(names, name)
 	if i < 0 {
@@ -45,5 +45,5 @@ func SetMutant(name string) {
 	activeMutant.Store(uint32(i))
 }
 
-// On reports whether the safeguard is off.
+// On reports whether the mutant is enabled, which means that its safeguard is disabled.
 func (m Mutant) On() bool { return uint32(m) == activeMutant.Load() }

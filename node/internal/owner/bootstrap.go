@@ -9,12 +9,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A new ring has no members that could elect an owner. So its founders, which all know the same list of nodes, write
-// the same promises, with the oldest ballots there are: each process keeps what it would keep in the ideal ring.
+// A new ring has no replicas yet that could elect an owner. Its founding servers all know the same list of virtual
+// nodes, so each of them computes the ideal ring of that list. They store the same promises, with epoch 1, as if every
+// virtual node had already won an election.
 
-// Found writes the promises of a new ring, and makes this process the owner of its ranges there. If the process was
-// killed when it had written them, its nodes have to be elected instead: it may have promised newer ballots to other
-// founders since.
+// Found stores the promises of a new ring, and makes this server the owner of its ranges.
+//
+// Found does nothing if the server already has promises, which happens if it was killed after an earlier call. The
+// server may have promised newer ballots since then, so its virtual nodes have to win ordinary elections.
 func (o *Owner) Found(members kv.Membership) error {
 	if slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), func(d kv.Promise) bool { return !d.None() }) {
 		return nil
@@ -31,6 +33,8 @@ func (o *Owner) Found(members kv.Membership) error {
 	}
 	var since uint64
 	o.replica.Founder.Store(len(first) == 0)
+	// The records come from an earlier ring, for example through a backup. No server remembers the requests that wrote
+	// them, so Range.Since cannot be 0.
 	if len(first) > 0 {
 		o.replica.Clock.ExpiryTime()
 		since = max(o.replica.Clock.Last.Load(), 1)
@@ -52,7 +56,7 @@ func (o *Owner) Found(members kv.Membership) error {
 	return nil
 }
 
-// KeptIn returns the promises for all arcs whose records this process keeps in the ideal ring of some nodes.
+// KeptIn returns a promise for each key range of which this server is a replica in the ideal ring of m.
 func (o *Owner) KeptIn(m kv.Membership) (promises []kv.Promise) {
 	seen := make(map[int]bool)
 	for _, own := range o.ring.Nodes {
@@ -72,7 +76,7 @@ func (o *Owner) KeptIn(m kv.Membership) (promises []kv.Promise) {
 	return promises
 }
 
-// promiseIn returns the promise that each member writes for the arc of the founding node with index i.
+// promiseIn returns the promise that every replica stores for the key range of the virtual node m.Refs[i].
 func (o *Owner) promiseIn(m kv.Membership, i int) kv.Promise {
 	n := len(m.Refs)
 	view := ring.View{Self: m.Refs[i], Pred: m.Refs[(i+n-1)%n]}

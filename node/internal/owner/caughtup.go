@@ -41,8 +41,8 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 
 var errSuperseded = errors.New("the replica has already voted in a newer election")
 
-// current reports whether a majority of the replicas has promised no newer ballot. A server that was paused does not
-// know yet that it has been replaced.
+// current asks the replicas whether a majority has promised no newer ballot than the range's. The local state cannot
+// answer that, because a server that was paused does not know yet that it has been deposed.
 func (e *Range) current(ctx context.Context) bool {
 	o := e.Node.owner
 	others := e.Group[1:]

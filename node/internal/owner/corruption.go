@@ -10,9 +10,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// refill fetches the records that this store has lost because they could not be read: from the owner, which has all,
-// or, if that is this process, from all other members. Until then this process grants nothing there, and is no
-// witness that a key does not exist.
+// refill restores the key ranges in which the local store has lost records to corruption. Until a range is restored,
+// this server's vote does not count there (see replica.ErrIncomplete), and the server cannot attest that a key does not
+// exist.
 func (o *Owner) refill(ctx context.Context) {
 	for _, lost := range o.replica.Store.Lost() {
 		var errs []error
@@ -20,15 +20,17 @@ func (o *Owner) refill(ctx context.Context) {
 			errs = append(errs, o.refillPart(ctx, d))
 		}
 		if errors.Join(errs...) == nil {
-			_ = o.replica.Store.Refilled(lost) // if that fails, the next sweep refills it again
+			_ = o.replica.Store.Refilled(lost) // If this fails, the next sweep restores the range again.
 		}
 	}
 }
 
+// refillPart restores the key range of one promise. A replica fetches the records from the owner, which has all of
+// them. The owner fetches from all other replicas, because each of them may have missed some writes.
 func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 	self := o.replica.Self()
 	switch {
-	case !kv.Has(d.Group, self): // an owner that wants this process as a member fills it
+	case !kv.Has(d.Group, self): // An owner copies all records before it makes this server a replica.
 		return nil
 	case d.Filled != d.Promised:
 		return o.RefillAnew(ctx, d)
@@ -52,8 +54,9 @@ func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 	return nil
 }
 
-// RefillAnew fetches all records of an arc from its present owner, if this process has promised a newer ballot there
-// than the one whose records it has.
+// RefillAnew restores a key range for which this server has promised a newer ballot than the one that its records
+// belong to. The replica set in the local promise may be obsolete, so RefillAnew looks up the current owner in the
+// ring, and replaces the local records with the owner's.
 func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 	owner, err := o.ring.Locate(ctx, d.Arc.Through, ring.Ref{})
 	if err != nil {
@@ -76,6 +79,7 @@ func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 	return nil
 }
 
+// refillFrom synchronizes a key range with one server, and reports the result through Events.Reconciled.
 func (o *Owner) refillFrom(ctx context.Context, m kv.Member, arc ring.Arc, by kv.Ballot, how reconcile.Direction) error {
 	r := reconcile.Comparison{Replica: o.replica, Peer: m, By: by, Direction: how}
 	err := r.Perform(ctx, arc)

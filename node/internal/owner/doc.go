@@ -1,6 +1,104 @@
 // Package owner is the Paxos proposer. It gets the server's virtual nodes elected as owners of key ranges, moves each
 // range to the replica set that the ring prescribes, repairs replicas, and drops records that belong on other servers.
+// Package replica is the acceptor. Package serve executes client operations on the ranges that this package has won.
 //
-// It knows nothing about clients. Start with Owner and Node. Node.takeOver runs when a node gains a key range, and
-// Node.maintainGroup runs when one of its replicas has failed.
+// Start with Election.elect. Node.takeOver calls it when the ring assigns keys to a virtual node, and
+// Node.maintainGroup leads to it when a replica set has to change.
+//
+// # Relation to Paxos
+//
+// The protocol is Multi-Paxos without a log. Each key is a register, and one run of phase 1 covers all keys of a range.
+//
+//	Paxos                      this code
+//	proposer, leader           a virtual node: the candidate in an Election, and then the owner of a Range
+//	acceptors                  the servers of the range's replica set (Group)
+//	ballot number              kv.Ballot
+//	acceptor state             kv.Promise, one for each key range, and the records in the store
+//	prepare (phase 1a)         Election.gatherPromises
+//	promise (phase 1b)         replica.Replica.Grant, which raises Promise.Promised
+//	last accepted ballot       Promise.Filled, one for the whole range
+//	choosing the value         Election.merge, which adopts the records with the newest Promise.Filled
+//	proposing that value       Election.install, which copies those records to the replicas
+//	accept (phase 2)           each later write: package serve sends it, and replica.Replica.Accepts checks it
+//	reconfiguration            an election whose result names a new replica set (Promise.Group, Promise.Before)
+//
+// The Chord ring only suggests which virtual node should run an election, and which servers should be replicas. The
+// votes come from the replica set that the previous election chose. A wrong view of the ring can therefore cause
+// needless elections, but cannot lose a write.
+//
+// # Invariants
+//
+//  1. Once a candidate has a quorum of promises for a key, no owner with an older ballot can complete a quorum read or
+//     write of that key.
+//  2. An owner's store contains every record that a quorum has accepted under an older ballot, or a later record of the
+//     same key, unless the record was a tombstone and has been purged.
+//  3. A virtual node serves a range only after every later election is certain to learn of its ballot, its replica set
+//     and its records.
+//  4. A replica set undergoes one change at a time, so an election never depends on more than two sets.
+//  5. A server keeps its promise for a key range even after it has dropped the range's records.
+//
+// # Why an election loses no write
+//
+// Suppose that an owner with ballot t has acknowledged a write, and that a candidate then wins with the next ballot, u.
+// Each step below names the mutants (package mutant) that break it.
+//
+// The candidate finds the replica set of t, even if it starts from an older set. Before t served, a majority of the
+// previous set had stored the new set (OldNotTold), and servers never forget that (GroupForgotten, PromiseForgotten,
+// SameAfterLoss). The candidate's majority of the previous set overlaps that majority, so a voter reports the set of t.
+// The same reasoning leads through any number of earlier sets. While a change is unfinished, the candidate needs
+// majorities of both sets (OneMajority), and completes that change before it starts another (UnfinishedIgnored).
+//
+// The candidate finds the write. A majority of the set stored the write, and a majority promised u, so one replica did
+// both. That replica stored the write first, because it rejects t after the promise (PromiseIgnored), and because the
+// promise waits for the writes that it has already admitted (GateOpen). The replica was in sync with t, or it would
+// have rejected the write (UnfilledCount). The merge uses all voters that were in sync with the newest ballot, and no
+// others (NewestWins). That ballot is t, or the ballot of a failed candidate that obtained its records in the same way.
+//
+// The old owner cannot interfere afterward. Each of its quorum reads and writes needs a majority, and every majority
+// now contains a replica that rejects t. The new owner serves only after a majority has stored the merged records under
+// u (OwnerUnfilled), so the argument holds again for the next election. No step depends on a clock or a timeout.
+//
+// The argument covers writes that a quorum has synced to disk. It does not cover a forced election (recover.go), which
+// gives up the missing replicas on purpose. The file outdated.go extends it to a replica whose disk was rolled back.
+//
+// # Files
+//
+// Elections:
+//
+//	owner.go             Owner and Node, and the callbacks from the ring and the local replica
+//	takeover.go          when a virtual node runs an election, and how it retries
+//	election.go          the steps of an election, in order
+//	election_prepare.go  finding the replicas, and phase 1
+//	election_spans.go    dividing the key range wherever the voters' states differ
+//	election_quorum.go   which voters form a quorum
+//	election_defer.go    not deposing a better owner
+//	election_merge.go    adopting the newest records
+//	election_install.go  storing the records and the result on the replicas
+//	reconfigure.go       choosing and changing the replica set
+//	bootstrap.go         the first owners of a new ring
+//	recover.go           forced elections after a quorum is lost for good
+//	redirect.go          the response to a request for a key that this server does not own
+//	unavailable.go       the errors for key ranges without a quorum
+//
+// Maintenance:
+//
+//	repair.go            the repair loop of a virtual node
+//	repair_replica.go    synchronizing one replica
+//	grace.go             how long to wait for a replica that is down
+//	corruption.go        restoring records that the local store has lost
+//	sweep.go             dropping records that belong on other servers
+//	tombstones.go        purging tombstones
+//	tombstones_grace.go  which tombstone grace period is in effect
+//	outdated.go          replicas that start from an old disk snapshot
+//	expiry.go            notifications of expired keys
+//
+// Reports, and state that is protected by locks:
+//
+//	caughtup.go          whether the server verifiably owns all of its keys
+//	readiness.go         the checks behind the readiness probe
+//	repair_status.go     the progress of repairs
+//	listing.go           listing keys for scans
+//	state_ranges.go      the ranges that the server owns
+//	state_sync.go        which replicas are in sync, and which are down
+//	state_repairs.go     the queue of virtual nodes that are waiting to repair
 package owner

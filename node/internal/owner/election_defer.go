@@ -10,14 +10,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// While the ring is split or has just merged, several nodes can take the same keys for theirs. Paxos keeps that safe,
-// but each election interrupts the owner. The typical case is a server that was isolated: its nodes have formed a ring
-// of their own, which claims all keys. This file keeps such nodes from deposing the rightful owners. It only ever
-// postpones an election, so it has no bearing on safety.
+// While the ring is split or has just merged, several virtual nodes can believe that the same keys are theirs. Paxos
+// keeps that safe, but each election interrupts the owner. In the typical case, a server was isolated, and its virtual
+// nodes have formed a ring of their own that claims all keys. This file keeps such nodes from deposing the rightful
+// owners (mutant DeferNever). It only postpones elections, so it does not affect safety.
 
-// deferToCloser leaves out the spans whose current owner responds and is closer to the keys than the candidate is. The
-// candidate's predecessor is then wrong, and that owner is a better one. Of two nodes that reach each other, only the
-// closer one thus ever deposes the other.
+// deferToCloser removes the spans whose current owner responds and is closer to the keys than the candidate is. Such an
+// owner proves that the candidate's predecessor is wrong. If two virtual nodes can reach each other, only the closer
+// one therefore deposes the other.
 func (c *Election) deferToCloser(ctx context.Context) {
 	if c.Node.owner.Config.PlainMaintenance || mutant.DeferNever.On() {
 		return
@@ -49,7 +49,8 @@ func (c *Election) closerOwner(q *Span) (incumbent ring.Ref, closer bool) {
 }
 
 // deferTo offers a closer owner to the node as its predecessor, and reports whether that owner should keep its keys.
-// Links recover one by one, so just after a reunion an unreachable owner is presumed to be alive.
+// After a partition, network links recover one by one, so for a short time an unreachable owner is presumed to be
+// alive.
 func (n *Node) deferTo(ctx context.Context, incumbent ring.Ref) bool {
 	o := n.owner
 	if _, err := o.ring.CallNeighbors(ctx, incumbent); err != nil {
@@ -59,7 +60,8 @@ func (n *Node) deferTo(ctx context.Context, incumbent ring.Ref) bool {
 	return true
 }
 
-// HearBack starts an election at once for the nodes whose last election failed, because the server at addr is back.
+// HearBack handles the news that the server at addr is reachable again. It starts an election at once for each virtual
+// node whose last election failed.
 func (o *Owner) HearBack(addr string) {
 	for _, n := range o.Nodes {
 		if n.misses(addr) {
@@ -72,7 +74,7 @@ func (o *Owner) HearBack(addr string) {
 	}
 }
 
-// misses reports whether the node's last election lacked the server at addr for a quorum.
+// misses reports whether the node's last election had no quorum, and the server at addr was among the missing replicas.
 func (n *Node) misses(addr string) bool {
 	last := n.attempt.Load()
 	return last != nil && slices.ContainsFunc(closedIn(last.err), func(e *kv.ClosedError) bool {

@@ -14,11 +14,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
+// This file completes an election. It proposes the merged records again under the new ballot, as a new Paxos leader
+// does with the values that it has found in phase 1. The replicas store the election's result together with the
+// records.
+
 // This file has what a proposer does with the records: it makes its own store the newest, gives the records to the
 // group that the arc is to have, and with them the promise.
 
-// install gives the members the records and the promises, this process first, and makes the node the owner of the
-// spans in which enough members have them. Slower members get theirs all the same.
+// install merges the records, and then stores the records and the election's result on the replicas, starting with this
+// server. The node becomes the owner of each span as soon as enough replicas have stored them (see Span.won). RPCs to
+// slower replicas continue in the background.
 func (c *Election) install(ctx context.Context) error {
 	for _, q := range c.Spans {
 		if err := c.merge(ctx, q); err != nil {
@@ -46,6 +51,8 @@ func (c *Election) install(ctx context.Context) error {
 		return err
 	}
 	c.noteInstalled(own)
+	// If this server is not in a span's new replica set, it only completes another candidate's change. It declares that
+	// change complete below, so it waits for all replicas instead of only a quorum.
 	onlyCompletes := !c.every(func(q *Span) bool { return kv.Has(q.group, own) })
 	var errs []error
 	if len(members) > 0 {
@@ -57,7 +64,8 @@ func (c *Election) install(ctx context.Context) error {
 				return false
 			}
 			c.noteInstalled(members[i])
-			// Otherwise forsake would give the range up at once, and repair, which skips such ranges, would never find out.
+			// Clear any earlier absence of this replica. Otherwise markNoQuorum could mark the new range at once, and
+			// repair, which skips marked ranges, would never see that the replica is back.
 			c.Node.noteAbsent(members[i], false, o.Steady())
 			return c.every((*Span).won) && !onlyCompletes
 		})
@@ -68,6 +76,7 @@ func (c *Election) install(ctx context.Context) error {
 	writes := new(env.Latch)
 	for _, q := range c.Spans {
 		switch {
+		// An owner that served now could return a record that the next election does not find (mutant OwnerUnfilled).
 		case !q.won() && !mutant.OwnerUnfilled.On():
 			closed = append(closed, &kv.ClosedError{Arc: q.Arc, Keep: q.group, Err: errors.Join(errs...)})
 		case kv.Has(q.group, own):
@@ -82,15 +91,17 @@ func (c *Election) install(ctx context.Context) error {
 	}
 	o.Ranges.take(&o.replica.Promises, got...)
 	c.Node.unsettle()
-	c.Node.repairAfter(0) // gives the members that have not answered yet their records, and then says that the change is over
+	// The repair synchronizes the replicas that have not responded yet, and then completes the change of the set.
+	c.Node.repairAfter(0)
 	for _, d := range finished {
 		o.conclude(ctx, d)
 	}
 	return errors.Join(closed...)
 }
 
-// since returns Range.Since for a span: since when this process knows all requests that are carried out there. That
-// stays as it was if no newer owner has come between; else it is the present.
+// since returns Range.Since for a span. If this server owned the span before and no other election has produced a
+// result since, the server has seen every request in between, and the old value still holds. Otherwise since returns
+// the current time.
 func (c *Election) since(q *Span) uint64 {
 	for _, e := range c.had {
 		if e.Arc.Contains(q.Arc.Through) && !q.newest.Settled.Newer(e.Ballot) {
@@ -100,11 +111,12 @@ func (c *Election) since(q *Span) uint64 {
 	return c.Node.owner.replica.Clock.ExpiryTime()
 }
 
-// errFinished: the node has finished another proposer's change to a group that it is not in. The next election can
-// make it the owner.
+// errFinished means that the node has completed another candidate's change to a replica set that does not include this
+// server. The next election can make the node the owner.
 var errFinished = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: its election only completed an unfinished change to the replica set, so another election is needed")
 
-// promisesOf returns the promises that member m gets.
+// promisesOf returns the election's result as server m has to store it, with one promise for each span in which m is an
+// old or a new replica. Only a new replica gets the records, so only its promises have Filled set.
 func (c *Election) promisesOf(m kv.Member) (promises []kv.Promise) {
 	for _, q := range c.Spans {
 		d := kv.Promise{Arc: q.Arc, Settled: c.Ballot, Group: q.group, Before: q.before}
@@ -119,7 +131,7 @@ func (c *Election) promisesOf(m kv.Member) (promises []kv.Promise) {
 	return promises
 }
 
-// noteInstalled notes that member m has its promises.
+// noteInstalled counts server m as having stored the result, and the records where it is a new replica.
 func (c *Election) noteInstalled(m kv.Member) {
 	for _, q := range c.Spans {
 		if kv.Has(q.group, m) {
@@ -131,16 +143,21 @@ func (c *Election) noteInstalled(m kv.Member) {
 	}
 }
 
-// won reports whether the next proposer for the span is sure to find out about this election: from most of the
-// group, which has the records, and from most of the group before, which knows of the new one.
+// won reports whether every later election for the span is certain to learn of this one. That takes two majorities:
+//
+//   - A majority of the new replica set has stored the records and the result.
+//   - If the set changes, a majority of the old set has stored the result. Otherwise a candidate that knows only the
+//     old set could win there, and would miss all writes to the new set (mutant OldNotTold).
 func (q *Span) won() bool {
 	newFilled := kv.Most(q.group, func(m kv.Member) bool { return kv.Has(q.filled, m) })
 	oldTold := len(q.before) == 0 || kv.Most(q.before, func(m kv.Member) bool { return kv.Has(q.told, m) })
 	return newFilled && (oldTold || mutant.OldNotTold.On())
 }
 
-// fill makes the records of member m equal to those in the local store, in the spans whose group m is in, and gives m
-// its promises.
+// fill installs the election on server m. Wherever m is a new replica, fill first makes sure that m has promised the
+// ballot, and then makes m's records equal to the local ones. Without the promise, the old owner could still write to m
+// after the comparison. The result is sent last, because it sets Promise.Filled, which certifies that m has the
+// records.
 func (c *Election) fill(ctx context.Context, m kv.Member) error {
 	o := c.Node.owner
 	promises := c.promisesOf(m)

@@ -11,9 +11,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// CatchUp copies the newest records of a span that this process lacks from a voter, which may drop them at any moment,
-// while the present owner goes on. First this process promises itself the ballot: else an older owner would take the
-// copies for its own records, and another proposer might fill this store at the same time.
+// This file gives the candidate the newest records, which corresponds to choosing the value after phase 1 of Paxos.
+// CatchUp copies most records before the promises, while the old owner is still serving. The merge then has little left
+// to copy while the keys are unavailable.
+
+// CatchUp copies a span's records from the voter that has the newest ones. It only shortens the merge. The voter has
+// promised nothing yet, so its records may change or disappear at any time. Two rules keep the copies from doing harm:
+//
+//   - A server that already has the records of the newest ballot copies nothing. Later elections trust such a store,
+//     and would take whatever it has copied for records that it accepted under that ballot (mutant FetchedFromAll).
+//   - The server promises the new ballot before it copies. Otherwise an older owner could read the copies as its own
+//     records, and another candidate could write to the store at the same time (mutant FetchUnpromised).
 func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 	o := c.Node.owner
 	from := source(c.Voters, func(v *Voter) *kv.Holding { return q.holdingFrom(v.Seen) })
@@ -34,10 +42,11 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 		}
 	}
 	if haveNewest() {
-		return nil // meanwhile an owner has filled this store, and has written records here that the other voter may lack
+		// An owner synchronized this store just before the promise, and may have written records that the voter lacks.
+		return nil
 	}
 	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: c.Ballot, Direction: reconcile.TakeNewer, Urgent: c.urgent}
-	// Bound: the first pass that has little to do is the last; what is written meanwhile is left for merge.
+	// Bound: the loop ends with the first pass that copies at most one batch. The merge copies any later writes.
 	for before := 0; ; before = r.Received {
 		if err := r.Perform(ctx, q.Arc); err != nil {
 			return err
@@ -48,13 +57,13 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 	}
 }
 
-// urgent reports whether clients wait for this process, because no other one serves the arcs any more.
+// urgent reports whether clients are waiting for this election, because no other server is serving the keys.
 func (c *Election) urgent() bool {
 	return !slices.ContainsFunc(c.owners, func(d kv.Promise) bool { return !c.Node.owner.Suspected(kv.RefOf(d.Group[0])) })
 }
 
-// source returns the voter with the newest records, this process if it is one of several; nil if no voter has any. of
-// returns what a voter has.
+// source returns the voter whose records belong to the newest ballot (Promise.Filled), or nil if no voter has records.
+// It prefers the first of several such voters, which is this server. The function of returns a voter's state.
 func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	for _, v := range voters {
 		h := of(v)
@@ -68,9 +77,14 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	return best
 }
 
-// merge makes the local store equal to the newest records of the voters that have promised the ballot: those with the
-// newest Promise.Filled. Records of different owners are never merged by version: a replaced owner may have left a
-// newer version than what has been decided since.
+// merge makes the local store hold the newest records among the voters that have promised the ballot. It uses only the
+// voters with the newest Promise.Filled, as Paxos uses only the value with the highest accepted ballot. Each of those
+// voters may have missed some writes, so the highest version of each key wins among them. They all got their records
+// from one owner, whose versions are in write order.
+//
+// Versions must not be compared across ballots. A deposed owner may have left a write that no quorum stored, with a
+// higher version than the value that the next owner has decided. That write would replace an acknowledged value (mutant
+// NewestWins).
 func (c *Election) merge(ctx context.Context, q *Span) error {
 	has := func(v *Voter) *kv.Holding { return q.holdingFrom(v.granted) }
 	from := source(c.Voters, has)
@@ -82,6 +96,7 @@ func (c *Election) merge(ctx context.Context, q *Span) error {
 		r := reconcile.Comparison{Replica: c.Node.owner.replica, Peer: v.Member, By: c.Ballot, Direction: how, Hurry: true}
 		return r.Perform(ctx, q.Arc)
 	}
+	// If the local records belong to an older ballot, replace them all. This also deletes keys that only they contain.
 	if from != c.Voters[0] {
 		if err := take(from, reconcile.TakeAll); err != nil {
 			return err

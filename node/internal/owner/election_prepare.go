@@ -10,9 +10,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// survey finds out who keeps the arcs, without asking for a promise: a node that is cut off disturbs no owner. If this
-// process knows the group only from before it was stopped, a majority of that group is not enough while others can be
-// asked: these members may have been given up since, as this process was, and be back (Process.Recover).
+// This file finds the replicas of a key range and collects their promises. Both steps use the Grant RPC. With a zero
+// ballot, that RPC only reports the replica's state.
+
+// survey finds the current replica sets without asking for promises. Like the pre-vote in Raft, it keeps a candidate
+// that cannot reach a quorum from deposing a working owner. It starts with this server and its successors, and
+// continues with the replicas that their promises name.
+//
+// The survey normally ends when a quorum has responded. If this server knows the replica set only from before its
+// restart, the survey waits for all voters. A forced election may have dropped a majority of that set in the meantime,
+// and only the remaining replicas would know.
 func (c *Election) survey(ctx context.Context) {
 	o := c.Node.owner
 	c.askAll = slices.ContainsFunc(c.arcs, o.replica.Promises.Outdated)
@@ -42,8 +49,8 @@ func (c *Election) survey(ctx context.Context) {
 	}
 }
 
-// relocateVoters looks up, in the ring, the voters that do not answer where they were. It reports whether one has another
-// address.
+// relocateVoters looks up the replicas that have not responded in the ring, because a server can restart at a new
+// address. It reports whether it has found a new address.
 func (c *Election) relocateVoters(ctx context.Context) (found bool) {
 	for _, v := range c.Voters {
 		if v.Seen != nil || v.IsZero() {
@@ -59,11 +66,17 @@ func (c *Election) relocateVoters(ctx context.Context) (found bool) {
 	return found
 }
 
-// gatherPromises gathers the promises. This process promises first, because its store is about to be changed.
+// gatherPromises runs phase 1 of Paxos. It asks the replicas to promise the ballot until every span has a quorum, or no
+// replica is left to ask. A response can reveal a newer replica set, whose members are then asked in the next round.
+// The caller checks which spans have a quorum.
+//
+// This server promises first, because the merge is about to change its store. No older owner may use that store
+// afterward.
 func (c *Election) gatherPromises(ctx context.Context) error {
 	own := c.Voters[0]
 	granted, err := c.Node.owner.replica.Grant(ctx, own.Member, c.Ballot, c.arcs)
-	if err != nil && !errors.Is(err, replica.ErrIncomplete) { // if this store has lost records, those of the other members may be enough
+	// If the local store has lost records, its vote does not count, but the other replicas may still form a quorum.
+	if err != nil && !errors.Is(err, replica.ErrIncomplete) {
 		return err
 	}
 	own.granted = granted.Holdings
@@ -86,9 +99,9 @@ func (c *Election) gatherPromises(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// askOwners asks the present owners of the spans for their promises before any other member: an owner first finishes
-// its writes, which members that have promised would refuse half way. One that does not answer soon is asked again
-// with the others.
+// askOwners asks the current owners of the spans for their promises before any other replica is asked. An owner
+// finishes its writes in flight before it promises (see Owner.FinishWrites), which works only while the other replicas
+// still accept them. An owner that does not respond quickly is asked again with the other replicas.
 func (c *Election) askOwners(ctx context.Context) {
 	o := c.Node.owner
 	var owners []*Voter
@@ -114,8 +127,8 @@ func (c *Election) askOwners(ctx context.Context) {
 	}
 }
 
-// missingPromises returns the arcs for which a promise of voter v is still wanted, because v may keep their records: none if v
-// has refused, or has not answered.
+// missingPromises returns the key ranges in which a voter is a replica and has not promised yet. It returns nil if a
+// request for the voter's promise has already failed.
 func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 	if v.asked && v.err != nil {
 		return nil
@@ -129,8 +142,9 @@ func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 	return arcs
 }
 
-// poll asks the voters in open about arcs until enough is true of all spans. With a ballot it asks for promises,
-// without one it only looks.
+// poll sends Grant RPCs to the voters in open, in parallel, and records the responses. It returns when enough is true
+// of all spans, or when all RPCs have ended. A nonzero ballot asks for promises, and the zero ballot only reads the
+// voters' state.
 func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, arcsFor func(*Voter) []ring.Arc, enough func(*Span) bool) {
 	o := c.Node.owner
 	answers := make([]kv.Granted, len(open))
@@ -141,7 +155,7 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		to[i] = v.Member
 		arcs[i] = arcsFor(v)
 		if ballot.IsZero() {
-			to[i] = kv.Member{Addr: v.Addr} // whichever process is at that address
+			to[i] = kv.Member{Addr: v.Addr} // Any server at this address may respond.
 		}
 	}
 	o.Runtime.Gather(len(open), func(i int) (err error) {
@@ -154,6 +168,7 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		if err != nil {
 			var by *kv.SupersededError
 			if errors.As(err, &by) {
+				// The next election must use a newer ballot than the one that the voter has promised.
 				o.replica.Promises.Observe(by.Epoch)
 			}
 			return false
@@ -164,6 +179,7 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		} else {
 			v.granted = append(v.granted, answers[i].Holdings...)
 		}
+		// As the owner, this server must assign newer versions than any that the voter has seen.
 		o.replica.Clock.Follow(answers[i].Last)
 		c.computeSpans()
 		waitForAll := c.forced || (c.askAll && ballot.IsZero())
@@ -171,7 +187,7 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 	})
 }
 
-// addVoter adds member m, which may know of the arcs, to the voters, unless it is one.
+// addVoter adds a server to the voters, unless a voter already has its identity or its address.
 func (c *Election) addVoter(m kv.Member) {
 	for _, v := range c.Voters {
 		if v.Is(m) && !m.IsZero() {
@@ -179,7 +195,7 @@ func (c *Election) addVoter(m kv.Member) {
 		}
 		if v.Addr == m.Addr {
 			if v.IsZero() {
-				v.Member = m // the member that should be at this address; if another one is there, it will say so
+				v.Member = m // If a different server is at this address, its response will show that.
 			}
 			return
 		}

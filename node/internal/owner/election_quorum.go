@@ -9,8 +9,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// quorum reports whether f is true of most members of the newest group and, unless the change to that group is over,
-// of most members of the group before. If the election is forced, one member is enough.
+// quorum reports whether the voters for which f is true form a quorum for a span. A quorum is a majority of the newest
+// replica set, with enough members that are not outdated (see halfUpToDate). In a forced election, one replica is
+// enough.
+//
+// While a change of the replica set is unfinished, a quorum also needs a majority of the previous set. The election
+// that began the change may have failed before the previous set learned of it. That set may then have elected another
+// owner, whose writes the new set has never seen (mutant OneMajority).
 func (c *Election) quorum(q *Span, f func(v *Voter) bool) bool {
 	is := func(m kv.Member) bool {
 		return slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && f(v) })
@@ -23,17 +28,18 @@ func (c *Election) quorum(q *Span, f func(v *Voter) bool) bool {
 	return most(d.Group) && (len(d.Before) == 0 || most(d.Before) || mutant.OneMajority.On())
 }
 
-// reachable reports whether a quorum of members has answered about the span.
+// reachable reports whether a quorum of the span's replicas has responded to the survey.
 func (c *Election) reachable(q *Span) bool {
 	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.Seen) != nil })
 }
 
-// granted reports whether a quorum of members has promised to accept no older ballot in the span.
+// granted reports whether a quorum of the span's replicas has promised the ballot.
 func (c *Election) granted(q *Span) bool {
 	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.granted) != nil })
 }
 
-// noQuorumError returns why the node cannot get a span, and which members it has missed.
+// noQuorumError returns the error for a span without a quorum. The error names the replica set that lacks a majority,
+// its missing replicas, and why each of them is missing. Outdated replicas are also reported through Events.Outdated.
 func (c *Election) noQuorumError(q *Span) error {
 	e := &kv.ClosedError{Arc: q.Arc, Keep: q.newest.Group}
 	there := func(m kv.Member) bool {

@@ -8,8 +8,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// computeSpans cuts the arcs into spans, wherever a promise of a voter ends. For each span it finds the newest promise, and
-// adds the members that this names to the voters.
+// Key ranges split and merge as servers join and leave, and each voter may have seen a different part of that history.
+// An election therefore divides its key ranges into spans, and decides each span separately under the same ballot.
+
+// computeSpans rebuilds the spans from all responses so far. It cuts the key ranges at every boundary of a voter's
+// promise, finds the newest election result for each span, and adds the replicas that this result names to the voters.
+// In this way, a candidate follows the chain of replica sets from any old set to the current one.
 func (c *Election) computeSpans() {
 	c.Spans = nil
 	for _, arc := range c.arcs {
@@ -38,7 +42,7 @@ func (c *Election) computeSpans() {
 	}
 }
 
-// withCurrentAddrs returns a group with the addresses at which its members have answered.
+// withCurrentAddrs returns a copy of a replica set with the addresses at which its members have responded.
 func (c *Election) withCurrentAddrs(group []kv.Member) []kv.Member {
 	group = slices.Clone(group)
 	for i, m := range group {
@@ -51,7 +55,7 @@ func (c *Election) withCurrentAddrs(group []kv.Member) []kv.Member {
 	return group
 }
 
-// cut makes a span end at a place.
+// cut splits the span that contains a ring position, so that a span ends at that position.
 func (c *Election) cut(at ring.ID) {
 	for i, q := range c.Spans {
 		if ring.Between(q.Arc.After, at, q.Arc.Through) {
@@ -63,8 +67,8 @@ func (c *Election) cut(at ring.ID) {
 	}
 }
 
-// holdingFrom returns the holding of one voter that covers the span, nil if the voter was not asked about it. If the
-// holding has a larger arc, its Summary is of all of that.
+// holdingFrom returns the latest of a voter's holdings that covers the span, or nil if there is none. The holding may
+// cover more than the span, and its Summary then describes the larger range.
 func (q *Span) holdingFrom(holdings []kv.Holding) *kv.Holding {
 	for i := range slices.Backward(holdings) {
 		if holdings[i].Deed.Arc.Contains(q.Arc.Through) {
@@ -74,12 +78,14 @@ func (q *Span) holdingFrom(holdings []kv.Holding) *kv.Holding {
 	return nil
 }
 
+// every reports whether f is true of all spans.
 func (c *Election) every(f func(q *Span) bool) bool {
 	return !slices.ContainsFunc(c.Spans, func(q *Span) bool { return !f(q) })
 }
 
-// narrow leaves out the parts of the arcs that the ring has given to other nodes since the election began: there the
-// present owner goes on. They stay out if the ring gives them back, as nobody has copied their records meanwhile.
+// narrow removes the keys that the ring has assigned to other virtual nodes since the election began. Their current
+// owner continues to serve them. They stay out of this election even if the ring assigns them back, because their
+// records have not been copied.
 func (c *Election) narrow() {
 	var arcs []ring.Arc
 	for _, arc := range c.arcs {
@@ -88,7 +94,8 @@ func (c *Election) narrow() {
 	c.arcs = arcs
 }
 
-// keepSpans removes the spans that the node cannot get, as can says, and returns the reasons.
+// keepSpans continues the election with the spans that pass a quorum test. It returns an error for each span that it
+// removes.
 func (c *Election) keepSpans(can func(*Span) bool) error {
 	var errs []error
 	var kept []*Span
@@ -111,7 +118,9 @@ func (c *Election) limitTo(spans []*Span) {
 	}
 }
 
-// learn updates the span's newest promise from a voter's promise.
+// learn updates the span's newest election result from a voter's promise. Two voters can know the same result at
+// different stages. In that case, learn keeps the later stage: a change of the replica set is complete if any voter
+// says so, and the newest Synced ballot wins.
 func (q *Span) learn(d *kv.Promise) {
 	switch {
 	case d.Settled.Newer(q.newest.Settled):

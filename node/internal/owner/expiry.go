@@ -5,8 +5,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Expired tells of the keys whose time is over, as far as this process owns them. Every member takes out their values,
-// but only one is the owner.
+// Expired reports keys whose TTL has expired through Events.Gone and Events.Orphaned. Every replica removes the expired
+// values, so only the owner reports them, to avoid duplicates.
 func (o *Owner) Expired(keys [][]byte) {
 	tells := o.Events.TellsGone()
 	if !tells && o.Events.Orphaned == nil {
@@ -15,7 +15,7 @@ func (o *Owner) Expired(keys [][]byte) {
 	for _, key := range keys {
 		at, err := o.PlaceOf(key)
 		if err != nil {
-			return // it has left its ring
+			return // The server has left its ring.
 		}
 		e := o.Ranges.At(at)
 		if e == nil {
@@ -23,12 +23,13 @@ func (o *Owner) Expired(keys [][]byte) {
 		}
 		r, _, err := o.replica.Store.GetAt(at, key)
 		if err != nil || !r.Tombstone || r.Expires == 0 {
-			continue // it has been written meanwhile
+			continue // The key has been written again since it expired.
 		}
 		if r.Form != kv.Plain && o.Events.Orphaned != nil {
 			o.Events.Orphaned(key, r.Flags)
 		}
-		// An earlier owner has told of what had expired before this one came, but for its latest sweep.
+		// The previous owner has already reported the keys that expired well before this server took over. The margin
+		// of two sweeps covers the keys that it may not have reached.
 		told := uint64(r.Expires)<<16+hlc.SpanOf(2*o.Config.SweepInterval) < e.Since
 		if tells && !told {
 			o.Events.Gone(key, true)

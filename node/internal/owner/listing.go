@@ -8,9 +8,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ListKept is Process.ListKept: a page of the entries of an arc, with the promise by which this process keeps them.
+// ListKept implements Process.ListKept. It returns a page of the entries in a key range, together with this server's
+// promise for the start of the range. The promise's Filled is zero if the entries cannot be trusted, because an
+// election is in progress or the store has lost records.
 func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (l kv.Listing, err error) {
-	defer o.replica.Promises.Inflight.Leave(o.replica.Promises.Inflight.Enter()) // or the promise may be outdated when the entries are read
+	// Delay new promises until the entries have been read. Otherwise the entries could belong to a newer ballot than
+	// the promise that is returned with them.
+	defer o.replica.Promises.Inflight.Leave(o.replica.Promises.Inflight.Enter())
 	first := arc.After.Next()
 	l.Deed = *o.replica.Promises.At(first)
 	e := o.Ranges.At(first)

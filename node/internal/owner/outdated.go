@@ -13,21 +13,27 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file protects a key range from a replica that starts from an old snapshot of its disk. The rules are argued in
-// docs/decisions/0033-outdated-disks.md:
+// This file protects a key range from a replica that starts from an old snapshot of its disk. Such a replica has its
+// old identity, but may have forgotten deletes, writes and promises. The full argument for the following rules is in
+// docs/decisions/0033-outdated-disks.md.
 //
 //  1. An owner purges a tombstone only under a ballot that is newer than the tombstone. A snapshot that lacks the
-//     tombstone thus has the records of an older ballot, which are overwritten and never merged.
-//  2. Before the purge, every replica records that all replicas are in sync under that ballot (Promise.Synced). A
-//     replica that later reports an older ballot is outdated, and may have forgotten writes and promises.
-//  3. An outdated replica cannot vouch for anything in an election.
+//     tombstone thus has the records of an older ballot, which are overwritten and never merged. Otherwise the deleted
+//     value would come back (mutant PurgeUnelected).
+//  2. Before the purge, every replica records that all replicas are in sync under that ballot (Promise.Synced), and
+//     later elections inherit this record. A replica that then reports an older ballot is outdated. Without the record,
+//     nothing would reveal the rollback (mutants SyncedUnrecorded and SyncedUninherited).
+//  3. An election needs enough voters that are not outdated. Otherwise the only voter that its majority shares with the
+//     majority of a write could be the one that has forgotten the write (mutant OutdatedVotes).
 //  4. An owner refills an outdated replica only after the other replicas have confirmed that it is still the owner.
+//     Otherwise a deposed owner could regain a majority through the forgotten promise (mutant RefillUnconfirmed).
 
 // errOutdated is why an outdated replica does not count toward a quorum.
 var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an outdated disk snapshot, and counts again once the other replicas have refilled it")
 
-// outdates reports whether promise d proves that the disk of replica m was rolled back. own is m's own promise.
-// A server that has left the replica set drops its records, although SyncedMembers lists it until the next election.
+// outdates reports whether a promise proves that the disk of replica m was rolled back, given m's own promise. It does
+// not apply to a server that has left the replica set. Such a server drops its records on purpose, although
+// SyncedMembers lists it until the next election.
 func outdates(d *kv.Promise, m kv.Member, own *kv.Promise) bool {
 	return d.Synced.Newer(own.Filled) && kv.Has(d.SyncedMembers, m) && (kv.Has(d.Group, m) || kv.Has(d.Before, m))
 }
@@ -41,23 +47,24 @@ func (o *Owner) purgeLimit() uint64 {
 	return last - min(last, hlc.SpanOf(margin))
 }
 
-// mayPurge reports whether every replica that is in sync under the range's ballot has received a tombstone.
+// mayPurge reports whether a tombstone was written before the range's ballot was elected. Every replica that is in sync
+// under that ballot has then received the tombstone.
 func (e *Range) mayPurge(t kv.Entry) bool {
 	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On()
 }
 
-// renewForPurge has nodes elected again if their ballots are older than a tombstone that is due in the next round of
-// Collect. One election covers nearly all tombstones that exist, so a node needs about two elections per grace period.
+// renewForPurge re-elects the virtual nodes whose ballots are older than a tombstone that is due in the next round of
+// Collect. One election covers nearly all existing tombstones, so a node needs about two elections per grace period.
 //
 // The tombstone may lie in any key range. A snapshot that is outdated in one range is outdated in all, and the new
-// ballot exposes it also in the ranges that have nothing to purge.
+// ballots also expose it in the ranges that have nothing to purge.
 func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Time) {
 	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return len(e.Group) == 1 || !poll.reached(e) })
 	due := hlc.WallOf(now.Add(o.CollectInterval()*5/4 - poll.grace)) // the interval is jittered by a quarter
 	ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.purgeLimit >= due })
 	var newest kv.Entry
 	blocked := func(e *Range) bool { return !newest.Version.IsZero() && !e.mayPurge(newest) }
-	// Bound: the tombstones that are due; each turn moves on past a page of them.
+	// Bound: the tombstones that are due. Each iteration advances by one page.
 	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, func(e *Range) bool { return !blocked(e) }); {
 		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
 		if err != nil || len(page) == 0 {
@@ -77,8 +84,9 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 	}
 }
 
-// recordSynced has every replica store that all replicas are in sync under the range's ballot. It reports whether they
-// all have. This server stores it last, so its own promises show whether anything is left to do.
+// recordSynced checks that all replicas are in sync under the range's ballot, and has each of them store that fact in
+// Promise.Synced. It reports whether all have stored it. This server stores it last, so its own promises show whether
+// any work is left.
 func (e *Range) recordSynced(ctx context.Context) bool {
 	o := e.Node.owner
 	var promises []kv.Promise
@@ -143,8 +151,9 @@ func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
 	})
 }
 
-// checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its vote
-// for a newer owner. That owner had a majority, which includes one of any half of the replicas.
+// checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its
+// promise to a newer owner, so at least half of the replicas must confirm this server's ballot without being outdated.
+// A newer owner had a majority, and a majority overlaps every half.
 func (e *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
 	o := e.Node.owner
 	o.reportOutdated(outdated, e.Arc)
@@ -177,8 +186,8 @@ func (q *Span) outdated(v *Voter) bool {
 	return h != nil && outdates(&q.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
 }
 
-// halfUpToDate reports whether every majority of a replica set includes a voter that has responded and is not outdated.
-// That is so if at least half of the replicas are such voters.
+// halfUpToDate reports whether at least half of a replica set has responded and is not outdated. Every majority
+// overlaps that half, so some voter remembers each write and each promise that a majority has stored.
 func (c *Election) halfUpToDate(q *Span, group []kv.Member, responded func(v *Voter) bool) bool {
 	n := 0
 	for _, m := range group {

@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// What a proposer has promised to somebody newer before it takes possession is not its own, and what it has had longer
-// than the rest of a range is not older than that.
+// A server does not take keys for which it has promised a newer ballot since the election. When two adjacent ranges
+// merge, the result has the later Since of the two.
 func TestTakePossession(t *testing.T) {
 	at := func(b byte) ring.ID { return ring.ID{b} }
 	arc := func(after, through byte) ring.Arc { return ring.Arc{After: at(after), Through: at(through)} }

@@ -11,11 +11,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has the checks behind a server's readiness. They ask other servers, because a server's own state shows
-// neither that it has been cut off while idle, nor which replica sets still list its former identity. They send
-// nothing until they are called.
+// This file contains the checks behind a server's readiness. The checks ask other servers, because local state does not
+// show that an idle server has been isolated, or that a replica set still lists the server's former identity. They send
+// RPCs only when they are called.
 
-// CheckQuorum is Process.CheckQuorum.
+// CheckQuorum implements Process.CheckQuorum. It returns an error if this server belongs to replica sets but reaches a
+// majority in none of them.
 func (o *Owner) CheckQuorum(ctx context.Context) error {
 	groups := o.ownGroups()
 	responded := []string{o.Address}
@@ -62,7 +63,7 @@ func addressesOf(members []kv.Member, except []string) (addrs []string) {
 	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return slices.Contains(except, addr) })
 }
 
-// Repairing reports whether the replicas of one of this server's key ranges are not all in sync.
+// Repairing reports whether any key range of this server has a replica that is down or not known to be in sync.
 func (o *Owner) Repairing() bool {
 	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {
 		settled, held := n.Settled()
@@ -70,7 +71,9 @@ func (o *Owner) Repairing() bool {
 	})
 }
 
-// CheckReplicas is Process.CheckReplicas.
+// CheckReplicas implements Process.CheckReplicas. It returns an error unless the replicas of this server's ranges are
+// in sync, and so are the replica sets of other owners that the server depends on (see census). Without the second
+// check, a rolling restart could stop the next server while this one is not a usable replica yet (mutant SettledAlone).
 func (o *Owner) CheckReplicas(ctx context.Context) error {
 	behind := 0
 	for _, n := range o.Nodes {
@@ -95,11 +98,11 @@ func (o *Owner) CheckReplicas(ctx context.Context) error {
 	return nil
 }
 
-// census holds the promises of several servers, from which it judges their replica sets.
+// census collects the promises of several servers in order to check their replica sets.
 //
 // Until a server has passed the check once, the census covers the whole ring, and waits for every replica that the ring
-// is going to replace: any of them may be the server's former identity. Afterward it covers only the server's own
-// replica sets, and ignores replicas that are down, so that one failure does not make all servers unready.
+// is going to replace, because any of them may be the server's former identity. Afterward, it covers only the server's
+// own replica sets. It then ignores replicas that are down, so that one failure does not make all servers unready.
 type census struct {
 	owner     *Owner
 	wholeRing bool
@@ -108,8 +111,8 @@ type census struct {
 	available int                    // servers that have responded and can become replicas
 }
 
-// take asks this server and the other members of its replica sets. For the whole ring, it continues with the members of
-// their replica sets.
+// take collects the promises of this server and of the other members of its replica sets. A census of the whole ring
+// continues with the members of their replica sets, until it finds no new server.
 func (c *census) take(ctx context.Context) error {
 	o := c.owner
 	own, err := o.replica.Grant(ctx, kv.Member{}, kv.Ballot{}, []ring.Arc{ring.FullArc()})
@@ -183,7 +186,8 @@ func (c *census) concerns(d *kv.Promise) bool {
 	return slices.ContainsFunc(slices.Concat(d.Group, d.Before), func(m kv.Member) bool { return m.Addr == self.Addr || m.Process == self.Process })
 }
 
-// superseded reports whether a member knows a later result than d. That result is checked with the member's promises.
+// superseded reports whether a replica knows a later election result than the given promise. The census then checks the
+// later result instead.
 func (c *census) superseded(d *kv.Promise) bool {
 	return slices.ContainsFunc(d.Group, func(m kv.Member) bool {
 		return c.anyPromise(m, d.Arc, func(e *kv.Promise) bool {
@@ -199,7 +203,7 @@ func (c *census) anyPromise(m kv.Member, arc ring.Arc, f func(*kv.Promise) bool)
 	return g != nil && slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0 })
 }
 
-// checkSet returns why a replica set may not survive the loss of another server.
+// checkSet returns an error if a replica set might not survive the loss of another server.
 func (c *census) checkSet(d *kv.Promise) error {
 	concerned := c.concerns(d)
 	spare := c.available

@@ -14,10 +14,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Which processes are to keep an arc, and how they get there.
+// This file chooses and changes replica sets. A change is an ordinary election whose result names a new set:
+//
+//  1. Repair computes the desired set (target), and copies the records to the servers that are new to it (regroup).
+//  2. The owner runs an election. Its result contains both the new set (Promise.Group) and the old set
+//     (Promise.Before). From then on, writes go to the new set, but elections need a majority of both.
+//  3. When the new set has the records, the owner clears Promise.Before (conclude). The servers that have left the set
+//     may then drop their records (sweep.go).
 
-// regroup gives ranges the groups in targets: it prepares the new members, and has the node elected anew. If all
-// ranges are to have the same group, it makes one range of them. The error is errRenewed if it has changed anything.
+// regroup moves each range in owned to the corresponding replica set in targets. It calls prepare to copy the records
+// to each new replica, and then runs an election. If all ranges have the same target but different ballots, one
+// election merges them into a single range. regroup returns errRenewed if it has run an election.
 func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
 	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool { return !kv.SameMembers(t, targets[0], kv.Has) })
 	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(e *Range) bool { return e.Ballot != owned[0].Ballot })
@@ -46,19 +53,25 @@ func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range,
 	return err
 }
 
-// errRenewed: the node has been elected anew, and the next repair follows at once.
+// errRenewed means that a repair has re-elected the owner. The next repair starts immediately.
 var errRenewed = errors.New("the repair was interrupted because the key range's owner was re-elected")
 
-// target returns the group that the arc is to have next: the processes that the ring wants, less newcomers for which
-// there is no room because an absent member may come back, for left at most. No death makes a group smaller, nor does
-// a ring that is young, or has lost sight of a member: one that the ring does not want keeps its place until another
-// process can take it, or it leaves.
+// target returns the next replica set for a range whose current set is group. It fills the set in this order:
+//
+//  1. this server, and the current replicas that the ring still wants
+//  2. replicas that are rejoining the ring, or that are down but still within the grace period
+//  3. servers that the ring wants and that are not replicas yet
+//  4. replicas that the ring no longer wants, unless they are leaving or fail to respond
+//  5. replicas that have been down for longer than the grace period, but only to keep the set at its current size
+//
+// The last two steps keep the set from shrinking when a server fails, or when the ring is new or has temporarily lost
+// track of a server. If a replica is within its grace period, left is the time until the first such period ends.
 func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Member) (target []kv.Member, left time.Duration, err error) {
 	o := n.owner
 	now := o.Steady()
 	grace := o.grace()
 	target = []kv.Member{o.replica.Self()}
-	var fresh []kv.Member
+	var fresh []kv.Member // servers that the ring wants and that are not replicas yet
 	var failed error
 	for _, r := range s.Group[1:] {
 		i := slices.IndexFunc(group, func(m kv.Member) bool { return m.Addr == r.Addr })
@@ -68,20 +81,21 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 		}
 		g, err := o.replica.CallGrant(ctx, kv.Member{Addr: r.Addr}, kv.Ballot{}, []ring.Arc{s.Arc})
 		switch {
-		case err == nil && kv.Has(group, g.Member): // the member is back, maybe at another address
+		case err == nil && kv.Has(group, g.Member): // The replica is back, possibly at a new address.
 			target = append(target, g.Member)
 			n.noteAbsent(g.Member, false, now)
 		case err != nil:
 			failed = fmt.Errorf("add %v as a replica of key range %v: %w", r, s.Arc, err)
-			if i >= 0 { // the ring is about to lose this member, or it is about to answer
+			if i >= 0 { // Wait: either the ring will drop this replica soon, or the replica will respond.
 				return nil, 0, failed
 			}
 		default:
 			fresh = append(fresh, g.Member)
-			n.noteAbsent(g.Member, false, now) // or an old absence would count if it is a member next time
+			// Clear any old absence, which would otherwise count once the server is a replica again.
+			n.noteAbsent(g.Member, false, now)
 		}
 	}
-	var here, gone []kv.Member // members that the ring does not want, by whether they answer
+	var here, gone []kv.Member // replicas that the ring does not want: those that are up, and those that are down
 	for _, m := range group[1:] {
 		away := n.absent(m, now)
 		var g kv.Granted
@@ -98,7 +112,7 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 		case away == 0:
 			switch {
 			case err != nil, g.Leaving:
-			case g.Joining && len(target) < o.Config.Replicas: // m is on its way back into the ring, which may want it again soon
+			case g.Joining && len(target) < o.Config.Replicas: // The ring may soon want this replica again.
 				target = append(target, m)
 				n.repairAfter(2 * o.Config.SettleDelay)
 			default:
@@ -129,8 +143,12 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 	return target, left, nil
 }
 
-// nextGroup decides which group a span gets, and which group that replaces. If another proposer has begun to change
-// the group, that change is finished first.
+// nextGroup decides which replica set the election installs for a span, and which set that replaces. A forced election
+// installs this server and the voters that have promised, and needs no consent from the old set.
+//
+// If an earlier election left a change unfinished, this election repeats that change instead of making its own. A
+// promise names only two sets, so a further change would drop the oldest one. Later elections would then ignore a set
+// that may still hold the only copies of acknowledged writes (mutant UnfinishedIgnored).
 func (c *Election) nextGroup(q *Span) {
 	if c.forced {
 		q.group = []kv.Member{c.Node.owner.replica.Self()}
@@ -156,9 +174,10 @@ func (c *Election) nextGroup(q *Span) {
 	}
 }
 
-// leastChange returns the newest group of the span, with this process in it. If it is no member, it replaces the one
-// that had its identifier or its address, as before it lost its records. Else, if the group is complete, it replaces
-// a member that the ring does not want there.
+// leastChange returns the span's newest replica set with this server as its first member. If this server is not a
+// replica yet, it replaces a member with the same server ID or address, which is usually its own identity from before a
+// loss of data. If there is no such member and the set is full, it replaces a member that the ring does not want, or
+// else the last member.
 func (c *Election) leastChange(q *Span) []kv.Member {
 	o := c.Node.owner
 	own := o.replica.Self()
@@ -182,8 +201,10 @@ func (c *Election) leastChange(q *Span) []kv.Member {
 	return append([]kv.Member{own}, group...)
 }
 
-// conclude tells all members that the change of a group is over. Members that leave the group need not be asked any
-// more, and may drop their records; so all others must have the records before.
+// conclude tells the old and the new replicas that a change of the replica set is complete. Later elections no longer
+// need the old set, and the servers that have left it may drop their records. The caller must therefore have
+// synchronized the new replicas first. Errors are ignored, because a replica that misses the message only makes
+// elections consult both sets for longer.
 func (o *Owner) conclude(ctx context.Context, d kv.Promise) {
 	if len(d.Before) == 0 {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Recover is Process.Recover: it opens closed arcs without the members that do not answer.
+// Recover implements Process.Recover. It runs forced elections for the unavailable key ranges in within. A forced
+// election proceeds without a quorum, so it loses the writes that only the missing replicas have stored.
 func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 	if !o.Ready() {
 		return fmt.Errorf("recover: %w", kv.ErrNotReady)
@@ -35,7 +36,7 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 	return nil
 }
 
-// forceElection has the node elected as the owner of arcs by the members that are left, and gives up the others.
+// forceElection has the remaining replicas elect the node as the owner of arcs, and drops the other replicas.
 func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	if !n.electing.CompareAndSwap(false, true) {
 		return errBusy

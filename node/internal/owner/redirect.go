@@ -8,23 +8,33 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ErrElecting is the answer to a request while the owner of its key is being elected.
+// This file decides how a server responds to a request for a key that it does not own. The ring and the elections can
+// briefly disagree about the owner. A request is then redirected to the last elected owner for as long as that owner is
+// serving, and otherwise waits for the election.
+
+// ErrElecting is the error for a request whose key is waiting for an election. The caller should retry.
 var ErrElecting = &kv.SupersededError{}
 
-// WhyUnowned returns why no node of this process can serve the keys at a place: the ring gives the place to another
-// process, another process owns it still, a node here is about to be elected, or cannot be.
+// WhyUnowned returns why this server cannot serve the key at a ring position:
+//
+//   - a kv.NotOwnerError, if the ring assigns the key to another server or another server still owns it
+//   - ErrElecting, if a virtual node of this server is about to be elected
+//   - the error of the last election, usually a kv.ClosedError, if elections have been failing for some time
+//   - kv.ErrNotReady, if no virtual node of this server is in the ring
 func (o *Owner) WhyUnowned(id ring.ID) error {
 	n := o.nearestNode(id)
 	if n == nil {
 		return kv.ErrNotReady
 	}
 	s := n.Snap.Load()
-	if !s.Serving { // the node is joining: its neighbors know it already, and its successor serves until it does
+	// The node is joining. Its neighbors already know it, but its successor serves the keys until the join is complete.
+	if !s.Serving {
 		return &kv.NotOwnerError{Hint: cmp.Or(o.ownerByPromise(id), kv.FirstSuccessor(s.View))}
 	}
 	if !s.Arc.Contains(id) || n.Yields() {
 		hint := cmp.Or(o.ownerByPromise(id), o.ring.Hint(id))
-		if hint.IsZero() && !s.Arc.Contains(id) { // the caller's successor list skips nodes, and the predecessor is one
+		// The caller's successor list has skipped some nodes, and the predecessor is one of them.
+		if hint.IsZero() && !s.Arc.Contains(id) {
 			hint = s.View.Pred
 		}
 		return &kv.NotOwnerError{Hint: hint}
@@ -41,8 +51,9 @@ func (o *Owner) WhyUnowned(id ring.ID) error {
 	return n.closedAt(id)
 }
 
-// nearestNode returns the first node of this process, clockwise from a place, that other processes may take for the
-// owner of the place; nil if there is none. It has joined, or is joining and has its successor at another process.
+// nearestNode returns the first virtual node of this server, clockwise from a ring position, that other servers may
+// take for the owner. Such a node has joined the ring, or is joining and has its successor on another server.
+// nearestNode returns nil if there is none.
 func (o *Owner) nearestNode(id ring.ID) *Node {
 	i, _ := slices.BinarySearchFunc(o.Nodes, id, func(n *Node, id ring.ID) int { return n.Self.ID.Compare(id) })
 	for k := range o.Nodes {
@@ -59,9 +70,9 @@ func (o *Owner) nearestNode(id ring.ID) *Node {
 	return nil
 }
 
-// ownerByPromise returns the owner of a place by the promise that this process has as a member; zero if it is no member,
-// owns the place itself, or suspects the owner. The node to which the ring gives the place may not be elected yet,
-// and have sent the caller here.
+// ownerByPromise returns the owner of a ring position according to the local replica's promise. That is a better hint
+// than the ring's, because the node that the ring names may not be elected yet, and may have redirected the caller
+// here. The result is zero if this server is not a replica, is the owner itself, or suspects that the owner is down.
 func (o *Owner) ownerByPromise(id ring.ID) ring.Ref {
 	if o.replica.Store == nil {
 		return ring.Ref{}
@@ -74,8 +85,8 @@ func (o *Owner) ownerByPromise(id ring.ID) ring.Ref {
 	return ring.Ref{ID: d.Settled.Owner, Addr: d.Group[0].Addr}
 }
 
-// incumbents returns the promises by which other processes own the spans of the election, but for owners that have
-// failed to answer.
+// incumbents returns the newest promise of each span that another server owns. It omits owners whose last RPC has
+// failed.
 func (c *Election) incumbents() (owners []kv.Promise) {
 	for _, q := range c.Spans {
 		d := q.newest
@@ -88,7 +99,7 @@ func (c *Election) incumbents() (owners []kv.Promise) {
 	return owners
 }
 
-// redirectTo has requests for the arc sent on to its present owners until the node is elected.
+// redirectTo redirects requests for the node's keys to their current owners until the node is elected.
 func (n *Node) redirectTo(owners []kv.Promise) {
 	if len(owners) == 0 && n.attempt.Load() == nil {
 		return
@@ -99,7 +110,8 @@ func (n *Node) redirectTo(owners []kv.Promise) {
 	n.owner.Ranges.wakeWaiters()
 }
 
-// stopRedirecting has requests for the arc wait at this node, because the present owner has just given it up.
+// stopRedirecting makes requests for the node's keys wait at this server, because the previous owner has just promised
+// the new ballot and no longer serves them.
 func (n *Node) stopRedirecting() {
 	now := n.currentAttempt()
 	now.owners = nil

@@ -14,15 +14,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Repair is how the owner of an arc keeps its copies complete: soon after the arc or the group that the ring wants
-// has changed, and now and then. The owner makes the records of the members equal to its own, gives them to the
-// processes that the ring wants as members, and then has itself elected anew, with the group that the ring wants. A
-// process repairs Config.RepairArcs of its arcs at a time, and rests after each batch of records (Env.Rest).
+// Repair keeps the replicas of a virtual node's key range in sync, and moves the range to the replica set that the ring
+// prescribes. It runs soon after the ring or the owner changes, and every Config.RepairInterval. Without it, a replica
+// that has missed writes, or has failed for good, would leave keys with too few copies (mutant RepairNever).
+//
+// A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records so that
+// clients have priority (Env.Rest).
 
-// repairAfter makes the next repair of the node's arc happen after d at the latest.
+// repairAfter schedules a repair to run after d, unless one is already scheduled to run earlier.
 func (n *Node) repairAfter(d time.Duration) { n.owner.After(&n.nextRepair, d, n.repair) }
 
-// repair waits for its turn and repairs the arc.
+// repair starts a repair of the node's key range, or queues it if too many repairs are running.
 func (n *Node) repair(ctx context.Context) {
 	if !n.Repairing.CompareAndSwap(false, true) {
 		n.repairAfter(n.owner.Config.SettleDelay)
@@ -34,13 +36,13 @@ func (n *Node) repair(ctx context.Context) {
 	}
 }
 
-// repairNow repairs the arc, and then lets the next node that waits begin.
+// repairNow repairs the node's key range, schedules its next repair, and then starts the next queued repair.
 func (n *Node) repairNow(ctx context.Context) {
 	renewed := false
 	defer func() {
 		n.Repairing.Store(false)
 		if renewed {
-			n.repairAfter(0) // to see whether all members have the records
+			n.repairAfter(0) // Check that all replicas are in sync under the new ballot.
 		}
 		if next := n.owner.repairs.end(); next != nil {
 			n.owner.Runtime.Go(func() { next.repairNow(ctx) })
@@ -70,10 +72,12 @@ func (n *Node) repairNow(ctx context.Context) {
 	next := n.owner.Config.RepairInterval
 	if n.owner.Ranges.within(n, s.Arc) {
 		n.syncStatus.settled.Store(doubts)
-	} else if n.Doubts() { // maybe about what the node owns until another one is elected
+	} else if n.Doubts() {
+		// The node still owns keys that the ring has assigned elsewhere, and this repair has skipped them. The doubtful
+		// write may be among those keys, so the doubt remains until their new owner is elected.
 		next = min(next, 10*n.owner.Config.SettleDelay)
 	}
-	if left > 0 { // a member that comes back soon gets what it has missed
+	if left > 0 { // A replica is down. Check often, so that it catches up soon after it returns.
 		next = min(next, left, 10*n.owner.Config.SettleDelay)
 	}
 	n.repairAfter(next)
@@ -90,8 +94,10 @@ func (n *Node) repairNow(ctx context.Context) {
 	}
 }
 
-// Doubt notes that a write of the node's has ended, and most members may lack its record. The next repair settles that,
-// and comes soon if nobody knows the outcome of the write.
+// Doubt records that a write has ended although a majority of the replicas may lack its record. The owner's store may
+// then show a value that the next election would not find, so reads must not rely on that store alone until a repair
+// has synchronized the replicas (mutant UnknownForgotten). If the write's outcome is unknown, Doubt schedules that
+// repair soon.
 func (n *Node) Doubt(unknown bool) {
 	if mutant.UnknownForgotten.On() {
 		return
@@ -102,11 +108,12 @@ func (n *Node) Doubt(unknown bool) {
 	}
 }
 
-// Doubts reports whether there may be such a record.
+// Doubts reports whether Doubt has been called since the start of the last repair that completed.
 func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus.settled.Load() }
 
-// maintainGroup makes the records of all members of the arc's ranges equal to those of this process, and brings the
-// groups closer to what the ring wants. left is for how long an absent member still keeps its place in a group.
+// maintainGroup performs one repair of the node's ranges. It synchronizes every replica with this server, completes any
+// unfinished change of a replica set, and then starts the next change if the ring wants a different set. If a replica
+// is down, left is how much longer it may stay in its set. The argument then is the state in which the repair began.
 func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then state, report func(kv.Repaired)) (left time.Duration, err error) {
 	o := n.owner
 	if mutant.RepairNever.On() {
@@ -114,13 +121,17 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	}
 	owned := o.Ranges.of(n, s.Arc)
 	g := &reconcile.Progress{Began: o.Steady()}
-	if n.progress.CompareAndSwap(nil, g) { // else Process.Repair runs at the same time, and has set it
+	if n.progress.CompareAndSwap(nil, g) { // This fails if Process.Repair is running at the same time.
 		defer n.progress.Store(nil)
 	}
 	grace := o.grace()
-	var awaited time.Duration // for how long absent members may still come back, and lack records that only the group before has
+	// awaited is how much longer a replica that is down may return. Until then, a change of the set stays unfinished,
+	// because that replica may lack records that the old set has.
+	var awaited time.Duration
 	var errs []error
-	var full error // of a member that leaves, and has no room for what it lacks: the next group is without it
+	// full is the error of a replica that is leaving and has no space for the records that it lacks. That error must
+	// not block the change that removes the replica.
+	var full error
 	for _, e := range owned {
 		for _, m := range e.Group[1:] {
 			err := n.syncReplica(ctx, e, m, g, report)
@@ -131,7 +142,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 					continue
 				}
 			}
-			if errors.Is(err, errOutdated) { // m does not count toward the quorum, and the repair must be retried
+			if errors.Is(err, errOutdated) { // The replica does not count toward a quorum. Retry the repair.
 				n.noteAbsent(m, true, o.Steady())
 				errs = append(errs, err)
 				continue
@@ -152,15 +163,17 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 			}
 		}
 	}
-	// A part of the arc that is closed may be so for long, and the others get their groups without it.
 	quorumLost := n.markNoQuorum(owned)
 	if quorumLost {
 		return 0, ErrElecting
 	}
+	// Wait for a pending election, unless it lacks a quorum. Such an outage may last long, and must not keep the node's
+	// other ranges from getting their replica sets.
 	if len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
 		return 0, ErrElecting
 	}
-	unfinished := false // whether a change of the group is not over: it has to be before the next one
+	// A change of the replica set must be complete before the next one begins.
+	unfinished := false
 	for _, e := range owned {
 		for _, d := range o.replica.Promises.Within(e.Arc) {
 			unfinished = unfinished || !d.Over()
@@ -190,16 +203,16 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	if unfinished && awaited > 0 {
 		return awaited, nil
 	}
-	if n.state(n.Snap.Load()) != then { // the arc, the group that the ring wants, or the owner has changed meanwhile
+	if n.state(n.Snap.Load()) != then { // The ring or the ballot has changed, so the targets are obsolete.
 		return 0, ErrElecting
 	}
 	err = n.regroup(ctx, s, owned, targets, func(e *Range, m kv.Member) error { return n.copyRangeTo(ctx, e, m, g, report) })
 	return left, cmp.Or(err, full)
 }
 
-// markNoQuorum gives up ranges that nobody can read or write by quorum, because most members are absent. They still serve
-// operations of level one; for others they are closed until enough members are back for an election. It reports
-// whether there are any.
+// markNoQuorum marks the ranges in which no majority of the replicas is up, and reports whether there are any. A marked
+// range still serves operations at consistency level one. For all other operations, it is unavailable until enough
+// replicas return for an election.
 func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	now := n.owner.Steady()
 	for _, e := range owned {
@@ -213,7 +226,7 @@ func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	return some
 }
 
-// Repair is Process.Repair: it repairs the own ranges within an arc at once.
+// Repair implements Process.Repair. It immediately synchronizes the replicas of this server's ranges in within.
 func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repaired)) error {
 	if !o.Ready() {
 		return fmt.Errorf("repair: %w", kv.ErrNotReady)
@@ -231,8 +244,8 @@ func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repa
 	return errors.Join(errs...)
 }
 
-// repairWithin makes the records of all members equal in those parts of the node's ranges that lie within an arc, and
-// returns how many parts there are.
+// repairWithin synchronizes the replicas in those parts of the node's ranges that lie in within. It returns the number
+// of such parts.
 func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv.Repaired)) (parts int, err error) {
 	s := n.Snap.Load()
 	if !s.Serving {
@@ -258,7 +271,8 @@ func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv
 			for _, m := range e.Group[1:] {
 				errs = append(errs, n.syncReplica(ctx, &one, m, g, count))
 			}
-			for i := 1; i < len(e.Group) && received > 0; i++ { // the first members may lack what the last one had
+			// If the owner has received records from one replica, the replicas that it compared earlier may lack them.
+			for i := 1; i < len(e.Group) && received > 0; i++ {
 				errs = append(errs, n.syncReplica(ctx, &one, e.Group[i], g, report))
 			}
 		}

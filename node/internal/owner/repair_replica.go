@@ -10,8 +10,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// syncReplica makes the records of this process and of member m equal in a range, and gives m the promise if it has
-// missed it.
+// syncReplica brings one replica of a range in sync with this server. If the replica already has the records of the
+// range's ballot, each side gets the other's newer records. Otherwise the replica's records are replaced, because
+// records of different ballots must not be merged (see Election.merge). The replica also gets the election's result if
+// it has missed that.
 func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
 	o := n.owner
 	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
@@ -56,19 +58,23 @@ func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconc
 	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)
 }
 
-// copyRangeTo gives process m the records of a range, because it is to be a member, or has missed that it is one.
+// copyRangeTo has server m promise the range's ballot, and then replaces its records in the range with the local ones.
+// The server is either about to become a replica, or has missed the election that made it one.
 func (n *Node) copyRangeTo(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
 	if _, err := n.owner.replica.CallGrant(ctx, m, e.Ballot, []ring.Arc{e.Arc}); err != nil {
 		var by *kv.SupersededError
 		if errors.As(err, &by) && n.owner.Ranges.At(e.Arc.Through) != nil {
 			n.owner.replica.Promises.Observe(by.Epoch)
-			_ = n.renew(ctx, e.Arc, nil) // m has promised a newer ballot to a proposer that did not get far, or to itself
+			// The server has promised a newer ballot, to a candidate that failed or to itself (see sweepPart). It will
+			// accept this owner again only under an even newer ballot.
+			_ = n.renew(ctx, e.Arc, nil)
 		}
 		return err
 	}
 	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Direction: reconcile.GiveAll, Progress: g}, report)
 }
 
+// compare runs a comparison for a range, and passes the result to Events.Reconciled and to report, if not nil.
 func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
 	err := r.Perform(ctx, e.Arc)
 	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
@@ -80,13 +86,14 @@ func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, re
 	return err
 }
 
-// lostData reports whether the process of member m has lost its memory, so that it is another member for good.
+// lostData reports whether the server of replica m has lost its data and restarted with a new identity. The replica m
+// can then never return.
 func (o *Owner) lostData(ctx context.Context, m kv.Member) bool {
 	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
 	return err == nil && g.Member.Process == m.Process && g.Member.Birth != m.Birth
 }
 
-// isLeaving reports whether member m waits until other processes keep its records.
+// isLeaving reports whether replica m is leaving the ring, and is waiting for other servers to take over its data.
 func (o *Owner) isLeaving(ctx context.Context, m kv.Member) bool {
 	g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
 	return err == nil && g.Leaving

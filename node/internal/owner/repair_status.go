@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// RepairStatus is Process.RepairStatus: how far repair has got.
+// RepairStatus implements Process.RepairStatus. It sums up the progress of the repairs of all virtual nodes.
 func (o *Owner) RepairStatus() kv.RepairStatus {
 	s := kv.RepairStatus{Waiting: o.repairs.inLine()}
 	for _, n := range o.Nodes {
@@ -26,7 +26,7 @@ func (o *Owner) RepairStatus() kv.RepairStatus {
 		s.Moved += moved
 		s.Bytes += g.Bytes.Load()
 		s.Left += left
-		if moved > 0 { // arcs are repaired side by side, so the slowest counts
+		if moved > 0 { // Repairs run in parallel, so the slowest one determines the remaining time.
 			s.LeftTime = max(s.LeftTime, time.Duration(float64(o.Steady().Sub(g.Began))/float64(moved)*float64(left)))
 		}
 	}

@@ -11,37 +11,41 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Range is an arc that a node of this process owns: most members of its group have promised that. It is immutable.
+// Range is a key range that a virtual node of this server has won in an election. A Range is immutable. It does not
+// prove that the node is still the owner, because the replicas may have promised a newer ballot since. Every quorum
+// read and write therefore sends Ballot to the replicas.
 type Range struct {
 	Node        *Node
 	Arc         ring.Arc
 	Ballot      kv.Ballot
-	Group       []kv.Member // the members that keep the records, this process first
-	Refs        []ring.Ref
-	Writes      *env.Latch // plain writes under way
-	Since       uint64     // Version.Time when this process became the owner; 0: it has been since the ring began
-	purgeLimit  uint64     // Version.Time below which tombstones may be purged under this ballot; see mayPurge
-	lacksQuorum bool       // most members are absent: the node serves only operations of level one
+	Group       []kv.Member // the replica set, with this server first
+	Refs        []ring.Ref  // the addresses of Group, in the same order
+	Writes      *env.Latch  // counts the writes in flight, so that an election can wait for them
+	Since       uint64      // the Version.Time at which this server became the owner; 0 for the start of the ring
+	purgeLimit  uint64      // Version.Time below which tombstones may be purged under this ballot; see mayPurge
+	lacksQuorum bool        // no majority is up, so the range serves only consistency level one
 }
 
-// alike reports whether two ranges become one if they lie side by side.
+// alike reports whether two ranges can be merged if they are adjacent.
 func (e *Range) alike(other *Range) bool {
 	return e.Node == other.Node && e.Ballot == other.Ballot && e.lacksQuorum == other.lacksQuorum && slices.Equal(e.Group, other.Group)
 }
 
-// Gave reports whether this process itself has given a version as the owner of the range: then no write of another
-// owner has come between that version and any later one.
+// Gave reports whether this server assigned version v during its current ownership of the range. If so, no other owner
+// has written the key since v.
 func (e *Range) Gave(v kv.Version) bool {
 	return v.Time > e.Since && v.Origin == e.Node.owner.replica.Clock.Origin
 }
 
-// Ranges are the ranges that the nodes of a process own, by where their arcs end. They do not overlap.
+// Ranges is the set of ranges that a server's virtual nodes own. The ranges do not overlap, and are sorted by their end
+// positions. Readers take no lock, because every change replaces the whole list.
 type Ranges struct {
 	list    atomic.Pointer[[]*Range]
 	mu      sync.Mutex
-	waiting []func() // to be called at the next change
+	waiting []func() // callbacks for the next change
 }
 
+// All returns the ranges. The caller must not modify the slice.
 func (s *Ranges) All() []*Range {
 	if list := s.list.Load(); list != nil {
 		return *list
@@ -49,7 +53,7 @@ func (s *Ranges) All() []*Range {
 	return nil
 }
 
-// At returns the range that a place is in, nil if it is in none.
+// At returns the range that contains a ring position, or nil if there is none.
 func (s *Ranges) At(id ring.ID) *Range {
 	list := s.All()
 	if len(list) == 0 {
@@ -62,8 +66,9 @@ func (s *Ranges) At(id ring.ID) *Range {
 	return nil
 }
 
-// take adds ranges that a node owns from now on, in place of what was owned there before. It leaves out arcs in which
-// this process has promised a newer ballot meanwhile.
+// take adds ranges, which replace any existing ranges for the same keys. It omits the keys for which this server has
+// promised a newer ballot since the election. That check runs under the lock, so a concurrent promise is either seen
+// here or handled afterward by dropSuperseded.
 func (s *Ranges) take(by *replica.Promises, added ...*Range) {
 	defer s.wakeWaiters()
 	s.mu.Lock()
@@ -77,7 +82,7 @@ func (s *Ranges) take(by *replica.Promises, added ...*Range) {
 	s.set(list)
 }
 
-// withoutSuperseded returns the parts of a range in which no newer ballot was promised.
+// withoutSuperseded returns the parts of the range for which no newer ballot has been promised.
 func (e *Range) withoutSuperseded(promised []kv.Promise) []*Range {
 	left := []*Range{e}
 	for _, d := range promised {
@@ -88,8 +93,7 @@ func (e *Range) withoutSuperseded(promised []kv.Promise) []*Range {
 	return left
 }
 
-// drop removes an arc, which this process does not own any more, from all ranges with the ballot upTo or an older
-// one.
+// drop removes the keys in arc from all ranges whose ballot is upTo or older.
 func (s *Ranges) drop(arc ring.Arc, upTo kv.Ballot) {
 	defer s.wakeWaiters()
 	s.mu.Lock()
@@ -105,8 +109,8 @@ func (s *Ranges) drop(arc ring.Arc, upTo kv.Ballot) {
 	s.set(append(kept, without(concerned, arc)...))
 }
 
-// dropSuperseded removes the arcs in which this process has promised newer ballots, to other proposers or to itself. It
-// returns the nodes that have lost something.
+// dropSuperseded removes the keys for which this server has promised a newer ballot, whether to another candidate or to
+// itself. It returns the virtual node of each range that has lost keys.
 func (s *Ranges) dropSuperseded(table []kv.Promise) (lost []*Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,14 +128,14 @@ func (s *Ranges) dropSuperseded(table []kv.Promise) (lost []*Node) {
 	return lost
 }
 
-// Await calls wake at the next change of the ranges, or of an election for one.
+// Await calls wake once, when the ranges or the state of an election next change.
 func (s *Ranges) Await(wake func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = append(s.waiting, wake)
 }
 
-// wakeWaiters wakes the tasks that wait for a change.
+// wakeWaiters calls the functions that were passed to Await.
 func (s *Ranges) wakeWaiters() {
 	s.mu.Lock()
 	waiting := s.waiting
@@ -140,7 +144,7 @@ func (s *Ranges) wakeWaiters() {
 	replica.WakeAll(waiting)
 }
 
-// set replaces the list, and joins ranges that are alike; the caller holds mu.
+// set replaces the list of ranges, and merges adjacent ranges that are alike. The caller must hold mu.
 func (s *Ranges) set(list []*Range) {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b *Range) int { return a.Arc.Through.Compare(b.Arc.Through) })
@@ -155,12 +159,12 @@ func (s *Ranges) set(list []*Range) {
 		kept = append(kept, e)
 	}
 	if last := len(kept) - 1; last > 0 && kept[last].Arc.Through == kept[0].Arc.After && kept[last].alike(kept[0]) {
-		kept = append([]*Range{kept[0].mergedWith(kept[last])}, kept[1:last]...) // round the end of the circle
+		kept = append([]*Range{kept[0].mergedWith(kept[last])}, kept[1:last]...) // The range wraps around zero.
 	}
 	s.list.Store(&kept)
 }
 
-// mergedWith returns a range and the one before it as one. Its Since is that of the part that was owned last.
+// mergedWith returns the union of the range and the range just before it. The union has the later Since of the two.
 func (e *Range) mergedWith(before *Range) *Range {
 	one := *e
 	one.Arc.After = before.Arc.After
@@ -168,7 +172,7 @@ func (e *Range) mergedWith(before *Range) *Range {
 	return &one
 }
 
-// without returns the parts of ranges that do not lie in an arc.
+// without returns the parts of the ranges that lie outside arc.
 func without(list []*Range, arc ring.Arc) (left []*Range) {
 	for _, e := range list {
 		if len(e.Arc.Overlap(arc)) == 0 {
@@ -184,7 +188,7 @@ func without(list []*Range, arc ring.Arc) (left []*Range) {
 	return left
 }
 
-// remainder returns the parts of an arc that do not lie in another one.
+// remainder returns the parts of the first key range that lie outside the second.
 func remainder(of, arc ring.Arc) []ring.Arc {
 	if arc.IsFull() {
 		return nil
@@ -192,7 +196,7 @@ func remainder(of, arc ring.Arc) []ring.Arc {
 	return of.Overlap(ring.Arc{After: arc.Through, Through: arc.After})
 }
 
-// outside returns the parts of some arcs that do not lie in another one.
+// outside returns what is left of parts when arc is removed from them.
 func outside(parts []ring.Arc, arc ring.Arc) (left []ring.Arc) {
 	for _, part := range parts {
 		left = append(left, remainder(part, arc)...)
@@ -200,7 +204,7 @@ func outside(parts []ring.Arc, arc ring.Arc) (left []ring.Arc) {
 	return left
 }
 
-// Unowned returns the parts of an arc that a node does not own, or owns with most members absent.
+// Unowned returns the parts of arc that a virtual node does not own, or owns without a quorum.
 func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 	parts := []ring.Arc{arc}
 	for _, e := range s.All() {
@@ -211,12 +215,12 @@ func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 	return parts
 }
 
-// within reports whether all that a node owns lies in an arc.
+// within reports whether all ranges of a virtual node lie inside arc.
 func (s *Ranges) within(n *Node, arc ring.Arc) bool {
 	return !slices.ContainsFunc(s.All(), func(e *Range) bool { return e.Node == n && len(remainder(e.Arc, arc)) > 0 })
 }
 
-// of returns the ranges that a node owns in an arc, cut to it, but for those with most members absent.
+// of returns the ranges of a virtual node, clipped to arc. It omits ranges without a quorum.
 func (s *Ranges) of(n *Node, arc ring.Arc) (owned []*Range) {
 	for _, e := range s.All() {
 		for _, part := range e.Arc.Overlap(arc) {

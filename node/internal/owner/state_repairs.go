@@ -5,15 +5,14 @@ import (
 	"sync"
 )
 
-// repairs are the nodes of a process that repair their arcs, and those that wait for their turn, in order.
+// repairs limits how many virtual nodes of a server repair at the same time. The others wait in a FIFO queue.
 type repairs struct {
 	mu      sync.Mutex
 	running int
 	waiting []*Node
 }
 
-// begin reports whether a node may repair its arc at once, because the nodes that do are fewer than the limit, most;
-// else it is put in line.
+// begin reports whether a node may start its repair now. If the limit has been reached, it queues the node.
 func (r *repairs) begin(n *Node, most int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -25,7 +24,7 @@ func (r *repairs) begin(n *Node, most int) bool {
 	return true
 }
 
-// end notes that a node has repaired its arc. It returns the node whose turn it is; nil if none waits.
+// end records that a repair has ended. It returns the queued node that takes over its slot, or nil if there is none.
 func (r *repairs) end() (next *Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,7 +37,7 @@ func (r *repairs) end() (next *Node) {
 	return next
 }
 
-// inLine returns how many nodes wait.
+// inLine returns the length of the queue.
 func (r *repairs) inLine() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

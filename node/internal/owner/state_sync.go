@@ -10,31 +10,31 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// syncStatus is what a node knows of the copies of its arc: whether all members have the records, and which members are
-// absent.
+// syncStatus is what a virtual node knows about its replicas: whether they are in sync, and which ones are down.
 type syncStatus struct {
-	elections atomic.Uint64 // how many gave a part of the arc another owner, or a newer ballot
-	doubts    atomic.Uint32 // writes so far that have ended without most members: see Doubt
-	settled   atomic.Uint32 // of these, those that had ended when a repair began that has found all copies equal
+	elections atomic.Uint64 // counts the elections that have given the node a new ballot
+	doubts    atomic.Uint32 // counts the calls of Doubt
+	settled   atomic.Uint32 // the value of doubts at the start of the last repair that completed
 	mu        sync.Mutex
-	equal     state    // of the last comparison that found all copies equal
-	held      bool     // but for those of absent members, which may come back
-	away      []absent // members of the group
+	equal     state    // the state in which a repair last found the replicas in sync
+	held      bool     // that repair skipped replicas that were down and may return
+	away      []absent // the replicas that are down
 }
 
-// state identifies what copies were compared for: the result counts until the arc, the group or the owner changes.
+// state identifies the conditions under which a repair ran. The repair's result is valid until the node's key range,
+// its desired replica set or its ballot changes.
 type state struct{ epoch, elections uint64 }
 
-// absent is a member that does not answer.
+// absent is a replica that has not responded since a given time.
 type absent struct {
 	kv.Member
 	since time.Time
 }
 
-// state returns the present state, given the node's snapshot.
+// state returns the current state, given the node's current snapshot.
 func (n *Node) state(s *overlay.Snapshot) state { return state{s.Epoch, n.syncStatus.elections.Load()} }
 
-// lockSyncStatus locks copies.mu, as overlay.Node.lock does with its own: a simulator may run another task first.
+// lockSyncStatus locks syncStatus.mu. It first gives the simulator a chance to run another task.
 func (n *Node) lockSyncStatus() {
 	if n.owner.Yield != nil {
 		n.owner.Yield()
@@ -42,8 +42,8 @@ func (n *Node) lockSyncStatus() {
 	n.syncStatus.mu.Lock()
 }
 
-// Settled reports whether the node owns its arc, and all members have its records; held, whether that is so but for
-// absent members, which may come back.
+// Settled reports whether a repair has found the replicas in sync since the ring or the node's ballot last changed. If
+// so, held reports whether that repair skipped replicas that are down but still within their grace period.
 func (n *Node) Settled() (settled, held bool) {
 	n.syncStatus.mu.Lock()
 	defer n.syncStatus.mu.Unlock()
@@ -51,8 +51,8 @@ func (n *Node) Settled() (settled, held bool) {
 	return settled, settled && n.syncStatus.held
 }
 
-// setSettled notes that all members of the group that the ring wants had the records in a state, or, if held, all but
-// absent ones. It reports false if the state has changed since.
+// setSettled records that a repair has found the replicas in sync; see Settled. It does nothing and returns false if
+// the state has changed since the repair began.
 func (n *Node) setSettled(then state, held bool) bool {
 	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
@@ -64,16 +64,15 @@ func (n *Node) setSettled(then state, held bool) bool {
 	return true
 }
 
-// unsettle notes that the arc, or a part of it, has another owner, or a newer ballot of the same one: what its
-// members have is not known yet.
+// unsettle invalidates the result of the last repair, because the node has run an election.
 func (n *Node) unsettle() {
 	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
 	n.syncStatus.elections.Add(1)
 }
 
-// noteAbsent notes that a member answers, or, if gone, since when it does not; the zero time says that it never comes
-// back.
+// noteAbsent records whether a replica is down (gone), and since when. If the replica is already known to be down, the
+// earlier time stays. The zero time means that the replica will never return, so its grace period is over.
 func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
@@ -89,7 +88,7 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	}
 }
 
-// absent returns for how long a member has not answered; 0 if it answers.
+// absent returns how long a replica has been down, or 0 if it is not known to be down.
 func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()
@@ -101,7 +100,7 @@ func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 	return 0
 }
 
-// heldFor returns for how long absent members still keep their places, at most.
+// heldFor returns the time until the grace periods of all replicas that are down have ended.
 func (n *Node) heldFor(now time.Time, grace time.Duration) (left time.Duration) {
 	n.lockSyncStatus()
 	defer n.syncStatus.mu.Unlock()

@@ -14,21 +14,24 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Sweep drops records that are stored here and kept by other processes. Arc by arc, it looks up the node to which the
-// ring gives the arc, and compares the promises of that node's process with the own ones. The records go where no
-// change of the group is under way, this process is no member, and the ring does not want it as one. A process that
-// knows an older group than this one gets the newer promise: it needs that for its election if all others that knew
-// the group have gone.
+// The sweep drops the records of key ranges for which this server is no longer a replica. For each range, it looks up
+// the owner in the ring, and compares that server's promises with the local ones. It drops the records only if the
+// newest change of the replica set is complete, this server is not in the set, and the ring does not want it there.
+//
+// If the owner's server knows only an older replica set, the sweep sends it the newer one. A candidate needs that to
+// find the replicas when none of its successors knows them.
 
-// Sweep makes tombstones of expired records, runs one pass, and returns when to run the next. While nothing is stored,
-// three of four passes are left out. Records that cannot be dropped yet wait for the next one.
+// Sweep turns expired records into tombstones, restores records that were lost to corruption, and drops records that
+// belong on other servers. It returns the delay until the next call, which retries whatever has failed. While the store
+// is empty, three of four calls only expire records.
 func (o *Owner) Sweep(ctx context.Context) time.Duration {
 	o.replica.Expire(ctx)
 	if o.idle > 0 {
 		o.idle--
 		return o.Config.SweepInterval
 	}
-	if o.Phase.Load() >= env.Joined { // also when it leaves: it may be the only process that can tell the next owner who the members are
+	// A server that is leaving sweeps too, because it may be the only one that can tell the next owner the replica set.
+	if o.Phase.Load() >= env.Joined {
 		o.refill(ctx)
 		for _, d := range o.replica.Promises.Within(ring.FullArc()) {
 			_ = o.sweepPromise(ctx, d)
@@ -41,12 +44,13 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 	return o.Config.SweepInterval
 }
 
-// sweepPromise sweeps the arc of a promise, in one part for each node that lookups find as its owner. If this process
-// is a member, it also sweeps parts in which nothing is stored: their owner needs to know the group.
+// sweepPromise sweeps the key range of a promise, in one part for each virtual node that the ring assigns a part to. It
+// skips parts without records, unless this server is a replica: the owner of an empty part needs to know the replica
+// set too.
 func (o *Owner) sweepPromise(ctx context.Context, d kv.Promise) error {
 	var errs []error
 	rest := d.Arc
-	// Bound: the nodes of the ring; each turn moves on past at least one.
+	// Bound: the virtual nodes of the ring. Each iteration advances past at least one of them.
 	for ctx.Err() == nil {
 		if !kv.Has(d.Group, o.replica.Self()) {
 			first, err := o.replica.Store.List(rest, kv.Cursor{}, 1)
@@ -60,7 +64,7 @@ func (o *Owner) sweepPromise(ctx context.Context, d kv.Promise) error {
 			return errors.Join(append(errs, err)...)
 		}
 		arc := rest
-		last := !ring.Between(rest.After, owner.Self.ID, rest.Through) // the owner's arc goes to the end, or past it
+		last := !ring.Between(rest.After, owner.Self.ID, rest.Through) // This owner has all the remaining keys.
 		if !last {
 			arc.Through = owner.Self.ID
 		}
@@ -73,9 +77,11 @@ func (o *Owner) sweepPromise(ctx context.Context, d kv.Promise) error {
 	return ctx.Err()
 }
 
-// sweepArc drops the records of an arc if this process is neither a member nor wanted as one. If it is wanted, but
-// owns what the ring gives to another node, it only shows that node its promise: the node may have been cut off, and
-// not know it.
+// sweepArc sweeps a key range that the ring assigns to one virtual node, whose view of the ring is owner.
+//
+// If the ring wants this server as a replica, there is nothing to drop, and sweepArc normally sends no RPC. The
+// exception is that this server still owns the position of that other node. The node may have been isolated, and may
+// need this server's promise to find the replicas.
 func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) error {
 	wanted := slices.ContainsFunc(owner.Group(o.Config.Replicas), kv.At(o.Address))
 	if wanted && (owner.Self.Addr == o.Address || o.Ranges.At(owner.Self.ID) == nil) {
@@ -94,8 +100,13 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 	return errors.Join(errs...)
 }
 
-// sweepPart compares own, the promise of this process for a part of an arc, with theirs, that of the process to which
-// the ring gives the part. It drops the records or, if own is newer, tells that process.
+// sweepPart compares this server's promise for a key range (own) with the promise of the server that the ring assigns
+// the range to (theirs). If own is newer, sweepPart sends it to that server. Otherwise it drops the local records if
+// they are no longer needed.
+//
+// The promise outlives the records. If the server forgot its ballot, a deposed owner could use it as a replica again
+// (mutant PromiseForgotten). If it forgot the replica set, it could not lead a candidate that knows only an old set to
+// the current one (mutant GroupForgotten).
 func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.Member, wanted bool) error {
 	self := o.replica.Self()
 	if own.Settled.Newer(theirs.Settled) {
@@ -104,15 +115,16 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 			Synced: own.Synced, SyncedMembers: own.SyncedMembers,
 		}})
 	}
-	// A process that has stepped aside keeps the records, which the ring wants here again when it is back; but not when it
-	// has stepped aside for want of room, or it would never have any.
+	// A server that has stepped aside keeps its records, because the ring will want it as a replica when it returns. If
+	// its store is full, however, it has to drop them, or it would never have space again.
 	aside := o.ring.Nodes[0].Aside.Load() && o.replica.Store.Writable() == nil
 	mayBeNeeded := wanted || !theirs.Over() || kv.Has(theirs.Group, self)
 	if mayBeNeeded || o.Phase.Load() != env.Joined || aside {
 		return nil
 	}
-	// From now on this process refuses an owner that is about to fill it, because the ring wants it here again. If it
-	// has promised another ballot since own was read, the records stay: that proposer may count on them.
+	// Before dropping anything, clear Promise.Filled and promise a new ballot. The new ballot rejects an owner that has
+	// begun to copy records here because the ring wants this server again. If the server has promised another ballot
+	// since own was read, the records stay, because that candidate may rely on them.
 	o.replica.Promises.Observe(theirs.Settled.Epoch)
 	ballot := o.NewBallot(o.Nodes[0])
 	change, err := o.replica.Promises.Change([]ring.Arc{own.Arc}, func(d *kv.Promise) error {
@@ -139,10 +151,10 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 	return o.clear(ctx, own.Arc, ballot)
 }
 
-// clear drops the records of an arc while this process has promised no newer ballot there, whose proposer may count
-// on them.
+// clear drops the records of a key range in batches. It stops if this server promises a ballot newer than the given
+// one, because that candidate may rely on the remaining records.
 func (o *Owner) clear(ctx context.Context, arc ring.Arc, ballot kv.Ballot) error {
-	// Bound: the records of the arc.
+	// Bound: the records in the key range.
 	for ctx.Err() == nil {
 		entries, err := o.replica.Store.List(arc, kv.Cursor{}, o.Config.BatchRecords)
 		if err != nil || len(entries) == 0 {

@@ -11,16 +11,17 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// This file purges tombstones. The owner of a key range purges a tombstone from all replicas once four conditions
-// hold:
+// This file purges tombstones. If a tombstone were purged while an older value of its key survived anywhere, that value
+// would come back. The owner of a key range therefore purges a tombstone only when four conditions hold:
 //
-//   - Every replica has stored the tombstone. A replica that is down therefore delays the purge for as long as it stays
-//     in the replica set. A replica that was replaced discards its old records before it counts again.
+//   - Every replica has stored the tombstone (mutant TombstoneUnconfirmed). A replica that is down delays the purge for
+//     as long as it stays in the replica set. A replica that was replaced discards its old records before it counts
+//     again.
 //   - The tombstone is older than the grace period, so no retry of an earlier write is accepted any more.
 //   - Every replica has also responded in the previous round. A server that was paused for longer than the grace period
 //     may still have an earlier write in its buffers. The tombstone must outlive that write.
-//   - The owner was elected after the tombstone had been written, in case a replica's disk is rolled back later. See
-//     outdated.go.
+//   - The owner was elected after the tombstone had been written, in case a replica's disk is rolled back later (mutant
+//     PurgeUnelected). See outdated.go.
 
 // Collect purges the tombstones in this server's key ranges that are no longer needed. It returns when to run next.
 func (o *Owner) Collect(ctx context.Context) time.Duration {
@@ -33,7 +34,7 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 	}
 	previous := o.polled.Load()
 	latest := o.pollGrace(ctx)
-	// Bound: the old tombstones of the store; each turn moves on past a page of them.
+	// Bound: the old tombstones in the store. Each iteration advances by one page.
 	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil && o.replica.Clock.Known(now) == nil; {
 		if kv.Elapsed(latest.ended, o.Runtime.Now()) >= interval { // a long round must not look like a pause to the next one
 			previous = latest
@@ -77,8 +78,8 @@ func (o *Owner) retains(t kv.Entry, now time.Time) bool {
 	return o.Events.Retain != nil && t.Version.Time >= hlc.WallOf(now.Add(-o.Events.Retain(t.Place)))
 }
 
-// collect purges the tombstones of a page that lie in the range, if all replicas have them and nothing newer. The next
-// round retries what fails.
+// collect purges those tombstones of a page that lie in the range and that all replicas have stored. The owner drops
+// its own copy last, so that the next round finds the tombstone again and retries if any step fails.
 func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	o := e.Node.owner
 	var records []kv.Record
@@ -116,8 +117,7 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	}
 }
 
-// purgeOnOthers has the other members drop tombstones. It reports whether all have: as long as one has not, they are asked
-// again.
+// purgeOnOthers asks the other replicas to drop tombstones, and reports whether all of them have responded.
 func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
 	o := e.Node.owner
 	others := e.Group[1:]
@@ -140,7 +140,7 @@ func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
 	return done == len(others)
 }
 
-// batch returns how many of the records fit into a message.
+// batch returns how many of the records fit into one message, which is at least one.
 func (o *Owner) batch(records []kv.Record) int {
 	count, size := 0, 0
 	for count < min(len(records), o.Config.BatchRecords) && (count == 0 || size < o.Config.BatchBytes) {
@@ -150,8 +150,8 @@ func (o *Owner) batch(records []kv.Record) int {
 	return count
 }
 
-// storedByAll returns the entries of those records that all other members have on their disks, and nothing newer. A
-// member that lacks a record gets it by being asked.
+// storedByAll sends records to all other replicas, so that a replica that lacks one stores it. It returns the entries
+// of the records whose exact version every replica then reports.
 func (e *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
 	o := e.Node.owner
 	others := e.Group[1:]

@@ -10,7 +10,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// errorsAt returns the parts of an election's error that concern a place: it leaves out those about other arcs.
+// An election returns a kv.ClosedError for each key range in which it found no quorum. This file derives from those
+// errors which keys are unavailable, and what their clients are told.
+
+// errorsAt returns the components of an election's error that apply to a ring position. It omits the ClosedErrors of
+// other key ranges.
 func errorsAt(err error, id ring.ID) (rest []error) {
 	var closed *kv.ClosedError
 	if err == nil || !errors.As(err, &closed) {
@@ -27,8 +31,8 @@ func errorsAt(err error, id ring.ID) (rest []error) {
 	return rest
 }
 
-// closedAt returns why the node does not own a place in its arc: the place is closed, or else the node is about to be
-// elected.
+// closedAt returns why the node does not own a position that the ring assigns to it. The result is the last election's
+// error if elections have been failing for some time, and ErrElecting otherwise.
 func (n *Node) closedAt(id ring.ID) error {
 	why := errors.Join(errorsAt(n.closed(), id)...)
 	if closed := closedIn(why); len(closed) > 0 {
@@ -37,7 +41,8 @@ func (n *Node) closedAt(id ring.ID) error {
 	return cmp.Or(why, error(ErrElecting))
 }
 
-// withReopenTime adds to an error how soon absent members are given up (Config.ForgetDead), which opens the arc.
+// withReopenTime adds to an error how long it will be until a forced election makes the keys available again. It
+// returns the error unchanged if Config.ForgetDead is disabled.
 func (n *Node) withReopenTime(e *kv.ClosedError) error {
 	last := n.attempt.Load()
 	if n.owner.Config.ForgetDead == 0 || last == nil {
@@ -48,7 +53,8 @@ func (n *Node) withReopenTime(e *kv.ClosedError) error {
 	return &with
 }
 
-// closedIn returns the ClosedErrors in an error, but for arcs in which another proposer has a newer ballot.
+// closedIn returns the ClosedErrors that an error contains. It omits those caused by a newer ballot, which indicate a
+// competing candidate and not a missing quorum.
 func closedIn(err error) (all []*kv.ClosedError) {
 	if closed, ok := err.(*kv.ClosedError); ok && !errors.Is(closed.Err, kv.ErrSuperseded) {
 		return []*kv.ClosedError{closed}
@@ -61,8 +67,8 @@ func closedIn(err error) (all []*kv.ClosedError) {
 	return all
 }
 
-// closed returns why the node cannot own its arc, or a part of it, if that has lasted for longer than a call may
-// take.
+// closed returns the error of the node's last election, if the keys have had no owner for at least Config.RingTimeout.
+// A shorter gap is part of a normal failover.
 func (n *Node) closed() error {
 	now := n.attempt.Load()
 	if now == nil || now.err == nil || n.owner.Steady().Sub(now.closed) < n.owner.Config.RingTimeout {
@@ -71,8 +77,8 @@ func (n *Node) closed() error {
 	return now.err
 }
 
-// servedBy notes that other processes own parts of the arc, of which most members are there: these parts are closed no
-// more, however long the election takes that is under way.
+// servedBy removes the key ranges of owners from the node's last error. Those ranges have an owner and a quorum again,
+// so they must not be reported as unavailable while the running election copies their records.
 func (n *Node) servedBy(owners []kv.Promise) {
 	last := n.attempt.Load()
 	if last == nil || len(owners) == 0 {
@@ -94,5 +100,5 @@ func (n *Node) servedBy(owners []kv.Promise) {
 	n.attempt.Store(&now)
 }
 
-// ClosedArcs returns the parts of the node's arc that have no owner, because too few members answer.
+// ClosedArcs returns an error for each part of the node's key range that is unavailable for lack of a quorum.
 func (n *Node) ClosedArcs() []*kv.ClosedError { return closedIn(n.closed()) }

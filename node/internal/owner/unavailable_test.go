@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A part of a closed arc is served by others: the rest stays closed, whichever end that is.
+// When another server serves part of an unavailable key range, the rest stays unavailable, at either end.
 func TestServedInPart(t *testing.T) {
 	arc := func(after, through byte) ring.Arc {
 		return ring.Arc{After: ring.ID{after}, Through: ring.ID{through}}

@@ -17,7 +17,7 @@ type pager struct {
 	err     error
 }
 
-// fill makes sure that there is an entry unless the list is at its end; it reports false on an error.
+// fill reads the next page if the current one is used up. If that fails, it sets err and returns false.
 func (g *pager) fill() bool {
 	if len(g.entries) > 0 || g.last {
 		return true
@@ -33,16 +33,18 @@ func (g *pager) fill() bool {
 	return true
 }
 
+// done reports whether the list has no entries left.
 func (g *pager) done() bool { return len(g.entries) == 0 && g.last }
 
+// pop removes and returns the next entry. The caller must have called fill, and checked that the list is not done.
 func (g *pager) pop() kv.Entry {
 	e := g.entries[0]
 	g.entries = g.entries[1:]
 	return e
 }
 
-// inRingOrder compares the next entries of two lists by their place in the arc, then by key; a list at its end comes
-// last.
+// inRingOrder compares the next entries of two lists, first by their position in the key range and then by key. A list
+// without entries sorts last.
 func inRingOrder(arc ring.Arc, a, b *pager) int {
 	switch {
 	case a.done():
@@ -54,7 +56,8 @@ func inRingOrder(arc ring.Arc, a, b *pager) int {
 	if bytes.Equal(x.Key, y.Key) {
 		return 0
 	}
-	// The place in the arc is the distance behind its start; After itself, possible in the full arc only, comes last.
+	// Measure positions clockwise from the start of the range. The position arc.After, which only the full ring
+	// contains, sorts last.
 	start := arc.After.Next()
 	if c := ring.Distance(start, x.Place).Compare(ring.Distance(start, y.Place)); c != 0 {
 		return c

@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// Progress is how far a node has compared its arc with the other members. A nil Progress notes nothing.
+// Progress counts the work of one repair, which can consist of several comparisons. A nil Progress ignores updates.
 type Progress struct {
 	Began time.Time
-	Left  atomic.Int64 // records that have to be moved still, as far as that is known
-	Moved atomic.Int64
-	Bytes atomic.Int64
+	Left  atomic.Int64 // records that are known to need copying
+	Moved atomic.Int64 // records copied so far
+	Bytes atomic.Int64 // bytes copied so far
 }
 
-// expect notes that at least so many records have to be moved.
+// expect raises the estimate of the records that still need copying.
 func (g *Progress) expect(records uint64) {
 	if g != nil {
 		g.Left.Store(int64(max(records, uint64(g.Left.Load()))))
 	}
 }
 
-// compared notes that the comparison with one member is over.
+// compared records that the comparison with one replica has ended.
 func (g *Progress) compared() {
 	if g != nil {
 		g.Left.Store(0)
 	}
 }
 
-// add notes that records were moved.
+// add counts records that have been copied.
 func (g *Progress) add(records, bytes int) {
 	if g != nil {
 		g.Moved.Add(int64(records))

@@ -13,60 +13,66 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Comparison compares the records that this process and a peer have in an arc, and makes them equal in one of several
-// ways. It compares digests, follows differences down a fixed tree over the circle, compares hashes of keys and
-// versions where few records are left, and moves the records in which the two sides differ. An arc without
-// differences costs one small message each way. It keeps no state on either side and can be started over at any time.
+// Comparison synchronizes a key range between this server and a peer. It works in four steps:
+//
+//  1. Compare one digest of the whole range. If the digests match, this one small RPC is the entire cost.
+//  2. Split the range along a fixed tree over the ring, and descend into the subranges whose hashes differ.
+//  3. In a subrange with few records, compare the hash of each record's key and version. Ask the peer for the keys of
+//     the hashes that this server lacks.
+//  4. Copy the differing records in batches, as Direction prescribes.
+//
+// If the record counts show that most records differ, a comparison of the full key lists replaces steps 2 and 3.
 type Comparison struct {
 	Replica   *replica.Replica
 	Peer      kv.Member
-	By        kv.Ballot // the ballot of the owner or proposer that needs the comparison
+	By        kv.Ballot // the ballot of the owner or candidate that runs the comparison
 	Direction Direction
 	// Linked selects the records that TakeLinked replaces, and that TakeNewer skips. It is nil unless a ring is being
 	// restored.
 	Linked func(*kv.Record) bool
 
-	Hurry       bool        // an election, or a new ring, waits for it: no rests
-	Urgent      func() bool // asked before each rest whether there are to be none any more; may be nil
-	Sent        int
-	Received    int
-	averageSize int           // size of a record, on average, in the last batch that was fetched
-	roundTrip   time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
-	Progress    *Progress     // of the repair that this is a part of; may be nil
+	Hurry       bool          // never pause between batches, because an election or a new ring is waiting
+	Urgent      func() bool   // if not nil, acts like Hurry whenever it returns true
+	Sent        int           // records copied to the peer so far
+	Received    int           // records copied from the peer so far
+	averageSize int           // bytes per record in the last fetched batch
+	roundTrip   time.Duration // the fastest RPC to the peer so far, as an estimate of the network delay
+	Progress    *Progress     // of the repair that the comparison belongs to; may be nil
 
-	// Records that are known to differ, and wait to become a batch.
-	extra   []kv.Entry   // here, and not at the peer in this version
-	unnamed []kv.Unnamed // at the peer, and not here
-	hashes  int          // how many unnamed has
+	// The differences that have been found but not yet copied.
+	extra   []kv.Entry   // local entries whose hashes the peer lacks
+	unnamed []kv.Unnamed // the peer's hashes that this server lacks
+	hashes  int          // the number of hashes in unnamed
 	sends   []difference
 	fetches []difference
 }
 
-// Direction is what happens to a record in which the two sides differ.
+// Direction determines what happens to a key whose record differs between the two servers.
 type Direction uint8
 
 const (
-	Level      Direction = iota // the newer record goes to the side that lacks it; both sides have records of one ballot
-	TakeAll                     // this process gets all records of the peer, and loses those that the peer lacks
-	TakeNewer                   // this process gets the records that are newer at the peer
-	GiveAll                     // the peer gets all records of this process, and loses those that this process lacks
+	Level      Direction = iota // each side gets the other's newer records; both must be in sync under By
+	TakeAll                     // this server's records become equal to the peer's, including deletions
+	TakeNewer                   // this server gets the peer's newer records
+	GiveAll                     // the peer's records become equal to this server's, including deletions
 	TakeLinked                  // like TakeAll for linked records, and like TakeNewer for all others
 )
 
-// difference is a key of which the two sides have different versions, zero for no record.
+// difference is a key whose version differs between the two servers. The zero version means that there is no record.
 type difference struct {
 	place        ring.ID
 	key          []byte
 	ours, theirs kv.Version
 }
 
+// Ref returns the peer's address as a ring.Ref.
 func (r *Comparison) Ref() ring.Ref { return ring.Ref{Addr: r.Peer.Addr} }
 
-// Perform compares an arc, and moves the records that differ.
+// Perform compares a key range, and copies the records that differ. After an error, some records may have been copied.
 func (r *Comparison) Perform(ctx context.Context, arc ring.Arc) (err error) {
 	defer r.Progress.compared()
-	r.Replica.Compares.Add(1<<32 + 1)
-	defer r.Replica.Compares.Add(math.MaxUint64) // one less
+	r.Replica.Compares.Add(1<<32 + 1)            // One more comparison has begun, and one more is running.
+	defer r.Replica.Compares.Add(math.MaxUint64) // One fewer is running.
 	if err = r.run(ctx, arc); err != nil {
 		err = fmt.Errorf("synchronize key range %v with %v: %w", arc, r.Peer.Addr, err)
 	}
@@ -98,7 +104,8 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 		return r.compareLists(ctx, arc) // Hashes would save nothing.
 	}
 	open := []ring.Arc{arc}
-	// Each turn settles arcs or replaces them with their parts, of which there are no more than 80 levels.
+	// Bound: each iteration resolves some ranges or replaces them with their subranges, and the tree has at most 80
+	// levels.
 	for len(open) > 0 {
 		k := min(len(open), kv.OutlineArcs)
 		batch := slices.Clone(open[len(open)-k:])
@@ -109,8 +116,8 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	return r.moveNamed(ctx)
 }
 
-// compare notes the records that differ in arcs with few records. Of the other arcs it appends the parts that differ
-// to open.
+// compare fetches the peer's outline of some key ranges. Where the peer lists record hashes, compare records the
+// differences. Where the peer has split a range, compare appends the subranges that differ to open, which it returns.
 func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring.Arc, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -133,7 +140,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 			continue
 		}
 		split := arc.Split(detail.Bits)
-		if len(split) != len(theirs[i].Hashes) || len(split) == 1 { // no store has many records at one identifier
+		if len(split) != len(theirs[i].Hashes) || len(split) == 1 { // A single position cannot be split.
 			return nil, errlike.New(kv.ErrInvalid, "the replica returned %d hashes for %d subranges of %v", len(theirs[i].Hashes), len(split), arc)
 		}
 		parts = append(parts, split...)
@@ -151,7 +158,8 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 	return open, r.moveListed(ctx)
 }
 
-// match notes the records that differ in an arc, given the hashes of the peer's records there.
+// match compares the local records in a key range with the hashes of the peer's records. It adds the local entries
+// without a match to extra, and the peer's hashes without a match to unnamed.
 func (r *Comparison) match(arc ring.Arc, theirs []uint64) error {
 	theirs = slices.Sorted(slices.Values(theirs))
 	met := make([]bool, len(theirs))
@@ -182,7 +190,7 @@ func (r *Comparison) match(arc ring.Arc, theirs []uint64) error {
 	return ours.err
 }
 
-// moveListed is moveNamed as soon as there is enough for a batch.
+// moveListed calls moveNamed if enough differences have accumulated to fill a batch.
 func (r *Comparison) moveListed(ctx context.Context) error {
 	if len(r.extra)+r.hashes < r.Replica.Config.BatchRecords {
 		return nil
@@ -190,7 +198,7 @@ func (r *Comparison) moveListed(ctx context.Context) error {
 	return r.moveNamed(ctx)
 }
 
-// moveNamed asks the peer for the keys behind the hashes in unnamed, and moves all records that differ.
+// moveNamed asks the peer for the keys of the hashes in unnamed, and then copies all records that are known to differ.
 func (r *Comparison) moveNamed(ctx context.Context) error {
 	theirs := make(map[string]kv.Version)
 	here := make(map[string]bool, len(r.extra))
@@ -224,7 +232,7 @@ func (r *Comparison) moveNamed(ctx context.Context) error {
 	return r.transfer(ctx, 1)
 }
 
-// addDifference decides by Way whether a record that differs is sent, fetched or left as it is.
+// addDifference queues a differing record to be sent or fetched, or ignores it, as Direction prescribes.
 func (r *Comparison) addDifference(d difference) {
 	newer := d.theirs.Newer(d.ours)
 	switch {
@@ -241,7 +249,7 @@ func (r *Comparison) addDifference(d difference) {
 	}
 }
 
-// firstHashes returns how many elements of unnamed fit into a call, at least one.
+// firstHashes returns how many leading elements of unnamed fit into one RPC, which is at least one.
 func firstHashes(unnamed []kv.Unnamed) int {
 	hashes := 0
 	for n, u := range unnamed {

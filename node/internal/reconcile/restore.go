@@ -8,8 +8,8 @@ import (
 
 // This file serves the restore of a ring from backups. No owner exists yet, so nothing else writes to the local store.
 
-// linkedHere reports whether the local record of d is linked. An unreadable record counts as linked, so that the peer's
-// record replaces it.
+// linkedHere reports whether Comparison.Linked selects the local record of a key. An unreadable record counts as
+// linked, so that the peer's record replaces it.
 func (r *Comparison) linkedHere(d difference) bool {
 	rec, ok, err := r.Replica.Store.GetAt(d.place, d.key)
 	return err != nil || (ok && r.Linked(&rec))

@@ -12,8 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// transfer sends, and fetches, the records that are known to differ, if there are at least so many for that
-// direction.
+// transfer sends the queued records and fetches the queued keys. It skips a queue that has fewer than enough items.
 func (r *Comparison) transfer(ctx context.Context, enough int) error {
 	if len(r.sends) >= enough {
 		if err := r.send(ctx, r.sends); err != nil {
@@ -30,7 +29,8 @@ func (r *Comparison) transfer(ctx context.Context, enough int) error {
 	return nil
 }
 
-// compareLists merges the two sides' lists of an arc, page by page, and sends and fetches the records that differ.
+// compareLists walks through both servers' sorted lists of a key range, page by page, and copies the records that
+// differ.
 func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 	ours := pager{limit: r.Replica.Config.BatchRecords, page: func(from kv.Cursor, limit int) ([]kv.Entry, error) {
 		return r.Replica.Store.List(arc, from, limit)
@@ -38,7 +38,7 @@ func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 	theirs := pager{limit: r.Replica.Config.BatchRecords, page: func(from kv.Cursor, limit int) ([]kv.Entry, error) {
 		return r.Replica.CallList(ctx, r.Ref(), arc, from, limit)
 	}}
-	// Bound: each turn takes an entry off a list, and both lists end.
+	// Bound: each iteration removes an entry from at least one list, and both lists are finite.
 	for {
 		if ok := ours.fill(); !ok {
 			return ours.err
@@ -67,7 +67,8 @@ func (r *Comparison) compareLists(ctx context.Context, arc ring.Arc) error {
 	return r.transfer(ctx, 1)
 }
 
-// send stores records at the peer. It fails if the peer has other versions afterwards.
+// send copies the current local records of the given keys to the peer, in batches. With GiveAll, it also deletes the
+// peer's records of keys that do not exist here.
 func (r *Comparison) send(ctx context.Context, all []difference) error {
 	portion := r.portion()
 	batch := make([]kv.Record, 0, len(all))
@@ -100,8 +101,11 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 	return nil
 }
 
-// apply stores records of so many bytes at the peer, also in place of older ones that the peer's list has left out,
-// because they lie next to data that cannot be read.
+// apply sends one batch to the peer, and verifies the versions that the peer reports afterward. The argument size is
+// the batch's size in bytes.
+//
+// The peer's list can omit records that are stored next to corrupt data. A record then fails to replace the unlisted
+// older version, so apply sends it again, this time naming that version.
 func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv.Version, size int) error {
 	began := r.Replica.Runtime.Now()
 	if r.Direction != GiveAll {
@@ -137,8 +141,8 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 	return r.apply(ctx, unlisted, stored, 0)
 }
 
-// fetch stores records of the peer here and, if Way is TakeAll, removes those that the peer does not have. The peer
-// may answer for only the first of the wants.
+// fetch copies the peer's records of the given keys into the local store, in batches. With TakeAll or TakeLinked, it
+// also deletes the local records of keys that the peer lacks. A response may cover only a prefix of the requested keys.
 func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 	for len(all) > 0 {
 		began := r.Replica.Runtime.Now()
@@ -154,7 +158,8 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		if len(found) == 0 || len(found) > len(wants) {
 			return errlike.New(kv.ErrInvalid, "the replica returned %d records for %d keys", len(found), len(wants))
 		}
-		if found[0].Busy && !r.Replica.Overseer.OwnsAny() { // a process that owns ranges goes by its own clients
+		// Slow down for the peer's clients. A server that owns ranges paces itself by its own clients instead.
+		if found[0].Busy && !r.Replica.Overseer.OwnsAny() {
 			r.Replica.Pace.Busy.Store(began.UnixNano())
 		}
 		batch := make([]kv.Record, 0, len(found))
@@ -162,7 +167,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		size := 0
 		for i, f := range found {
 			d := part[i]
-			if f.Record.Version.IsZero() { // the peer may have dropped it since it was listed
+			if f.Record.Version.IsZero() { // The peer lacks the key, or has dropped it since the comparison.
 				if r.Direction == TakeAll || r.Direction == TakeLinked {
 					batch = append(batch, kv.Record{Place: d.place, Key: d.key})
 					replaces = append(replaces, d.ours)
@@ -208,7 +213,7 @@ func (r *Comparison) peerBallot() kv.Ballot {
 	return kv.Ballot{}
 }
 
-// batch returns how many records to fetch at once: more if they are small, because others wait for the bytes.
+// batch returns how many records to fetch in one RPC. Clients are delayed by bytes, so small records allow more.
 func (r *Comparison) batch() int {
 	p, most := r.portion(), r.Replica.Config.BatchRecords
 	if r.averageSize == 0 {
@@ -217,9 +222,10 @@ func (r *Comparison) batch() int {
 	return max(p.Of(most), min(most, p.Of(r.Replica.Config.BatchBytes)/r.averageSize))
 }
 
-// hurries reports whether clients wait for the comparison, so that it must not rest for their sake.
+// hurries reports whether clients are waiting for the comparison, so that pausing would only delay them.
 func (r *Comparison) hurries() bool { return r.Hurry || (r.Urgent != nil && r.Urgent()) }
 
+// portion returns which share of a full batch to copy at a time. Smaller batches disturb clients less.
 func (r *Comparison) portion() env.Portion {
 	if r.hurries() {
 		return 1
@@ -227,7 +233,8 @@ func (r *Comparison) portion() env.Portion {
 	return r.Replica.Portion(r.roundTrip)
 }
 
-// moved notes how many records were sent and received since began, and rests.
+// moved reports a batch that was copied since began. Unless the comparison is urgent, it then pauses, so that client
+// traffic has priority.
 func (r *Comparison) moved(ctx context.Context, began time.Time, sent, received, bytes int) error {
 	r.Progress.add(sent+received, bytes)
 	if r.Replica.Events.Moved != nil {

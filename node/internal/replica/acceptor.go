@@ -13,14 +13,19 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has what a process does as a member of the groups that keep records, whoever owns the ranges.
+// This file contains the acceptor's rules: how it promises a ballot, how it stores the result of an election, and which
+// ballots it accepts.
 
-// Grant is Process.Grant: this process promises a ballot, if there is one, and tells what it has of the arcs.
+// Grant implements Process.Grant, which is phase 1b of Paxos. It promises a ballot for some key ranges, and returns
+// this server's promises and record digests for those ranges. It reads the digests after the promise has taken effect,
+// so they include every write that an older owner will ever store here.
+//
+// With the zero ballot, Grant only reports the current state.
 func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs []ring.Arc) (kv.Granted, error) {
 	if err := r.checkAddressee(to); err != nil {
 		return kv.Granted{}, err
 	}
-	if r.Store.Birth() == 0 { // it waits to found a ring anew, and only shows its records
+	if r.Store.Birth() == 0 { // The server is restoring a ring. It offers its records, but cannot vote yet.
 		return kv.Granted{}, kv.ErrNotReady
 	}
 	if !ballot.IsZero() {
@@ -65,12 +70,16 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	return g, nil
 }
 
-// ErrIncomplete is why a process grants nothing, though it has noted the promise: the proposer must not count its
-// records, of which some are lost.
+// ErrIncomplete is the error of Grant for a key range in which the store has lost records. The promise has been stored,
+// but the candidate must not count the vote, because the lost records may include an acknowledged write.
 var ErrIncomplete = errlike.New(kv.ErrNotReady, "this replica has lost records to corruption, and has not restored them from other replicas yet")
 
-// Promise notes that this process accepts no ballot older than the given one in arcs, and waits until every write
-// that it has let in before is stored.
+// Promise commits this server to rejecting all ballots older than the given one in arcs. It returns when the promise is
+// on disk and all writes that were admitted earlier have been stored. If any part of arcs has a newer promise, Promise
+// changes nothing and returns a kv.SupersededError.
+//
+// A server promises even for keys that it has never stored. An unfinished election may have named it as a replica
+// without reaching it. If it refused, the new replica set might never reach a majority (mutant StrangersSilent).
 func (r *Replica) Promise(ballot kv.Ballot, arcs []ring.Arc) error {
 	r.Promises.Observe(ballot.Epoch)
 	change, err := r.Promises.Change(arcs, func(d *kv.Promise) error {
@@ -88,7 +97,12 @@ func (r *Replica) Promise(ballot kv.Ballot, arcs []ring.Arc) error {
 	return r.Note(change)
 }
 
-// Settle is Process.Settle: this process takes over the promises that an owner gives it.
+// Settle implements Process.Settle. It stores the result of an election, or an update to that result, and returns when
+// the change is on disk. If a promise has Filled set, the sender has already made this server's records equal to its
+// own, and the server accepts the sender's reads and writes from now on.
+//
+// If the server has promised a newer ballot, Settle leaves Promised and Filled unchanged, and returns a
+// kv.SupersededError. It still stores the replica set, which later candidates need to find.
 func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise) (err error) {
 	if err := r.checkAddressee(to); err != nil {
 		return err
@@ -100,8 +114,11 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 		}
 		r.Promises.Observe(s.Settled.Epoch)
 		change, _ = r.Promises.Change([]ring.Arc{s.Arc}, nil, func(d *kv.Promise) {
+			// The memory of requests starts over if this server is new to the replica set, because it has missed the
+			// earlier requests. It also starts over if the quorum shrinks, because a smaller quorum need not overlap
+			// the quorums of earlier writes. See witness.go.
 			newcomer := !kv.Has(d.Group, r.Self()) || (len(s.Before) > 0 && !kv.Has(s.Before, r.Self()))
-			smallerQuorum := len(s.Group)/2 < len(d.Group)/2 // which need not overlap the quorums of earlier writes
+			smallerQuorum := len(s.Group)/2 < len(d.Group)/2
 			if s.Filled != d.Filled && !s.Filled.IsZero() && (newcomer || smallerQuorum) {
 				r.memory.joined(d.Arc, r.Steady().Sub(r.Began))
 			}
@@ -109,7 +126,7 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			case s.Settled.Newer(d.Settled):
 				d.Settled, d.Group, d.Before = s.Settled, s.Group, s.Before
 				d.Synced, d.SyncedMembers = s.Synced, s.SyncedMembers
-			case s.Settled == d.Settled && len(s.Before) == 0:
+			case s.Settled == d.Settled && len(s.Before) == 0: // The change of the replica set is complete.
 				d.Before = nil
 			}
 			if s.Settled == d.Settled && s.Synced.Newer(d.Synced) {
@@ -131,7 +148,8 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 	return err
 }
 
-// Note waits until a change of the promises is on the disk, and every write that was let in before is stored.
+// Note waits until a change from Promises.Change has taken effect: the change is on disk, and all reads and writes that
+// were admitted under the previous promises have ended.
 func (r *Replica) Note(change uint64) error {
 	var failed error
 	err := r.Runtime.Await(r.Context, func(wake func()) {
@@ -145,15 +163,25 @@ func (r *Replica) Note(change uint64) error {
 		}
 	})
 	if err != nil {
-		return errlike.New(kv.ErrNotReady, "this replica has not finished saving its election state: %w", err) // not failed, which another task may write at this moment
+		// Do not read the variable failed here, because the saving task may still write to it.
+		return errlike.New(kv.ErrNotReady, "this replica has not finished saving its election state: %w", err)
 	}
 	return failed
 }
 
-// savePromises stores the changes of the promises until there are no more. If a change takes a range from a node of
-// this process, that node stops serving it before any other process hears of the change.
+// savePromises saves pending changes of the promises in batches, until no task is waiting. The order of its steps
+// matters:
+//
+//  1. Write the changes to disk, so that a restart cannot undo a promise.
+//  2. Publish the new table. From now on, Accepts rejects the older ballots.
+//  3. Remove the superseded ranges from this server's own proposer.
+//  4. Wait for the reads and writes that passed Accepts before step 2.
+//  5. Wake the waiting tasks, which then respond to the candidates.
+//
+// Without step 4, an old owner's write could be stored and acknowledged after the candidate has read this replica's
+// records. The new owner would lack an acknowledged write (mutant GateOpen).
 func (r *Replica) savePromises() {
-	// Bound: another task has changed a promise, and waits for that, each time around.
+	// Bound: each further iteration requires another task that has changed a promise and is waiting for the change.
 	for more := true; more; {
 		gone, put, table, change := r.Promises.unsaved()
 		err := r.Store.SetDeeds(gone, put)
@@ -172,11 +200,18 @@ func (r *Replica) savePromises() {
 	}
 }
 
-// Accepts returns an error unless this process accepts the owner with a ballot at a place: it has the records of that
-// owner there, and has promised no newer ballot.
+// Accepts is the ballot check of phase 2. It returns nil if this server accepts reads and writes with the given ballot
+// at a ring position. The caller must have entered Promises.Inflight, and must stay there until it has accessed the
+// store. There are two reasons to reject a ballot:
+//
+//   - The server has promised a newer ballot (kv.SupersededError). Otherwise a deposed owner could get a write
+//     acknowledged that the new owner never sees (mutant PromiseIgnored).
+//   - The server's records have not been synchronized under this ballot (kv.ErrNotFilled). An election ignores the
+//     records of a replica with an older Promise.Filled, so a write that was stored here could be lost. A read could
+//     also return a record that a deposed owner has left behind (mutant UnfilledCount).
 func (r *Replica) Accepts(by kv.Ballot, at ring.ID) error { return accepts(r.Promises.At(at), by) }
 
-// acceptsAll is Accepts for the places of records, most of which have one promise.
+// acceptsAll calls Accepts for a batch of records. It checks consecutive records with the same promise only once.
 func (r *Replica) acceptsAll(by kv.Ballot, records []kv.Record) error {
 	var d *kv.Promise
 	for i := range records {
@@ -190,6 +225,7 @@ func (r *Replica) acceptsAll(by kv.Ballot, records []kv.Record) error {
 	return nil
 }
 
+// accepts applies the rules of Accepts to one promise.
 func accepts(d *kv.Promise, by kv.Ballot) error {
 	switch {
 	case d.Promised.Newer(by) && !mutant.PromiseIgnored.On():
@@ -200,8 +236,12 @@ func accepts(d *kv.Promise, by kv.Ballot) error {
 	return nil
 }
 
-// Confirm is Process.Confirm: it returns in which of some ranges this process has promised something to others than
-// their owners; nil if in none.
+// Confirm implements Process.Confirm. An owner calls it to verify that it has not been deposed, before it answers reads
+// from its own store. refused[i] is true unless the ballot of ranges[i] is exactly the ballot that this server has
+// promised for all keys of that range. The slice is nil if no range is refused.
+//
+// If a replica confirmed an owner after promising a newer ballot, that owner could return a value that the new owner
+// has already overwritten (mutant ConfirmSuperseded).
 func (r *Replica) Confirm(_ context.Context, to kv.Member, ranges []kv.OwnedRange) (refused []bool, err error) {
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err

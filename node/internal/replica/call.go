@@ -12,6 +12,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
+// The Call methods send the RPCs of elections and repairs, each with its own deadline. ApplyAt, ConfirmAt and FetchFrom
+// send the RPCs of client operations, which share deadlines so that an operation needs no timer of its own.
+
+// CallGrant calls Grant on a replica, which may be this server. It fails without an RPC if the replica is suspected to
+// be down.
 func (r *Replica) CallGrant(ctx context.Context, to kv.Member, ballot kv.Ballot, arcs []ring.Arc) (kv.Granted, error) {
 	if to.Addr == r.Address {
 		return r.Grant(ctx, to, ballot, arcs)
@@ -22,6 +27,7 @@ func (r *Replica) CallGrant(ctx context.Context, to kv.Member, ballot kv.Ballot,
 	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) (kv.Granted, error) { return r.Peers.Grant(ctx, to, ballot, arcs) })
 }
 
+// CallSettle calls Settle on a replica, which may be this server.
 func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Promise) error {
 	if to.Addr == r.Address {
 		return r.Settle(ctx, to, promises)
@@ -31,11 +37,12 @@ func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Pr
 	})
 }
 
+// CallApply calls Apply on another server.
 func (r *Replica) CallApply(ctx context.Context, to kv.Member, by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
 	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Version, error) { return r.Peers.Apply(ctx, to, by, records, replaces) })
 }
 
-// ApplyAt is CallApply for the operations of clients: calls share their deadlines.
+// ApplyAt stores records on a replica, which may be this server. It returns the versions that are stored afterward.
 func (r *Replica) ApplyAt(to kv.Member, by kv.Ballot, records []kv.Record) ([]kv.Version, error) {
 	if to.Addr == r.Address {
 		return r.ApplyBy(by, records)
@@ -44,7 +51,7 @@ func (r *Replica) ApplyAt(to kv.Member, by kv.Ballot, records []kv.Record) ([]kv
 	return versions, r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
 }
 
-// ConfirmAt asks a member whether it accepts the owners of ranges, for the operations of clients: see Confirm.
+// ConfirmAt calls Confirm on another server, and validates the length of the response.
 func (r *Replica) ConfirmAt(to kv.Member, ranges []kv.OwnedRange) (refused []bool, err error) {
 	began := r.Steady()
 	refused, err = r.Peers.(kv.Confirmer).Confirm(r.RecordDeadlines.Get(r.Env), to, ranges)
@@ -58,8 +65,8 @@ func (r *Replica) ConfirmAt(to kv.Member, ranges []kv.OwnedRange) (refused []boo
 	return refused, err
 }
 
-// FetchFrom is CallFetch for the operations of clients. What it returns is about the first of the wants, one at
-// least.
+// FetchFrom calls Fetch on a replica, which may be this server. The result covers a nonempty prefix of wants, because a
+// response is limited in size.
 func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
 	if to.Addr == r.Address {
 		return r.Fetch(r.Context, to, by, wants)
@@ -76,7 +83,7 @@ func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.F
 	return found, err
 }
 
-// checkFound returns an error unless an answer is about the first of the wants, one at least.
+// checkFound returns an error unless found answers a nonempty prefix of wants.
 func checkFound(wants []kv.Want, found []kv.Found) error {
 	if len(found) < 1 || len(found) > len(wants) {
 		return errlike.New(kv.ErrInvalid, "the response covers %d keys, but the request had %d", len(found), len(wants))
@@ -89,29 +96,35 @@ func checkFound(wants []kv.Want, found []kv.Found) error {
 	return nil
 }
 
+// CallFetch calls Fetch on another server.
 func (r *Replica) CallFetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
 	found, err := env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Found, error) { return r.Peers.Fetch(ctx, to, by, wants) })
 	return found, cmp.Or(err, r.placeFound(found))
 }
 
+// CallDigest calls Digest on another server.
 func (r *Replica) CallDigest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]kv.Summary, error) {
 	began := r.Steady()
 	sums, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Summary, error) { return r.Peers.Digest(ctx, to, arcs) })
-	if err == nil && r.RoundTrips.Of(to.Addr) == 0 { // the first read needs the round trips to the members, and their owner may have had no other reason to call them
+	// Reads choose replicas by round-trip time. Before the first read, this RPC may be the only source of a sample.
+	if err == nil && r.RoundTrips.Of(to.Addr) == 0 {
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
 	return sums, err
 }
 
+// CallOutline calls Outline on another server.
 func (r *Replica) CallOutline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
 	return env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Outline, error) { return r.Peers.Outline(ctx, to, arcs, detail) })
 }
 
+// CallName calls Name on another server.
 func (r *Replica) CallName(ctx context.Context, to ring.Ref, unnamed []kv.Unnamed) ([]kv.Entry, error) {
 	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) { return r.Peers.Name(ctx, to, unnamed) })
 	return entries, cmp.Or(err, r.placeEntries(entries))
 }
 
+// CallList calls List on another server.
 func (r *Replica) CallList(ctx context.Context, to ring.Ref, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
 	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) { return r.Peers.List(ctx, to, arc, from, limit) })
 	return entries, cmp.Or(err, r.placeEntries(entries))

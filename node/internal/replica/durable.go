@@ -9,12 +9,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A store makes a record visible before it has synced it. If a read counted such a record toward its quorum, a crash
-// of those replicas could roll back a value that a client has already seen. So a replica vouches for a version only
-// once the store call that wrote it has returned, which is also when it would acknowledge that write.
+// A store makes a record visible before it has synced it. If a read counted such a record toward its quorum, a crash of
+// those replicas could roll back a value that a client has already seen (mutant ReadUnsynced). A replica therefore
+// reports a version only after the store call that wrote it has returned, which is also when it would acknowledge that
+// write.
 //
-// A reader checks after it has read the store, and a writer registers before it calls the store. A version that was
-// read and is not registered therefore belongs to a call that has returned.
+// A writer registers its records before it calls the store, and a reader checks the registry after it has read the
+// store. If a version was read and is not registered, the call that wrote it must have returned.
 
 // Durable reports whether version v, which the caller has read from the store at a ring position, is known to be as
 // durable as an acknowledged write. It never blocks.
@@ -30,7 +31,7 @@ func (r *Replica) Durable(at ring.ID, v kv.Version) bool {
 func (r *Replica) AwaitDurable(ctx context.Context, at ring.ID, key []byte, v kv.Version) error {
 	ctx, cancel := r.Runtime.WithTimeout(ctx, r.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx. A further turn needs another write of the same version, such as a read repair.
+	// Bound: the deadline of ctx. A further iteration needs another write of the same version, such as a read repair.
 	for r.unsynced.contains(at, v, nil) {
 		err := r.Runtime.Await(ctx, func(wake func()) {
 			registered := r.unsynced.contains(at, v, wake)

@@ -10,7 +10,9 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Exchange is Process.Exchange: it stores the records of some parts in one step, and reads what the others want.
+// Exchange implements Process.Exchange, which is phase 2b of Paxos for a batch. Each part either reads or writes, under
+// its own ballot, and gets its own answer. The writes of all parts go to the store in one call, so they share one disk
+// sync.
 func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	answers := make([]kv.PartAnswer, len(parts))
 	for i := range parts {
@@ -32,7 +34,8 @@ func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) [
 	return answers
 }
 
-// checkIncoming returns an error if records are meant for another member, or their versions lie too far in the future.
+// checkIncoming validates received records, computes their ring positions, and advances the clock past their versions.
+// It fails if the records are addressed to another replica, or if a version is too far in the future.
 func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	if err := r.checkAddressee(to); err != nil {
 		return err
@@ -48,9 +51,11 @@ func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	return nil
 }
 
-// applyParts stores the records of those parts that have no error in answers yet: records that an owner has decided
-// or passes on. Each part is checked by its own ballot. A promise that is given meanwhile waits until all records
-// that have passed the check are stored.
+// applyParts checks the ballots of the parts that have no error in answers yet, and stores the records of those that
+// pass. A promise that is made meanwhile waits until these records are stored.
+//
+// Each part is checked against its own ballot, because one message can carry parts of several key ranges. A valid
+// ballot for one range says nothing about another (mutant FirstBallotForAll).
 func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	var records []kv.Record
@@ -68,9 +73,10 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 		}
 		accepted++
 		if accepted == 1 {
+			// Use the first part's slice without a copy. Its capacity is clipped so that append cannot overwrite it.
 			records = part.Records[:len(part.Records):len(part.Records)]
 		} else {
-			if accepted == 2 { // records are large, so they are copied only once
+			if accepted == 2 { // Records are large, so grow the slice only once.
 				records = slices.Grow(records, recordsIn(parts[i:]))
 			}
 			records = append(records, part.Records...)
@@ -88,12 +94,15 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 			a.Versions, versions = versions[:n:n], versions[n:]
 		case accepted == 1:
 			a.Err = err
-		default: // one record may be the reason, or there is room only for deletes
+		default:
+			// The combined write has failed. Retry each part separately, because a single record may be the cause, or
+			// the store may have space only for deletes.
 			a.Versions, a.Err = r.apply(parts[i].Records)
 		}
 	}
 }
 
+// recordsIn returns the total number of records in parts.
 func recordsIn(parts []kv.Part) (n int) {
 	for i := range parts {
 		n += len(parts[i].Records)
@@ -101,7 +110,8 @@ func recordsIn(parts []kv.Part) (n int) {
 	return n
 }
 
-// ExchangeWith hands parts over to a member, for the operations of clients.
+// ExchangeWith sends the parts of client operations to a replica, which may be this server. It returns one answer for
+// each part.
 func (r *Replica) ExchangeWith(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	answers := make([]kv.PartAnswer, len(parts))
 	switch part, a := &parts[0], &answers[0]; {
@@ -117,7 +127,7 @@ func (r *Replica) ExchangeWith(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	return answers
 }
 
-// exchangeAll is ExchangeWith for several parts in one message.
+// exchangeAll sends several parts to another server in one message.
 func (r *Replica) exchangeAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	began := r.Runtime.Now()
 	asked := len(parts[0].Wants) > 0

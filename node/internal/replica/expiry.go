@@ -10,7 +10,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Lapsed returns a record as a read is to see it: as a tombstone if it has expired.
+// Lapsed returns a record as a read must see it, which is as a tombstone if its TTL has expired. The store removes
+// expired values only later (mutant ExpiryIgnored).
 func (r *Replica) Lapsed(rec kv.Record) kv.Record {
 	if rec.Expires != 0 && !rec.Tombstone && r.Clock.Passed(rec.Expires) && !mutant.ExpiryIgnored.On() {
 		rec.Tombstone, rec.Value = true, nil
@@ -18,13 +19,13 @@ func (r *Replica) Lapsed(rec kv.Record) kv.Record {
 	return rec
 }
 
-// Early reports whether a process whose clock ran far ahead has taken out the value of a record before its time: the
-// record is no tombstone yet, and must answer no read.
+// Early reports whether a record's value was removed before its TTL expired, by a server whose clock was far ahead.
+// Such a record looks like a tombstone, but the key still exists, so a read must not use it.
 func (r *Replica) Early(rec *kv.Record) bool {
 	return rec.Tombstone && rec.Expires != 0 && !r.Clock.Passed(rec.Expires)
 }
 
-// Stored reads a record from the local store. One that has lost its value before its time counts as corrupt.
+// Stored reads a record from the local store. It returns ErrCorrupt if the value was removed prematurely; see Early.
 func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err error) {
 	rec, ok, err = r.Store.GetAt(at, key)
 	if err == nil && r.Early(&rec) {
@@ -33,17 +34,17 @@ func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err er
 	return rec, ok, err
 }
 
-// Expire takes the values of expired records out of the store: so late that they have expired by all clocks that are
-// less than Config.MaxClockAhead off.
+// Expire removes the values of expired records from the store. It waits Config.MaxClockAhead beyond the expiry time, so
+// that the records have also expired on every server whose clock is within the tolerated skew.
 func (r *Replica) Expire(ctx context.Context) {
-	// Bound: the expired records of the store.
+	// Bound: the expired records in the store.
 	for more := true; more && ctx.Err() == nil; {
 		more = r.ExpireSome()
 	}
 }
 
-// ExpireSome is one batch of Expire, and reports whether there may be more. While this process does not know the
-// time, nothing expires.
+// ExpireSome runs one batch of Expire, and reports whether more records may have expired. It does nothing while this
+// server's clock cannot be trusted.
 func (r *Replica) ExpireSome() (more bool) {
 	now := r.Runtime.Now()
 	if r.Clock.Known(now) != nil {
@@ -58,8 +59,8 @@ func (r *Replica) ExpireSome() (more bool) {
 	return err == nil && len(keys) == r.Config.BatchRecords
 }
 
-// mayPurge reports whether this process may drop a record at its owner's request: what is stored has exactly the
-// given version, is a tombstone or has expired, and is old enough by the own clock.
+// mayPurge reports whether this server may drop a record at the owner's request. The stored record must have exactly
+// version v, must be a tombstone or have expired, and must be older than the grace period by this server's own clock.
 func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	rec, ok, err := r.Store.GetAt(at.Place, at.Key)
 	rec = r.Lapsed(rec)
@@ -73,7 +74,7 @@ func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	return v.Time < cutoff && r.Config.TombstoneGrace > 0
 }
 
-// forgetDeletes is what mutant.TombstoneEarly does.
+// forgetDeletes drops tombstones immediately. Only the mutant TombstoneEarly calls it.
 func (r *Replica) forgetDeletes(records []kv.Record) {
 	for i := range records {
 		if rec := &records[i]; rec.Tombstone {
@@ -82,7 +83,7 @@ func (r *Replica) forgetDeletes(records []kv.Record) {
 	}
 }
 
-// Strained returns why the store serves worse than those of other processes could, nil if it does not.
+// Strained returns an error if the store is full or slow, so that other servers could serve its keys better.
 func (r *Replica) Strained() error {
 	if s, ok := r.Store.(kv.Strainer); ok {
 		return s.Strained()

@@ -10,9 +10,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has the calls of other processes about records. They wait for the store alone.
+// This file contains the handlers of the RPCs that read and write records. A handler may wait for the local store, but
+// never for another server.
 
-// Apply is Process.Apply: it stores what an owner has decided or, with replaces, fills this process.
+// Apply implements Process.Apply. If replaces is nil, it stores an owner's writes, as Exchange does. Otherwise it
+// synchronizes this replica; see Fill.
 func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
 	if replaces == nil {
 		a := r.Exchange(ctx, to, []kv.Part{{By: by, Records: records}})
@@ -30,8 +32,9 @@ func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records
 	return r.Fill(by, records, replaces)
 }
 
-// Remember notes the requests by which records from other processes were written: most members have to know a request
-// still when its record is overwritten.
+// Remember records the request IDs of records that came from other servers, whether through a write, a repair or an
+// election. A majority must still know a request after its record has been overwritten. Otherwise a new owner would
+// apply a retry of the request again (mutant RequestsLeft).
 func (r *Replica) Remember(records []kv.Record) {
 	for i := range records {
 		if rec := &records[i]; rec.Request != (kv.RequestID{}) && !mutant.RequestsLeft.On() {
@@ -54,14 +57,22 @@ func (r *Replica) Journaled(key []byte) bool {
 	return err != nil || found.Exists()
 }
 
-// Fetch implements Process.Fetch. An owner counts the response toward a quorum, so a Fetch with a ballot waits until
-// all versions that it reports are durable. One unsynced record therefore delays the other keys of the call. A near
-// read does not wait: it gets no Title for such a record, and falls back to the owner.
+// Fetch implements Process.Fetch. It reads the wanted keys in order, and stops when the response has reached
+// Config.BatchBytes.
+//
+// With a ballot, the caller is an owner that counts the response toward a quorum. Fetch then checks the ballot, and
+// waits until all versions that it reports are durable. One unsynced record therefore delays the other keys of the
+// call.
+//
+// Without a ballot, Fetch does not wait. It sets Found.Title for each record that may count in a near read (see
+// nearread.go). If too few replicas set it, the near read falls back to the owner.
 func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err
 	}
-	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // or the records may be those of another owner when they are read
+	// Delay new promises until the records have been read. Otherwise they could belong to a newer ballot than the one
+	// that was checked.
+	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	found := make([]kv.Found, 0, len(wants))
 	size := 0
 	var unsynced []kv.Entry
@@ -127,7 +138,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 	return found, nil
 }
 
-// Digest is Process.Digest: it summarizes the records of each arc.
+// Digest implements Process.Digest. It returns the count and the hash of the records in each key range.
 func (r *Replica) Digest(_ context.Context, arcs []ring.Arc) ([]kv.Summary, error) {
 	if err := r.checkAddressee(kv.Member{}); err != nil {
 		return nil, err
@@ -135,7 +146,7 @@ func (r *Replica) Digest(_ context.Context, arcs []ring.Arc) ([]kv.Summary, erro
 	return r.Store.Digest(arcs)
 }
 
-// Outline is Process.Outline: a Digest in more detail.
+// Outline implements Process.Outline. It returns the hashes of the records or the subranges in each key range.
 func (r *Replica) Outline(_ context.Context, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
 	if err := r.checkAddressee(kv.Member{}); err != nil {
 		return nil, err
@@ -143,7 +154,7 @@ func (r *Replica) Outline(_ context.Context, arcs []ring.Arc, detail kv.Detail) 
 	return outline(r.Store, arcs, detail)
 }
 
-// Name is Process.Name: it returns the entries behind hashes of an Outline.
+// Name implements Process.Name. It translates record hashes from an Outline into entries.
 func (r *Replica) Name(_ context.Context, unnamed []kv.Unnamed) ([]kv.Entry, error) {
 	if err := r.checkAddressee(kv.Member{}); err != nil {
 		return nil, err
@@ -163,7 +174,7 @@ func (r *Replica) Name(_ context.Context, unnamed []kv.Unnamed) ([]kv.Entry, err
 	return named, nil
 }
 
-// List is Process.List: it returns a page of the entries of an arc.
+// List implements Process.List. It returns a page of the entries in a key range.
 func (r *Replica) List(_ context.Context, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
 	err := r.checkAddressee(kv.Member{})
 	if err != nil {

@@ -9,7 +9,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Self returns this process as a member.
+// Paxos assumes that an acceptor never forgets. A server that has lost its data must therefore not vote as the replica
+// that it was before. It could form a majority with a replica that missed a write, and the write would be lost (mutant
+// SameAfterLoss). A replica's identity (kv.Member) thus includes a generation ID, Store.Birth, which is lost together
+// with the data.
+
+// Self returns this server's identity as a replica.
 func (r *Replica) Self() kv.Member {
 	return kv.Member{Process: r.name, Birth: r.Store.Birth(), Addr: r.Address}
 }
@@ -17,8 +22,9 @@ func (r *Replica) Self() kv.Member {
 // ID returns the Member.Process of this server. Unlike Self, it needs no store.
 func (r *Replica) ID() ring.ID { return r.name }
 
-// checkAddressee returns an error if a call about records is meant for another member, or this process keeps no records
-// at the moment.
+// checkAddressee returns ErrNotReady if this server cannot act as a replica at the moment. It returns ErrAnother if an
+// RPC is addressed to a different replica, which includes a former identity of this server. A zero Member matches any
+// replica.
 func (r *Replica) checkAddressee(to kv.Member) error {
 	if r.Store == nil || r.Phase.Load() == env.Gone || r.Founds.Load() {
 		return kv.ErrNotReady
@@ -32,7 +38,7 @@ func (r *Replica) checkAddressee(to kv.Member) error {
 	return nil
 }
 
-// Born gives a new store its birth. A store that has one keeps it.
+// Born sets the generation ID of a new store. A store that already has one keeps it.
 func (r *Replica) Born(birth uint64) error {
 	if mutant.SameAfterLoss.On() {
 		birth = FoundersBirth
@@ -45,12 +51,14 @@ func (r *Replica) Born(birth uint64) error {
 	return nil
 }
 
-// FoundersBirth is Store.Birth of the processes that found a ring. One that joins a ring draws another number.
+// FoundersBirth is the generation ID of the servers that found a ring. It is fixed so that all founders can compute the
+// same replica sets.
 const FoundersBirth = 1
 
+// AnotherBirth returns a random generation ID for a server that joins an existing ring.
 func AnotherBirth(rt kv.Runtime) uint64 { return max(rt.Uint64(), FoundersBirth+1) }
 
-// Alone is Process.Alone: whether no other process keeps records of the ring, by what this one has promised.
+// Alone implements Process.Alone. It reports whether this server's promises name it as the only replica of all keys.
 func (r *Replica) Alone() bool {
 	if r.Store.Birth() == 0 {
 		return false

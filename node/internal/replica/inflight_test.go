@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// Who begins another turn waits for all that were in before, however many come and go meanwhile.
+// drain waits for every access that entered before it, even while other accesses keep entering and leaving.
 func TestGate(t *testing.T) {
 	var g inflight
 	var stop atomic.Bool
 	var tasks sync.WaitGroup
-	inside := make([]atomic.Uint64, 2) // of each worker: odd while it is in
+	inside := make([]atomic.Uint64, 2) // for each worker: odd between Enter and Leave
 	for i := range inside {
 		tasks.Go(func() {
 			for !stop.Load() {

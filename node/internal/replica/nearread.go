@@ -6,8 +6,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has a replica's part in a read that bypasses the owner: see docs/decisions/0008-near-reads.md. The replica
-// votes for the version that it stores by naming the ballot under which it has that version.
+// This file contains a replica's part in a near read, which bypasses the owner (docs/decisions/0008-near-reads.md). A
+// replica votes for the version that it stores by reporting the ballot under which it is in sync. The read succeeds if
+// a majority reports the same version and the same ballot. A replica abstains whenever only the owner can know the
+// answer.
 
 // Vote reads a key from the local store into rec, for a near read by this server. The promise is nil if this server is
 // not a replica of the key. Otherwise ok reports whether the record counts toward a quorum.
@@ -15,7 +17,7 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 	if r.checkAddressee(kv.Member{}) != nil {
 		return nil, false
 	}
-	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // see Fetch
+	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // See Fetch.
 	d = r.Promises.At(at)
 	if d.Filled.IsZero() {
 		return nil, false
@@ -28,23 +30,32 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(key)
 }
 
-// mayVote reports whether no election or membership change is in progress for a key with promise d.
+// mayVote reports whether a replica with the given promise may vote in a near read. It may not in two cases:
+//
+//   - It has promised a newer ballot than its records have. The new owner may already have overwritten the key on other
+//     replicas (mutant NearPromised).
+//   - A change of the replica set is unfinished. The old set may not know of the change. Another candidate could then
+//     win there and overwrite the key, while a majority of the new set still agrees on the old value (mutant
+//     NearUnfinished).
 func mayVote(d *kv.Promise) bool {
 	return (d.Filled == d.Promised || mutant.NearPromised.On()) && (d.Over() || mutant.NearUnfinished.On())
 }
 
-// midTxn reports whether a record may be part of an unfinished transaction. The caller must have read the record
-// already: a journal is stored before its keys, so an earlier check could miss the journal of the version read.
+// midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant
+// NearHalfway). The caller must have read the record already. A journal is stored before its keys, so an earlier check
+// could miss the journal of the version that was read.
 func (r *Replica) midTxn(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
 
-// unexpired reports whether a near read may return a record. Only the owner can say that a record has expired, and it
-// advances the clocks of a quorum when it does.
+// unexpired reports whether a record's TTL allows a near read to return it. Only the owner may declare a record
+// expired, and it advances the clocks of a quorum when it does. A replica whose clock has passed the expiry time must
+// abstain, or a key could reappear after a client has seen it expire (mutant NearExpired).
 func (r *Replica) unexpired(rec *kv.Record) bool {
 	return rec.Expires == 0 || (!rec.Tombstone && !r.Clock.Passed(rec.Expires)) || mutant.NearExpired.On()
 }
 
-// lookUp reads the record that a call of Fetch wants. If the version is all that the caller needs, the record has no
-// other fields. A near read needs more unless it says that its record has no expiry: see Want.Bare.
+// lookUp reads a record for Fetch. If the caller needs only the version, lookUp skips reading the record, and returns
+// one with only Version set. A near read also needs the expiry time, unless it has declared that there is none; see
+// Want.Bare.
 func (r *Replica) lookUp(by kv.Ballot, at ring.ID, w *kv.Want) (rec kv.Record, ok bool, err error) {
 	versionMaySuffice := !w.Have.IsZero() && w.Request == (kv.RequestID{}) && (w.Bare || !by.IsZero())
 	if versionMaySuffice {

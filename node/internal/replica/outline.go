@@ -5,8 +5,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// outline returns the hashes of the records that a store has in each arc or, where these are too many, of the arc's
-// parts.
+// outline returns the hash of each record in each key range. If a range has more than detail.Records records, outline
+// splits the range, and returns one hash for each subrange instead.
 func outline(s kv.Store, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
 	sums, err := s.Digest(arcs)
 	if err != nil {
@@ -46,9 +46,9 @@ func outline(s kv.Store, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error
 	return outlines, nil
 }
 
-// DetailFor returns in how much detail to compare so many arcs. Few arcs are split into many parts, and their records
-// named early: what counts then is the number of round trips. With many arcs each byte counts: splitting an arc in
-// four finds a difference with fewer bytes than splitting it in sixteen.
+// DetailFor returns how finely to outline the given number of key ranges. With few ranges, round trips dominate the
+// cost, so each range is split into 16 parts and its records are listed early. With many ranges, bytes dominate, and a
+// split into 4 parts finds a difference with fewer bytes.
 func DetailFor(arcs int) kv.Detail {
 	d := kv.Detail{Bits: 2, Records: min(max(kv.OutlineHashes/arcs, leafRecords), 256)}
 	if arcs <= 64 {
@@ -57,5 +57,5 @@ func DetailFor(arcs int) kv.Detail {
 	return d
 }
 
-// leafRecords is the number of records up to which the hashes of all are fewer bytes than those of further parts.
+// leafRecords is the number of records up to which listing their hashes takes fewer bytes than splitting further.
 const leafRecords = 8

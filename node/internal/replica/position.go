@@ -7,15 +7,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A key is hashed once, where it enters the process: from then on operations, records, entries and cursors carry its
-// place. Messages do not name places, so records and entries from another process get theirs here. In tests, a store
-// panics if a key comes without its place.
+// A key is hashed once, when it enters the server. From then on, operations, records, entries and cursors carry its
+// ring position in their Place field. Messages do not contain positions, so this file computes them for records and
+// entries from other servers. In tests, a store panics if it gets a key without its position.
 //
-// A process that is to join a ring does not know yet how keys get their places there, and takes no records: a process
-// that sends some means another one, which was at this address before.
+// A server that has not joined a ring does not know yet how that ring hashes keys, so it accepts no records. Any
+// records that it receives were meant for a previous server at the same address.
 
-// placeEach gives n records from another process their places: at returns the key and the place of one. If that
-// process is in the same program, the records have their places already, and are shared. Errors: ErrNotReady.
+// placeEach sets the ring positions of n received items. The function at returns an item's key and a pointer to its
+// position. If the sender runs in the same program, the items are shared and already have positions, so placeEach must
+// not write to them. It returns ErrNotReady if the server does not know yet how keys are hashed.
 func (r *Replica) placeEach(n int, at func(i int) ([]byte, *ring.ID)) error {
 	rule, err := r.Placing()
 	for i := range n {
@@ -38,7 +39,7 @@ func (r *Replica) placeEntries(all []kv.Entry) error {
 	return r.placeEach(len(all), func(i int) ([]byte, *ring.ID) { return all[i].Key, &all[i].Place })
 }
 
-// checkPlaces panics if a record that is about to be stored has the place of another key.
+// checkPlaces panics if the ring position of a record does not match its key.
 func (r *Replica) checkPlaces(records []kv.Record) {
 	for i := range records {
 		if rec, want := &records[i], r.Placement().Of(records[i].Key); rec.Place != want {

@@ -8,14 +8,19 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ApplyBy is applyParts for records of one ballot.
+// Each function in this file accesses the store on behalf of a ballot. It stays in Promises.Inflight from the ballot
+// check to the end of the access, so that no promise can be granted in between.
+
+// ApplyBy stores an owner's records if this server accepts the owner's ballot. For each key, the newer version wins.
+// ApplyBy returns the versions that are stored afterward.
 func (r *Replica) ApplyBy(by kv.Ballot, records []kv.Record) ([]kv.Version, error) {
 	answers := make([]kv.PartAnswer, 1)
 	r.applyParts([]kv.Part{{By: by, Records: records}}, answers)
 	return answers[0].Versions, answers[0].Err
 }
 
-// ApplyDecidedBy is ApplyBy for records that have been decided already, which a full store takes, too.
+// ApplyDecidedBy is like ApplyBy, for records that other replicas have already stored. Such records may use the
+// reserved space of a full store; see reserve.go.
 func (r *Replica) ApplyDecidedBy(by kv.Ballot, records []kv.Record) ([]kv.Version, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	for i := range records {
@@ -26,8 +31,8 @@ func (r *Replica) ApplyDecidedBy(by kv.Ballot, records []kv.Record) ([]kv.Versio
 	return r.applyDecided(records)
 }
 
-// ReplaceBy is ApplyBy for records that an owner makes from those in its own store: each replaces exactly the stored
-// version that is given for it.
+// ReplaceBy is like ApplyBy, but performs a compare-and-set: records[i] is written only if the stored version is
+// stored[i]. It reports which records were written.
 func (r *Replica) ReplaceBy(by kv.Ballot, records []kv.Record, stored []kv.Version) ([]bool, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	for i := range records {
@@ -38,8 +43,8 @@ func (r *Replica) ReplaceBy(by kv.Ballot, records []kv.Record, stored []kv.Versi
 	return r.Replace(records, stored)
 }
 
-// DropBy removes entries from the store, unless this process has promised a newer ballot there, whose proposer may
-// count on them.
+// DropBy removes entries from the store, and returns how many it has removed. It fails if this server has promised a
+// newer ballot for any of them, because that candidate may rely on the records.
 func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	for _, e := range entries {
@@ -50,9 +55,16 @@ func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 	return r.Store.Drop(entries)
 }
 
-// Fill stores the records that a proposer or owner gives to this process, which has promised its ballot and lacks its
-// records. A record is put in the place of exactly the given version; one without a Version only removes that. Fill
-// returns the versions that are stored afterwards.
+// Fill writes the records with which a candidate or an owner synchronizes this replica. records[i] replaces exactly the
+// version replaces[i], even if that version is newer. A record without a version only deletes the stored one. Fill
+// returns the versions that are stored afterward.
+//
+// The ballot must be exactly the one that this server has promised. Otherwise a deposed owner could overwrite the
+// records of a newer one, or an older owner could write between the copy and the Settle that certifies it (mutant
+// FillUnpromised).
+//
+// If the replica is already in sync under the ballot, it may have accepted writes that are newer than the sender's
+// records. Fill then keeps the newer version of each key, and deletes only tombstones that are due to be purged.
 func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	if len(replaces) != len(records) {
@@ -70,7 +82,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 			return nil, kv.Superseded(d.Promised)
 		case d.Promised != by && !mutant.FillUnpromised.On():
 			return nil, kv.ErrNotFilled
-		case d.Filled == by: // another task has filled this process already, and what has been written since stays
+		case d.Filled == by: // The replica is already in sync.
 			if !records[i].Version.IsZero() {
 				newer = append(newer, records[i])
 			} else if r.mayPurge(records[i], replaces[i]) {
@@ -109,7 +121,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 	return versions, nil
 }
 
-// ReadBy reads a record in the local store for the owner with a ballot.
+// ReadBy reads a record from the local store if this server accepts the owner's ballot.
 func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	if err := r.Accepts(by, at); err != nil {
@@ -119,8 +131,8 @@ func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error
 	return rec, err
 }
 
-// Keep makes sure that the local store has a record that other members have, with its value: that may have expired here
-// before its time.
+// Keep stores a record that other replicas already have. If this server expired the same version prematurely, Keep also
+// restores its value.
 func (r *Replica) Keep(by kv.Ballot, rec kv.Record) error {
 	_, err := r.ApplyBy(by, []kv.Record{rec})
 	if err == nil && rec.Expires != 0 && !rec.Tombstone {

@@ -12,45 +12,47 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Replica is the part of a process that keeps records as a member of groups: the acceptor of Paxos. It has the store,
-// the clock by which versions are given, and the promises to owners.
+// Replica is the Paxos acceptor of a server, for all replica sets that the server belongs to. It holds the store, the
+// promises and the clock that assigns versions.
 type Replica struct {
 	*env.Env
 	Store            kv.Store
 	Clock            hlc.Clock
-	name             ring.ID // the lowest of the process's nodes: how members name it
+	name             ring.ID // the server's lowest virtual node ID; see kv.Member
 	Promises         Promises
 	unsynced         unsynced
 	memory           memorySpan
-	inMemory         bool // the store never waits for a disk, so unsynced stays empty
-	answeredRequests atomic.Pointer[requests]
-	Watched          atomic.Pointer[watch.Watches]
-	Compares         atomic.Uint64 // comparisons with other stores: the low half counts those under way, the high one all that have begun
-	Founds           atomic.Bool   // the process writes the promises of a new ring, and gives no others until they are there
-	Founder          atomic.Bool   // the process has run since its ring began, with an empty store
-	Refounds         atomic.Bool   // the process waits to found a ring anew, and shows its records to others that do, too
-	Overseer         overseer      // an owner.Owner
+	inMemory         bool                          // the store never waits for a disk, so unsynced stays empty
+	answeredRequests atomic.Pointer[requests]      // nil until first used; see Requests
+	Watched          atomic.Pointer[watch.Watches] // nil until first used; see Watches
+	// Compares counts comparisons with other stores (package reconcile). The low 32 bits count those that are running,
+	// and the high 32 bits count all that have begun.
+	Compares atomic.Uint64
+	Founds   atomic.Bool // the server is storing the promises of a new ring, and rejects RPCs meanwhile
+	Founder  atomic.Bool // the server founded its ring with an empty store, and has run ever since
+	Refounds atomic.Bool // the server is restoring a ring, and lets the other founders read its records
+	Overseer overseer    // the server's owner.Owner
 }
 
-// overseer is what a replica needs to know of the ranges that its own process owns.
+// overseer is the replica's view of the same server's proposer. It is an interface because package owner imports this
+// package.
 type overseer interface {
-	// Superseded takes away the ranges in which the process has promised newer ballots, by the table of all its
-	// promises.
+	// Superseded removes the owned ranges for which the table of promises has a newer ballot.
 	Superseded(table []kv.Promise)
-	// FinishWrites lets no write begin in ranges of the process that a newer ballot wants, until resume is called, and
-	// waits a moment for the writes that are under way there.
+	// FinishWrites blocks new writes to the owned ranges that a newer ballot is about to take, until resume is called.
+	// It waits briefly for the writes in flight.
 	FinishWrites(ballot kv.Ballot, arcs []ring.Arc) (resume func())
-	// Joining reports whether the process is on its way into the ring, and may be back there before long.
+	// Joining reports whether the server is outside the ring, but may join it soon.
 	Joining() bool
-	// Repairing reports whether the replicas of one of the server's key ranges are not all in sync.
+	// Repairing reports whether any owned range has a replica that is not known to be in sync.
 	Repairing() bool
-	// OwnsAny reports whether the process owns any range.
+	// OwnsAny reports whether the server owns at least one range.
 	OwnsAny() bool
-	// Expired is told the keys whose values were taken out of the store because their time is over.
+	// Expired receives the keys whose values were removed from the store because their TTL expired.
 	Expired(keys [][]byte)
 }
 
-// Init loads the promises that the store has.
+// Init sets up the replica and loads its promises from the store. The store may be nil.
 func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	r.Env, r.Store, r.name = e, s, name
 	r.Clock = hlc.Clock{Runtime: e.Runtime, Origin: e.Identity.Origin(), MaxAhead: e.Config.MaxClockAhead}
@@ -72,7 +74,7 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	return nil
 }
 
-// Requests returns the memory of requests, which is made when the first write comes.
+// Requests returns the memory of recent requests. It is allocated on first use, to keep idle servers small.
 func (r *Replica) Requests() *requests {
 	if w := r.answeredRequests.Load(); w != nil {
 		return w

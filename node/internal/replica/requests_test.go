@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A request is refused as often as it comes, but not while it has a version.
+// A request can be refused any number of times, but not while it has a version.
 func TestRefuse(t *testing.T) {
 	var w requests
 	one, two := kv.Version{Time: 1, Origin: 7}, kv.Version{Time: 2, Origin: 7}

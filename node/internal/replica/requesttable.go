@@ -22,7 +22,7 @@ type requestEntry struct {
 // removed is the version of an entry that has been removed. The entry keeps its slot.
 var removed = kv.Version{Origin: 2}
 
-// slot returns the slot that has a request, or the empty slot where it belongs. The index must not be empty.
+// slot returns the slot that holds a request, or the empty slot where it belongs. The index must not be empty.
 func (t *requestTable) slot(r kv.RequestID) *uint16 {
 	const odd = 0x9e3779b97f4a7c15 // clients may number their requests, so all bits have to be mixed
 	hi, lo := bits.Mul64(binary.LittleEndian.Uint64(r[:8]), odd)

@@ -6,14 +6,16 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A store refuses new records before its disk is full. The space that is left is for records that have been decided
-// already: if elections and reads could not copy them, keys would be closed although most of their copies are there.
-// Store.Replace takes such records, as no caller uses it for new ones without asking Store.Writable before.
+// A store rejects new writes before its disk is completely full. The remaining space is reserved for decided records,
+// which other replicas have already stored. If elections and reads could not copy those records, keys would be
+// unavailable although a majority of their replicas is up. Store.Replace may use the reserve, so a caller that uses it
+// for a new write must check Store.Writable first.
 
-// applyDecided is apply for records that have been decided already, which may use the space that is left.
+// applyDecided is like apply, but uses the reserved space if the store is full.
 func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
 	versions, err := r.apply(records)
-	if !errors.Is(err, kv.ErrStoreFull) || r.Store.Stats().MemoryLimit > 0 { // in memory, Apply has a reserve for them itself
+	// A store with a memory limit manages its reserve inside Apply, so there is nothing more to try.
+	if !errors.Is(err, kv.ErrStoreFull) || r.Store.Stats().MemoryLimit > 0 {
 		return versions, err
 	}
 	versions = make([]kv.Version, len(records))
@@ -25,11 +27,11 @@ func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
 	return versions, nil
 }
 
-// replaceOlder stores a record if it is newer than the stored one with its key, and returns the version that is
-// stored then.
+// replaceOlder stores a single record if it is newer than the stored record of its key. It returns the version that is
+// stored afterward.
 func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
 	rec := &record[0]
-	// Bound: another write of the key has come between each time.
+	// Bound: each further iteration requires a concurrent write of the same key.
 	for {
 		there, err := r.Store.VersionAt(rec.Place, rec.Key)
 		if err != nil {

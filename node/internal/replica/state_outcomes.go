@@ -19,7 +19,7 @@ import (
 type outcomeLog struct {
 	mu         sync.Mutex
 	young, old map[string]*[]link // by key, sorted by version
-	size       int                // of young, in links
+	size       int                // the size of young, in links
 	began      uint64             // the Version.Time at which young began
 }
 

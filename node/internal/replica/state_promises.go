@@ -10,33 +10,37 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Promises are all promises of a process, which cover the ring, and are on its disk. Operations of clients read the
-// stored ones without a lock. A change is stored before the process acts on it; one task at a time stores all changes
-// that have come meanwhile.
+// Promises is a server's acceptor state for the whole ring. Client operations read it without a lock.
+//
+// A change has two stages. Change applies it to a pending table, and Replica.Note waits until that table is on disk and
+// has been published in Table. Readers therefore never see a promise that a crash could undo. One task at a time saves
+// all pending changes together.
 type Promises struct {
-	Highest  atomic.Uint64                // the highest epoch that was heard of or given
-	earlier  uint64                       // the highest that was on the disk at the start
-	Table    atomic.Pointer[[]kv.Promise] // the stored promises, by Arc.Through; nil: there are none. They cover the circle, with zero promises where the process has made none
+	Highest atomic.Uint64 // the highest epoch that this server has seen or used
+	earlier uint64        // the highest epoch that was on disk when the server started
+	// Table holds the saved promises, sorted by Arc.Through. Unless it is nil or empty, it covers the whole ring, with
+	// zero promises where the server has made none. A published table is immutable.
+	Table    atomic.Pointer[[]kv.Promise]
 	Inflight inflight
 
 	mu      sync.Mutex
-	next    []kv.Promise // table with the changes that are not stored yet
-	changes uint64       // number of the last one
-	stored  uint64       // number of the last one that is stored, with all before it
-	storing bool
+	next    []kv.Promise // the pending table: Table plus the unsaved changes
+	changes uint64       // the sequence number of the last change
+	stored  uint64       // the sequence number up to which all changes are saved
+	storing bool         // a task is saving changes
 	waiting []waiter
 }
 
-// waiter is a task that waits until a change is stored, or cannot be.
+// waiter is a task that is waiting until a change has been saved, or saving it has failed.
 type waiter struct {
 	change uint64
 	done   func(err error)
 }
 
-// Observe takes note of an epoch that another process has given.
+// Observe records an epoch, so that this server's next ballot is newer.
 func (d *Promises) Observe(epoch uint64) { hlc.Raise(&d.Highest, epoch) }
 
-// Load begins with the promises that are on the disk.
+// Load initializes the table with the promises that are on disk.
 func (d *Promises) Load(stored []kv.Promise) {
 	var table []kv.Promise
 	for _, s := range stored {
@@ -52,13 +56,13 @@ func (d *Promises) Load(stored []kv.Promise) {
 	d.Table.Store(&table)
 }
 
-// Outdated reports whether what this process knows of the group of an arc, or of a part of it, may be from before it
-// was started.
+// Outdated reports whether this server's knowledge of the replica set may date from before its start, for any part of a
+// key range.
 func (d *Promises) Outdated(arc ring.Arc) bool {
 	return slices.ContainsFunc(d.Within(arc), func(own kv.Promise) bool { return !own.Settled.IsZero() && own.Settled.Epoch <= d.earlier })
 }
 
-// At returns the promise that covers a place, zero if there is none.
+// At returns the promise that covers a ring position, or the zero promise. The caller must not modify the result.
 func (d *Promises) At(id ring.ID) *kv.Promise {
 	table := d.Table.Load()
 	if table == nil || len(*table) == 0 {
@@ -67,16 +71,16 @@ func (d *Promises) At(id ring.ID) *kv.Promise {
 	return &(*table)[covering(*table, id)]
 }
 
-// allPromisedTo reports whether the promises of an arc are all to one ballot. A replica whose records are older than
-// Promise.Synced may have forgotten a newer promise, so it vouches for no ballot.
+// allPromisedTo reports whether this server has promised exactly the given ballot for all keys of a range. A replica
+// whose records are older than Promise.Synced may have forgotten a newer promise, so it confirms no ballot.
 func (d *Promises) allPromisedTo(arc ring.Arc, to kv.Ballot) bool {
-	if last := d.At(arc.Through); last.Arc == arc { // as nearly always
+	if last := d.At(arc.Through); last.Arc == arc { // the common case, which needs no allocation
 		return last.Promised == to && !last.Synced.Newer(last.Filled)
 	}
 	return !slices.ContainsFunc(d.Within(arc), func(p kv.Promise) bool { return p.Promised != to || p.Synced.Newer(p.Filled) })
 }
 
-// Within returns the promises that cover an arc, cut to it, in ring order.
+// Within returns the promises that cover a key range, clipped to that range and in ring order.
 func (d *Promises) Within(arc ring.Arc) []kv.Promise {
 	table := d.Table.Load()
 	if table == nil || len(*table) == 0 {
@@ -95,8 +99,9 @@ func (d *Promises) Within(arc ring.Arc) []kv.Promise {
 	return parts
 }
 
-// Change applies f to the promises of arcs, unless check objects to one. It returns the number of the change, which
-// has to be stored before this process acts on it.
+// Change applies f to the pending promises of some key ranges. If check is not nil and returns an error for any of
+// them, nothing changes. Change returns a sequence number, which the caller must pass to Replica.Note before it acts on
+// the change. If f changes nothing, the number is that of the last change, which may still be unsaved.
 func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func(*kv.Promise)) (change uint64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -120,8 +125,8 @@ func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func
 	return d.changes, nil
 }
 
-// await calls done when a change is stored. It reports whether the caller has to store the changes, because no other
-// task does.
+// await arranges for done to be called when a change has been saved. It returns true if no task is saving changes, in
+// which case the caller must start one.
 func (d *Promises) await(change uint64, done func(err error)) (store bool) {
 	d.mu.Lock()
 	if change <= d.stored {
@@ -136,8 +141,8 @@ func (d *Promises) await(change uint64, done func(err error)) (store bool) {
 	return store
 }
 
-// unsaved returns what the store lacks: the places where promises end that are to be removed, and the promises to be
-// stored. table is what the store has then, up to the given change.
+// unsaved returns the difference between the pending table and the disk: the end positions of the promises to delete,
+// and the promises to write. It also returns the pending table itself and the sequence number of its last change.
 func (d *Promises) unsaved() (gone []ring.ID, put, table []kv.Promise, change uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -158,8 +163,8 @@ func (d *Promises) unsaved() (gone []ring.ID, put, table []kv.Promise, change ui
 	return gone, put, d.next, d.changes
 }
 
-// saved notes that the changes up to a number are stored, or why they are not. It returns the tasks that have waited
-// for them, and whether others wait for later changes.
+// saved records the result of saving all changes up to a sequence number. It returns the tasks that were waiting for
+// those changes, and reports whether other tasks are waiting for later ones.
 func (d *Promises) saved(change uint64, err error) (over []waiter, more bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,22 +177,22 @@ func (d *Promises) saved(change uint64, err error) (over []waiter, more bool) {
 		}
 		return w.change <= change
 	})
-	d.storing = len(d.waiting) > 0 // changes that could not be stored are tried again with the next one
+	d.storing = len(d.waiting) > 0 // Changes that could not be saved are retried with the next batch.
 	return over, d.storing
 }
 
-// find returns the index of the promise whose arc ends at a place, or where it would be.
+// find returns the index of the promise that ends at a ring position, or the index where it would be inserted.
 func find(table []kv.Promise, through ring.ID) (i int, found bool) {
 	return slices.BinarySearchFunc(table, through, func(d kv.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
 }
 
-// covering returns the index of the promise that covers a place; the table must not be empty.
+// covering returns the index of the promise that covers a ring position. The table must not be empty.
 func covering(table []kv.Promise, id ring.ID) int {
 	i, _ := find(table, id)
 	return i % len(table)
 }
 
-// withChange returns a copy of a table in which f has changed the promises of an arc.
+// withChange returns a copy of a table in which f has been applied to the promises for exactly the given key range.
 func withChange(table []kv.Promise, arc ring.Arc, f func(*kv.Promise)) []kv.Promise {
 	table = cut(cut(slices.Clone(table), arc.After), arc.Through)
 	for i := range table {
@@ -198,7 +203,7 @@ func withChange(table []kv.Promise, arc ring.Arc, f func(*kv.Promise)) []kv.Prom
 	return table
 }
 
-// cut makes a promise end at a place, by splitting the one that covers it.
+// cut splits the promise that covers a ring position, so that a promise ends at that position.
 func cut(table []kv.Promise, at ring.ID) []kv.Promise {
 	if len(table) == 0 {
 		return []kv.Promise{{Arc: ring.Arc{After: at, Through: at}}}
@@ -213,7 +218,7 @@ func cut(table []kv.Promise, at ring.ID) []kv.Promise {
 	return slices.Insert(table, i, before)
 }
 
-// mergeAdjacent makes one promise of neighbors that differ only in their arcs.
+// mergeAdjacent merges adjacent promises that differ only in their key ranges, which keeps the table small.
 func mergeAdjacent(table []kv.Promise) []kv.Promise {
 	kept := make([]kv.Promise, 0, len(table))
 	for i := range table {

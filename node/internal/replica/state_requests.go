@@ -14,9 +14,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// requests remembers which versions the latest requests were given, zero where a condition did not hold, so that a
-// retried write is not applied twice. It holds two generations of requests, and drops the older one when the younger
-// is full. The latches are here because they, too, are for writes only: most processes of a million see none.
+// requests remembers the versions that recent requests were assigned, so that a retried write is not applied twice. The
+// zero version means that the request's condition did not hold. Each shard holds two generations of requests, and drops
+// the older one when the younger one is full.
+//
+// The struct also holds the other state that only writes need. It is allocated on first use, because most servers in a
+// large simulation never see a write.
 type requests struct {
 	Underway Underway
 	Outcomes outcomeLog
@@ -27,17 +30,19 @@ type requests struct {
 type requestShard struct {
 	mu         sync.Mutex
 	young, old requestTable
-	busy       map[kv.RequestID]running          // the requests of which an attempt is being executed
-	earliest   int64                             // no attempt in busy has an earlier deadline
-	begun      uint64                            // when the younger generation began
-	turned     func(dropped uint64) (now uint64) // called when the older generation is dropped: the requests from before dropped are forgotten
+	busy       map[kv.RequestID]running // the requests that have an attempt running
+	earliest   int64                    // no attempt in busy has an earlier deadline
+	begun      uint64                   // when the younger generation began
+	// turned is called when the older generation is dropped, with the time before which requests are now forgotten. It
+	// returns the current time.
+	turned func(dropped uint64) (now uint64)
 }
 
 // running is an attempt that is being executed.
 type running struct {
 	place    ring.ID
 	deadline int64    // see kv.Op.Deadline
-	waiting  []func() // to call when the attempt has ended
+	waiting  []func() // callbacks for the end of the attempt
 }
 
 const (
@@ -45,7 +50,8 @@ const (
 	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, 19 MB at most
 )
 
-// Enter starts an attempt of a request for the key at a place. It reports false while another attempt is running.
+// Enter starts an attempt of a request for the key at a ring position. It returns false if another attempt of the same
+// request is running.
 func (w *requests) Enter(r kv.RequestID, place ring.ID, deadline int64) bool {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -62,7 +68,7 @@ func (w *requests) Enter(r kv.RequestID, place ring.ID, deadline int64) bool {
 	return true
 }
 
-// Leave ends what Enter has begun.
+// Leave ends the attempt that Enter has started.
 func (w *requests) Leave(r kv.RequestID) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -74,7 +80,7 @@ func (w *requests) Leave(r kv.RequestID) {
 	}
 }
 
-// WhenLeft calls wake, at once or later, when no message of a request is being carried out.
+// WhenLeft calls wake when the running attempt of a request ends, or immediately if there is none.
 func (w *requests) WhenLeft(r kv.RequestID, wake func()) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -89,7 +95,7 @@ func (w *requests) WhenLeft(r kv.RequestID, wake func()) {
 	}
 }
 
-// Overdue returns the requests for the key at a place whose running attempts have a deadline before now.
+// Overdue returns the requests for the key at a ring position whose running attempts have a deadline before now.
 func (w *requests) Overdue(place ring.ID, now int64) (overdue []kv.RequestID) {
 	for i := range w.shards {
 		overdue = w.shards[i].appendOverdue(overdue, place, now)
@@ -126,8 +132,8 @@ func (w *requests) Add(r kv.RequestID, v kv.Version) {
 // may be applied.
 var refusedAsFull = kv.Version{Origin: 1}
 
-// Claim gives a request a version, unless it has one. It returns the version that counts, and whether that is an
-// earlier one.
+// Claim assigns version v to a request, unless an earlier attempt already has a version. It returns the version to use,
+// and reports whether that version is from an earlier attempt.
 func (w *requests) Claim(r kv.RequestID, v kv.Version) (kv.Version, bool) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -139,7 +145,8 @@ func (w *requests) Claim(r kv.RequestID, v kv.Version) (kv.Version, bool) {
 	return v, false
 }
 
-// Refuse notes that the condition of a request did not hold. It reports false if the request has been given a version.
+// Refuse records that a request's condition did not hold. If an attempt of the request already has a version, Refuse
+// records nothing and returns false.
 func (w *requests) Refuse(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -151,8 +158,8 @@ func (w *requests) Refuse(r kv.RequestID) bool {
 	return true
 }
 
-// RefuseAsFull notes that there was no room for the record of a request, unless the request has been given a version
-// other than vain, which is known to have come to nothing.
+// RefuseAsFull records that a request was rejected because the store was full. The argument discarded is the version of
+// the rejected attempt, which no replica has stored. If the request is known with a different version, nothing changes.
 func (w *requests) RefuseAsFull(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -162,7 +169,7 @@ func (w *requests) RefuseAsFull(r kv.RequestID, discarded kv.Version) {
 	}
 }
 
-// RefusedAsFull reports whether that was noted.
+// RefusedAsFull reports whether RefuseAsFull has recorded the request.
 func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -171,7 +178,8 @@ func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 	return v == refusedAsFull
 }
 
-// Forget notes that a version of a request has come to nothing, though the request may still take effect.
+// Forget removes a request if it is known with the version discarded, which no replica has stored. A later attempt of
+// the request can then still be applied.
 func (w *requests) Forget(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -180,7 +188,8 @@ func (w *requests) Forget(r kv.RequestID, discarded kv.Version) {
 	s.old.remove(r, discarded)
 }
 
-// Find returns the version that a request was given, zero if the request was refused.
+// Find returns the version that a request was assigned, and reports whether the request is known. The version is zero
+// if the request was rejected.
 func (w *requests) Find(r kv.RequestID) (kv.Version, bool) {
 	s := w.shard(r)
 	s.mu.Lock()
@@ -194,7 +203,7 @@ func (w *requests) Find(r kv.RequestID) (kv.Version, bool) {
 
 func (w *requests) shard(r kv.RequestID) *requestShard { return &w.shards[r[0]%requestShards] }
 
-// add is requests.Add; the caller holds mu.
+// add implements requests.Add. The caller must hold mu.
 func (s *requestShard) add(r kv.RequestID, v kv.Version) {
 	if s.young.full() {
 		s.young, s.old = s.old, s.young
@@ -204,7 +213,7 @@ func (s *requestShard) add(r kv.RequestID, v kv.Version) {
 	s.young.set(r, v)
 }
 
-// find is requests.Find; the caller holds mu.
+// find looks a request up in both generations. The caller must hold mu.
 func (s *requestShard) find(r kv.RequestID) (kv.Version, bool) {
 	v, ok := s.young.get(r)
 	if !ok {
@@ -213,7 +222,7 @@ func (s *requestShard) find(r kv.RequestID) (kv.Version, bool) {
 	return v, ok
 }
 
-// Latch returns the latch of a key.
+// Latch returns the latch for a key. Many keys share each latch.
 func (w *requests) Latch(key []byte) *env.Latch {
 	h := uint32(2166136261) // FNV-1a
 	for _, b := range key {
@@ -223,10 +232,10 @@ func (w *requests) Latch(key []byte) *env.Latch {
 }
 
 const (
-	// RequestMemory is for how long after it was sent first a request may come again. For as long after a node has
-	// become the owner of a range, a request that is new to it may have been sent to another owner before.
+	// RequestMemory is how long after its first attempt a request may be retried. For this long after an election, a
+	// request that is unknown to the new owner may already have been sent to the previous owner.
 	RequestMemory = time.Minute
-	// RequestDelay is how long a write without a kv.Op.Issued is assumed to be in flight at most, including the time for
-	// which a server hangs.
+	// RequestDelay is the longest time that a write without a kv.Op.Issued is assumed to be in flight, including any
+	// time for which a server is paused.
 	RequestDelay = 10 * time.Second
 )

@@ -9,11 +9,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// memorySpan records since when this server knows all requests that it was sent for a key. Times count from the
-// server's start. They are kept for each key range, because a failover makes a server join some replica sets at the
-// very moment when its memory of the others is needed.
+// memorySpan records how far back this server's memory of requests is complete. All times are measured from the
+// server's start. They are kept per key range, because a failover makes a server join some replica sets just when its
+// memory of the other ranges is needed.
 type memorySpan struct {
-	interrupted atomic.Bool // since does not return 0 for all keys
+	interrupted atomic.Bool // the memory of at least one key begins after the server's start
 
 	mu         sync.Mutex
 	everywhere time.Duration // applies to all keys
@@ -26,7 +26,7 @@ type setJoin struct {
 	at  time.Duration
 }
 
-// maxJoins limits memorySpan.joins. A join that is dropped from the list counts for all keys.
+// maxJoins limits memorySpan.joins. When a join is dropped from the list, its time applies to all keys.
 const maxJoins = 256
 
 // joined notes that the server's memory of a key range begins now.
@@ -51,7 +51,7 @@ func (m *memorySpan) dropped(before time.Duration) {
 	}
 }
 
-// since returns when the server's memory of the key at a place begins.
+// since returns the time from which the server knows all requests for the key at a ring position.
 func (m *memorySpan) since(at ring.ID) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,7 +21,8 @@ func (r *Replica) SentAfter(issued int64, age time.Duration) kv.Version {
 	return kv.Version{Time: now - since}
 }
 
-// trace answers kv.Want.TraceFrom.
+// trace searches the outcome log for a retried request, if the caller of Fetch has asked for that; see
+// kv.Want.TraceFrom.
 func (r *Replica) trace(w *kv.Want) kv.History {
 	if w.TraceFrom.IsZero() || w.Request == (kv.RequestID{}) {
 		return ""

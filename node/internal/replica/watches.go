@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Watches returns the watches of clients, made when the first one comes.
+// Watches returns the registry of client watches, which is allocated on first use.
 func (r *Replica) Watches() *watch.Watches {
 	if w := r.Watched.Load(); w != nil {
 		return w
@@ -15,7 +15,8 @@ func (r *Replica) Watches() *watch.Watches {
 	return r.Watched.Load()
 }
 
-// apply is Store.Apply, and wakes the watches of the keys.
+// apply calls Store.Apply without checking any ballot. It tracks the records until they are durable, and wakes the
+// watches of their keys.
 func (r *Replica) apply(records []kv.Record) ([]kv.Version, error) {
 	if mutant.Invariants {
 		r.checkPlaces(records)
@@ -27,7 +28,7 @@ func (r *Replica) apply(records []kv.Record) ([]kv.Version, error) {
 	return versions, err
 }
 
-// Replace is Store.Replace, and wakes the watches of the keys.
+// Replace is like apply, but calls Store.Replace.
 func (r *Replica) Replace(records []kv.Record, stored []kv.Version) ([]bool, error) {
 	if mutant.Invariants {
 		r.checkPlaces(records)
@@ -39,27 +40,28 @@ func (r *Replica) Replace(records []kv.Record, stored []kv.Version) ([]bool, err
 	return done, err
 }
 
-// Stir wakes the watches of the keys of records.
+// Stir wakes the watches of the records' keys.
 func (r *Replica) Stir(records []kv.Record) {
 	if w := r.Watched.Load(); w != nil {
 		WakeAll(w.Stir(len(records), func(i int) kv.Entry { return records[i].Entry() }))
 	}
 }
 
-// stirExpired wakes the watches of keys whose values were taken out.
+// stirExpired wakes the watches of keys whose TTL has expired.
 func (r *Replica) stirExpired(keys [][]byte) {
 	if w := r.Watched.Load(); w != nil {
 		WakeAll(w.Stir(len(keys), func(i int) kv.Entry { return kv.Entry{Key: keys[i]} }))
 	}
 }
 
-// StirAll wakes all watches, because the neighbors of the process, and so its ranges, have changed.
+// StirAll wakes all watches, so that each can check whether this server still owns its keys.
 func (r *Replica) StirAll() {
 	if w := r.Watched.Load(); w != nil {
 		WakeAll(w.StirAll())
 	}
 }
 
+// WakeAll calls each of the functions.
 func WakeAll(wakes []func()) {
 	for _, wake := range wakes {
 		wake()

@@ -10,12 +10,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A replica remembers the requests of the records that it stores. A request that a majority of the replicas does not
-// know has not been applied, provided that each of them has been a replica since the request's first attempt.
+// A replica remembers the requests of the records that it stores. A write that took effect is therefore known to a
+// majority. It follows that a request has not taken effect if a majority does not know it, provided that each of those
+// replicas is a witness: it has been a replica, and has forgotten nothing, since the request's first attempt. If other
+// replicas counted too, a retry could be applied twice (mutant NewcomersWitness).
 
-// Younger reports whether this server may have missed or forgotten a request for the key at a place, because the server
-// has started, joined the key's replica set or dropped requests since the request's first attempt. The other arguments
-// are the request's kv.Op.Issued and kv.Op.Age.
+// Younger reports whether this server is not a witness for a request to the key at a ring position. That is the case if
+// the server may have started, joined the key's replica set or dropped requests since the request's first attempt. The
+// other arguments are the request's kv.Op.Issued and kv.Op.Age.
 func (r *Replica) Younger(at ring.ID, issued int64, age time.Duration) bool {
 	knownSince := r.memory.since(at)
 	sinceRingBegan := knownSince == 0 && r.Founder.Load()
@@ -44,7 +46,7 @@ func (r *Replica) firstAttempt(issued int64, age time.Duration) (first, now time
 	return time.UnixMilli(min(issued, now.Add(-age).UnixMilli())), now, ok // the age does not depend on any wall clock
 }
 
-// IssuedAfter is SentAfter for a request that has a kv.Op.Issued. It reports false if the time is unknown.
+// IssuedAfter is like SentAfter, for a request that has a kv.Op.Issued. It returns false if that time is unknown.
 func (r *Replica) IssuedAfter(issued int64, age time.Duration) (kv.Version, bool) {
 	first, _, ok := r.firstAttempt(issued, age)
 	first = first.Add(-2 * r.Config.MaxClockAhead)
