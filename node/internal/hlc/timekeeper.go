@@ -48,9 +48,9 @@ func NewTimekeeper(rt kv.Steadier, maxSkew time.Duration, onJump func()) *Timeke
 
 // Now implements Runtime.
 func (k *Timekeeper) Now() time.Time {
-	f := k.found.Load()
-	now, wall, right := k.clocks(f)
-	if (wall.Sub(right) - f.off).Abs() > k.maxSkew/2 {
+	estimate := k.found.Load()
+	now, wall, right := k.clocks(estimate)
+	if (wall.Sub(right) - estimate.off).Abs() > k.maxSkew/2 {
 		k.onJump()
 	}
 	return now
@@ -59,9 +59,9 @@ func (k *Timekeeper) Now() time.Time {
 // clocks returns three readings. The value wall is the system clock, and right is the correct time according to the
 // estimate f and the monotonic clock. The value now is the time that the server uses: wall if the two agree, and right
 // otherwise.
-func (k *Timekeeper) clocks(f *timeEstimate) (now, wall, right time.Time) {
+func (k *Timekeeper) clocks(estimate *timeEstimate) (now, wall, right time.Time) {
 	wall = k.Steadier.Now()
-	right = f.began.Add(k.Steady().Sub(k.began))
+	right = estimate.began.Add(k.Steady().Sub(k.began))
 	if wall.Sub(right).Abs() <= k.maxSkew/2 {
 		return wall, wall, right
 	}
@@ -97,13 +97,13 @@ func (k *Timekeeper) Agreed() (now time.Time, ok bool) {
 
 // checked returns the current time and the result of Check.
 func (k *Timekeeper) checked() (time.Time, error) {
-	f := k.found.Load()
-	now, wall, right := k.clocks(f)
-	if f.err == nil && wall.Sub(right)-f.off > k.maxSkew/2 {
+	estimate := k.found.Load()
+	now, wall, right := k.clocks(estimate)
+	if estimate.err == nil && wall.Sub(right)-estimate.off > k.maxSkew/2 {
 		k.onJump()
 		return now, errJumped
 	}
-	return now, f.err
+	return now, estimate.err
 }
 
 // Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's
@@ -117,8 +117,8 @@ func (k *Timekeeper) Recheck() { k.onJump() }
 // remains trusted. Otherwise Err reports that the time is unknown.
 func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
-	f := *last
-	now, wall, right := k.clocks(&f)
+	estimate := *last
+	now, wall, right := k.clocks(&estimate)
 	told := now
 	// All clocks are offsets from now. This machine's system clock comes first, so it is preferred if a majority agrees
 	// with it.
@@ -130,26 +130,26 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	case majority > 0: // A majority agrees with another machine. Adopt the median of that majority.
 		agreeing := k.agreeing(clocks, clocks[majority])
 		now = now.Add(agreeing[len(agreeing)/2])
-	case !f.known: // There is no majority, and no earlier result to rely on.
+	case !estimate.known: // There is no majority, and no earlier result to rely on.
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.maxSkew })
-		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
+		estimate.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
 	shift := now.Sub(told)
 	steady := k.Steady()
 	if shift.Abs() > k.maxSkew {
-		if !f.shifted.IsZero() && steady.Sub(f.shifted) < shiftCooldown {
+		if !estimate.shifted.IsZero() && steady.Sub(estimate.shifted) < shiftCooldown {
 			return
 		}
-		f.shifted = steady
+		estimate.shifted = steady
 	}
 	if majority >= 0 {
-		f.known = len(others) > 0
-		f.err = nil
+		estimate.known = len(others) > 0
+		estimate.err = nil
 	}
-	f.began = f.began.Add(now.Sub(right))
-	f.off = wall.Round(0).Sub(now)
+	estimate.began = estimate.began.Add(now.Sub(right))
+	estimate.off = wall.Round(0).Sub(now)
 	// If another comparison has finished first, discard this one, because its offsets are relative to the old estimate.
-	k.found.CompareAndSwap(last, &f)
+	k.found.CompareAndSwap(last, &estimate)
 }
 
 // agreeing returns the clocks that differ from the clock with by at most maxSkew, in ascending order.

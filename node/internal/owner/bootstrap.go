@@ -18,7 +18,7 @@ import (
 // Found does nothing if the server already has promises, which happens if it was killed after an earlier call. The
 // server may have promised newer ballots since then, so its virtual nodes have to win ordinary elections.
 func (o *Owner) Found(members kv.Membership) error {
-	if slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), func(d kv.Promise) bool { return !d.None() }) {
+	if slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), func(promise kv.Promise) bool { return !promise.None() }) {
 		return nil
 	}
 	o.replica.Founds.Store(true)
@@ -40,10 +40,10 @@ func (o *Owner) Found(members kv.Membership) error {
 		since = max(o.replica.Clock.Last.Load(), 1)
 	}
 	var owned []*Range
-	for _, d := range promises {
-		if n, err := o.ring.Node(d.Settled.Owner); err == nil {
+	for _, promise := range promises {
+		if n, err := o.ring.Node(promise.Settled.Owner); err == nil {
 			owned = append(owned, &Range{
-				Node: o.Nodes[n.Index], Arc: d.Arc, Ballot: d.Settled, Group: d.Group, Refs: kv.RefsOf(d.Group),
+				Node: o.Nodes[n.Index], Arc: promise.Arc, Ballot: promise.Settled, Group: promise.Group, Refs: kv.RefsOf(promise.Group),
 				Writes: new(env.Latch), Since: since,
 			})
 		}
@@ -67,9 +67,9 @@ func (o *Owner) KeptIn(m kv.Membership) (promises []kv.Promise) {
 				continue
 			}
 			seen[i] = true
-			d := o.promiseIn(m, i)
-			if slices.ContainsFunc(d.Group, func(m kv.Member) bool { return m.Process == o.ring.Nodes[0].Self.ID }) {
-				promises = append(promises, d)
+			promise := o.promiseIn(m, i)
+			if slices.ContainsFunc(promise.Group, func(m kv.Member) bool { return m.Process == o.ring.Nodes[0].Self.ID }) {
+				promises = append(promises, promise)
 			}
 		}
 	}
@@ -84,9 +84,9 @@ func (o *Owner) promiseIn(m kv.Membership, i int) kv.Promise {
 		view.Succs = append(view.Succs, m.Refs[(i+1+next)%n])
 	}
 	ballot := kv.Ballot{Epoch: 1, Owner: view.Self.ID}
-	d := kv.Promise{Arc: view.Arc(), Promised: ballot, Settled: ballot, Filled: ballot}
+	promise := kv.Promise{Arc: view.Arc(), Promised: ballot, Settled: ballot, Filled: ballot}
 	for _, r := range view.Group(o.Config.Replicas) {
-		d.Group = append(d.Group, kv.Member{Process: m.Lowest(r.Addr), Birth: replica.FoundersBirth, Addr: r.Addr})
+		promise.Group = append(promise.Group, kv.Member{Process: m.Lowest(r.Addr), Birth: replica.FoundersBirth, Addr: r.Addr})
 	}
-	return d
+	return promise
 }

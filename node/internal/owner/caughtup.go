@@ -18,22 +18,22 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 		return nil, kv.ErrNotReady
 	}
 	for _, n := range o.Nodes {
-		s := n.Snap.Load()
+		snap := n.Snap.Load()
 		closed := n.ClosedArcs()
 		switch {
-		case !s.Serving || n.Yields():
+		case !snap.Serving || n.Yields():
 			return nil, errlike.New(kv.ErrNotReady, "other servers are serving this server's keys")
 		case len(closed) > 0:
 			return nil, fmt.Errorf("%w: key range %v has no quorum", kv.ErrConsistency, closed[0].Arc)
-		case len(o.Ranges.Unowned(n, s.Arc)) > 0:
+		case len(o.Ranges.Unowned(n, snap.Arc)) > 0:
 			return nil, ErrElecting
 		}
-		for _, e := range o.Ranges.of(n, s.Arc) {
-			confirmed := e.current(ctx)
+		for _, rng := range o.Ranges.of(n, snap.Arc) {
+			confirmed := rng.current(ctx)
 			if !confirmed {
-				return nil, fmt.Errorf("%w: this server could not verify with a majority of the replicas that it still owns key range %v", kv.ErrConsistency, e.Arc)
+				return nil, fmt.Errorf("%w: this server could not verify with a majority of the replicas that it still owns key range %v", kv.ErrConsistency, rng.Arc)
 			}
-			owned = append(owned, kv.OwnedRange{By: e.Ballot, Arc: e.Arc})
+			owned = append(owned, kv.OwnedRange{By: rng.Ballot, Arc: rng.Arc})
 		}
 	}
 	return owned, nil
@@ -43,17 +43,17 @@ var errSuperseded = errors.New("the replica has already voted in a newer electio
 
 // current asks the replicas whether a majority has promised no newer ballot than the range's. The local state cannot
 // answer that, because a server that was paused does not know yet that it has been deposed.
-func (e *Range) current(ctx context.Context) bool {
-	o := e.Node.owner
-	others := e.Group[1:]
+func (rng *Range) current(ctx context.Context) bool {
+	o := rng.Node.owner
+	others := rng.Group[1:]
 	votes := 1 // this server's own
 	if len(others) > 0 {
 		o.Runtime.Gather(len(others), func(i int) error {
-			g, err := o.replica.CallGrant(ctx, others[i], kv.Ballot{}, []ring.Arc{e.Arc})
-			if err == nil && slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(e.Ballot) }) {
+			resp, err := o.replica.CallGrant(ctx, others[i], kv.Ballot{}, []ring.Arc{rng.Arc})
+			if err == nil && slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(rng.Ballot) }) {
 				return errSuperseded
 			}
-			if o.isOutdated(others[i], g.Holdings) {
+			if o.isOutdated(others[i], resp.Holdings) {
 				return errOutdated
 			}
 			return err
@@ -61,8 +61,8 @@ func (e *Range) current(ctx context.Context) bool {
 			if err == nil {
 				votes++
 			}
-			return 2*votes > len(e.Group)
+			return 2*votes > len(rng.Group)
 		})
 	}
-	return 2*votes > len(e.Group)
+	return 2*votes > len(rng.Group)
 }

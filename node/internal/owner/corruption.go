@@ -16,8 +16,8 @@ import (
 func (o *Owner) refill(ctx context.Context) {
 	for _, lost := range o.replica.Store.Lost() {
 		var errs []error
-		for _, d := range o.replica.Promises.Within(lost) {
-			errs = append(errs, o.refillPart(ctx, d))
+		for _, promise := range o.replica.Promises.Within(lost) {
+			errs = append(errs, o.refillPart(ctx, promise))
 		}
 		if errors.Join(errs...) == nil {
 			_ = o.replica.Store.Refilled(lost) // If this fails, the next sweep restores the range again.
@@ -27,23 +27,23 @@ func (o *Owner) refill(ctx context.Context) {
 
 // refillPart restores the key range of one promise. A replica fetches the records from the owner, which has all of
 // them. The owner fetches from all other replicas, because each of them may have missed some writes.
-func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
+func (o *Owner) refillPart(ctx context.Context, promise kv.Promise) error {
 	self := o.replica.Self()
 	switch {
-	case !kv.Has(d.Group, self): // An owner copies all records before it makes this server a replica.
+	case !kv.Has(promise.Group, self): // An owner copies all records before it makes this server a replica.
 		return nil
-	case d.Filled != d.Promised:
-		return o.RefillAnew(ctx, d)
-	case len(d.Group) < 2:
-		return errlike.New(kv.ErrConsistency, "no other replica has the data of key range %v", d.Arc)
+	case promise.Filled != promise.Promised:
+		return o.RefillAnew(ctx, promise)
+	case len(promise.Group) < 2:
+		return errlike.New(kv.ErrConsistency, "no other replica has the data of key range %v", promise.Arc)
 	}
-	from := d.Group[1:]
-	if !d.Group[0].Is(self) {
-		from = d.Group[:1]
+	from := promise.Group[1:]
+	if !promise.Group[0].Is(self) {
+		from = promise.Group[:1]
 	}
 	unfilled := 0 // replicas that have only the records of an older ballot
 	for _, m := range from {
-		err := o.refillFrom(ctx, m, d.Arc, d.Filled, reconcile.Level)
+		err := o.refillFrom(ctx, m, promise.Arc, promise.Filled, reconcile.Level)
 		if errors.Is(err, kv.ErrNotFilled) {
 			unfilled++
 		}
@@ -57,22 +57,22 @@ func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 // RefillAnew restores a key range for which this server has promised a newer ballot than the one that its records
 // belong to. The replica set in the local promise may be obsolete, so RefillAnew looks up the current owner in the
 // ring, and replaces the local records with the owner's.
-func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
-	owner, err := o.ring.Locate(ctx, d.Arc.Through, ring.Ref{})
+func (o *Owner) RefillAnew(ctx context.Context, promise kv.Promise) error {
+	owner, err := o.ring.Locate(ctx, promise.Arc.Through, ring.Ref{})
 	if err != nil {
 		return err
 	}
-	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{d.Arc})
+	resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{promise.Arc})
 	if err != nil {
 		return err
 	}
-	for _, h := range g.Holdings {
+	for _, h := range resp.Holdings {
 		by := h.Deed
-		isOwner := by.Filled == by.Promised && len(by.Group) > 0 && by.Group[0].Is(g.Member)
-		if !isOwner || d.Filled.Newer(by.Filled) {
+		isOwner := by.Filled == by.Promised && len(by.Group) > 0 && by.Group[0].Is(resp.Member)
+		if !isOwner || promise.Filled.Newer(by.Filled) {
 			return errlike.New(kv.ErrConsistency, "key range %v currently has no owner", by.Arc)
 		}
-		if err := o.refillFrom(ctx, g.Member, h.Deed.Arc, d.Promised, reconcile.TakeAll); err != nil {
+		if err := o.refillFrom(ctx, resp.Member, h.Deed.Arc, promise.Promised, reconcile.TakeAll); err != nil {
 			return err
 		}
 	}

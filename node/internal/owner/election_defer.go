@@ -18,33 +18,33 @@ import (
 // deferToCloser removes the spans whose current owner responds and is closer to the keys than the candidate is. Such an
 // owner proves that the candidate's predecessor is wrong. If two virtual nodes can reach each other, only the closer
 // one therefore deposes the other.
-func (c *Election) deferToCloser(ctx context.Context) {
-	if c.Node.owner.Config.PlainMaintenance || mutant.DeferNever.On() {
+func (e *Election) deferToCloser(ctx context.Context) {
+	if e.Node.owner.Config.PlainMaintenance || mutant.DeferNever.On() {
 		return
 	}
 	var kept []*Span
 	defers := make(map[ring.Ref]bool) // several spans often have the same owner
-	for _, q := range c.Spans {
-		incumbent, closer := c.closerOwner(q)
+	for _, span := range e.Spans {
+		incumbent, closer := e.closerOwner(span)
 		_, asked := defers[incumbent]
 		if closer && !asked {
-			defers[incumbent] = c.Node.deferTo(ctx, incumbent)
+			defers[incumbent] = e.Node.deferTo(ctx, incumbent)
 		}
 		if !closer || !defers[incumbent] {
-			kept = append(kept, q)
+			kept = append(kept, span)
 		}
 	}
-	c.limitTo(kept)
+	e.limitTo(kept)
 }
 
 // closerOwner returns the last elected owner of a span, and reports whether it is a node of another server that comes
 // before the candidate, clockwise from the span.
-func (c *Election) closerOwner(q *Span) (incumbent ring.Ref, closer bool) {
-	if len(q.newest.Group) == 0 {
+func (e *Election) closerOwner(span *Span) (incumbent ring.Ref, closer bool) {
+	if len(span.newest.Group) == 0 {
 		return ring.Ref{}, false
 	}
-	incumbent = ring.Ref{ID: q.newest.Settled.Owner, Addr: q.newest.Group[0].Addr}
-	self, end := c.Node.Self, q.Arc.Through
+	incumbent = ring.Ref{ID: span.newest.Settled.Owner, Addr: span.newest.Group[0].Addr}
+	self, end := e.Node.Self, span.Arc.Through
 	return incumbent, incumbent.Addr != self.Addr && ring.Distance(end, incumbent.ID).Less(ring.Distance(end, self.ID))
 }
 
@@ -77,8 +77,8 @@ func (o *Owner) HearBack(addr string) {
 // misses reports whether the node's last election had no quorum, and the server at addr was among the missing replicas.
 func (n *Node) misses(addr string) bool {
 	last := n.attempt.Load()
-	return last != nil && slices.ContainsFunc(closedIn(last.err), func(e *kv.ClosedError) bool {
-		return slices.ContainsFunc(e.Missed, func(m kv.Member) bool { return m.Addr == addr })
+	return last != nil && slices.ContainsFunc(closedIn(last.err), func(noQuorum *kv.ClosedError) bool {
+		return slices.ContainsFunc(noQuorum.Missed, func(m kv.Member) bool { return m.Addr == addr })
 	})
 }
 

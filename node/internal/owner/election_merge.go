@@ -22,22 +22,22 @@ import (
 //     and would take whatever it has copied for records that it accepted under that ballot (mutant FetchedFromAll).
 //   - The server promises the new ballot before it copies. Otherwise an older owner could read the copies as its own
 //     records, and another candidate could write to the store at the same time (mutant FetchUnpromised).
-func (c *Election) CatchUp(ctx context.Context, q *Span) error {
-	o := c.Node.owner
-	from := source(c.Voters, func(v *Voter) *kv.Holding { return q.holdingFrom(v.Seen) })
-	if from == nil || from == c.Voters[0] {
+func (e *Election) CatchUp(ctx context.Context, span *Span) error {
+	o := e.Node.owner
+	from := source(e.Voters, func(v *Voter) *kv.Holding { return span.holdingFrom(v.Seen) })
+	if from == nil || from == e.Voters[0] {
 		return nil
 	}
-	newest := q.holdingFrom(from.Seen).Deed.Filled
+	newest := span.holdingFrom(from.Seen).Deed.Filled
 	haveNewest := func() bool {
-		upToDate := func(d kv.Promise) bool { return !newest.Newer(d.Filled) }
-		return slices.ContainsFunc(o.replica.Promises.Within(q.Arc), upToDate) && !mutant.FetchedFromAll.On()
+		upToDate := func(promise kv.Promise) bool { return !newest.Newer(promise.Filled) }
+		return slices.ContainsFunc(o.replica.Promises.Within(span.Arc), upToDate) && !mutant.FetchedFromAll.On()
 	}
 	if haveNewest() {
 		return nil
 	}
 	if !mutant.FetchUnpromised.On() {
-		if err := o.replica.Promise(c.Ballot, []ring.Arc{q.Arc}); err != nil {
+		if err := o.replica.Promise(e.Ballot, []ring.Arc{span.Arc}); err != nil {
 			return err
 		}
 	}
@@ -45,10 +45,10 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 		// An owner synchronized this store just before the promise, and may have written records that the voter lacks.
 		return nil
 	}
-	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: c.Ballot, Direction: reconcile.TakeNewer, Urgent: c.urgent}
+	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: e.Ballot, Direction: reconcile.TakeNewer, Urgent: e.urgent}
 	// Bound: the loop ends with the first pass that copies at most one batch. The merge copies any later writes.
 	for before := 0; ; before = r.Received {
-		if err := r.Perform(ctx, q.Arc); err != nil {
+		if err := r.Perform(ctx, span.Arc); err != nil {
 			return err
 		}
 		if r.Received-before <= o.Config.BatchRecords {
@@ -58,8 +58,8 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 }
 
 // urgent reports whether clients are waiting for this election, because no other server is serving the keys.
-func (c *Election) urgent() bool {
-	return !slices.ContainsFunc(c.owners, func(d kv.Promise) bool { return !c.Node.owner.Suspected(kv.RefOf(d.Group[0])) })
+func (e *Election) urgent() bool {
+	return !slices.ContainsFunc(e.owners, func(promise kv.Promise) bool { return !e.Node.owner.Suspected(kv.RefOf(promise.Group[0])) })
 }
 
 // source returns the voter whose records belong to the newest ballot (Promise.Filled), or nil if no voter has records.
@@ -85,24 +85,24 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 // Versions must not be compared across ballots. A deposed owner may have left a write that no quorum stored, with a
 // higher version than the value that the next owner has decided. That write would replace an acknowledged value (mutant
 // NewestWins).
-func (c *Election) merge(ctx context.Context, q *Span) error {
-	has := func(v *Voter) *kv.Holding { return q.holdingFrom(v.granted) }
-	from := source(c.Voters, has)
+func (e *Election) merge(ctx context.Context, span *Span) error {
+	has := func(v *Voter) *kv.Holding { return span.holdingFrom(v.granted) }
+	from := source(e.Voters, has)
 	if from == nil {
-		return errlike.New(kv.ErrConsistency, "no replica has the data of key range %v", q.Arc)
+		return errlike.New(kv.ErrConsistency, "no replica has the data of key range %v", span.Arc)
 	}
 	newest := has(from)
 	take := func(v *Voter, how reconcile.Direction) error {
-		r := reconcile.Comparison{Replica: c.Node.owner.replica, Peer: v.Member, By: c.Ballot, Direction: how, Hurry: true}
-		return r.Perform(ctx, q.Arc)
+		r := reconcile.Comparison{Replica: e.Node.owner.replica, Peer: v.Member, By: e.Ballot, Direction: how, Hurry: true}
+		return r.Perform(ctx, span.Arc)
 	}
 	// If the local records belong to an older ballot, replace them all. This also deletes keys that only they contain.
-	if from != c.Voters[0] {
+	if from != e.Voters[0] {
 		if err := take(from, reconcile.TakeAll); err != nil {
 			return err
 		}
 	}
-	for _, v := range c.Voters[1:] {
+	for _, v := range e.Voters[1:] {
 		h := has(v)
 		if v == from || h == nil {
 			continue

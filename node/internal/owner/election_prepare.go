@@ -20,43 +20,43 @@ import (
 // The survey normally ends when a quorum has responded. If this server knows the replica set only from before its
 // restart, the survey waits for all voters. A forced election may have dropped a majority of that set in the meantime,
 // and only the remaining replicas would know.
-func (c *Election) survey(ctx context.Context) {
-	o := c.Node.owner
-	c.askAll = slices.ContainsFunc(c.arcs, o.replica.Promises.Outdated)
-	c.addVoter(o.replica.Self())
-	for _, r := range c.Node.Snap.Load().View.Candidates(o.Config.Replicas) {
-		c.addVoter(kv.Member{Addr: r.Addr})
+func (e *Election) survey(ctx context.Context) {
+	o := e.Node.owner
+	e.askAll = slices.ContainsFunc(e.arcs, o.replica.Promises.Outdated)
+	e.addVoter(o.replica.Self())
+	for _, r := range e.Node.Snap.Load().View.Candidates(o.Config.Replicas) {
+		e.addVoter(kv.Member{Addr: r.Addr})
 	}
-	c.computeSpans()
+	e.computeSpans()
 	for range o.Config.MaxAttempts {
 		var open []*Voter
-		for _, v := range c.Voters {
+		for _, v := range e.Voters {
 			if v.Seen == nil && v.err == nil {
 				open = append(open, v)
 			}
 		}
-		mustAskMore := c.forced || (c.askAll && len(open) > 0)
-		if c.every(c.reachable) && !mustAskMore {
+		mustAskMore := e.forced || (e.askAll && len(open) > 0)
+		if e.every(e.reachable) && !mustAskMore {
 			return
 		}
 		if len(open) == 0 {
-			moved := c.relocateVoters(ctx)
+			moved := e.relocateVoters(ctx)
 			if !moved {
 				return
 			}
 		}
-		c.poll(ctx, open, kv.Ballot{}, func(*Voter) []ring.Arc { return c.arcs }, c.reachable)
+		e.poll(ctx, open, kv.Ballot{}, func(*Voter) []ring.Arc { return e.arcs }, e.reachable)
 	}
 }
 
 // relocateVoters looks up the replicas that have not responded in the ring, because a server can restart at a new
 // address. It reports whether it has found a new address.
-func (c *Election) relocateVoters(ctx context.Context) (found bool) {
-	for _, v := range c.Voters {
+func (e *Election) relocateVoters(ctx context.Context) (found bool) {
+	for _, v := range e.Voters {
 		if v.Seen != nil || v.IsZero() {
 			continue
 		}
-		at, err := c.Node.owner.ring.Locate(ctx, v.Process, ring.Ref{})
+		at, err := e.Node.owner.ring.Locate(ctx, v.Process, ring.Ref{})
 		if err == nil && at.Self.ID == v.Process && at.Self.Addr != v.Addr {
 			v.Addr = at.Self.Addr
 			v.err = nil
@@ -72,9 +72,9 @@ func (c *Election) relocateVoters(ctx context.Context) (found bool) {
 //
 // This server promises first, because the merge is about to change its store. No older owner may use that store
 // afterward.
-func (c *Election) gatherPromises(ctx context.Context) error {
-	own := c.Voters[0]
-	granted, err := c.Node.owner.replica.Grant(ctx, own.Member, c.Ballot, c.arcs)
+func (e *Election) gatherPromises(ctx context.Context) error {
+	own := e.Voters[0]
+	granted, err := e.Node.owner.replica.Grant(ctx, own.Member, e.Ballot, e.arcs)
 	// If the local store has lost records, its vote does not count, but the other replicas may still form a quorum.
 	if err != nil && !errors.Is(err, replica.ErrIncomplete) {
 		return err
@@ -82,19 +82,19 @@ func (c *Election) gatherPromises(ctx context.Context) error {
 	own.granted = granted.Holdings
 	own.asked = true
 	own.err = err
-	c.computeSpans()
-	c.askOwners(ctx)
-	for range c.Node.owner.Config.MaxAttempts {
+	e.computeSpans()
+	e.askOwners(ctx)
+	for range e.Node.owner.Config.MaxAttempts {
 		var open []*Voter
-		for _, v := range c.Voters {
-			if len(c.missingPromises(v)) > 0 {
+		for _, v := range e.Voters {
+			if len(e.missingPromises(v)) > 0 {
 				open = append(open, v)
 			}
 		}
-		if len(open) == 0 || (c.every(c.granted) && !c.forced) {
+		if len(open) == 0 || (e.every(e.granted) && !e.forced) {
 			break
 		}
-		c.poll(ctx, open, c.Ballot, c.missingPromises, c.granted)
+		e.poll(ctx, open, e.Ballot, e.missingPromises, e.granted)
 	}
 	return ctx.Err()
 }
@@ -102,12 +102,12 @@ func (c *Election) gatherPromises(ctx context.Context) error {
 // askOwners asks the current owners of the spans for their promises before any other replica is asked. An owner
 // finishes its writes in flight before it promises (see Owner.FinishWrites), which works only while the other replicas
 // still accept them. An owner that does not respond quickly is asked again with the other replicas.
-func (c *Election) askOwners(ctx context.Context) {
-	o := c.Node.owner
+func (e *Election) askOwners(ctx context.Context) {
+	o := e.Node.owner
 	var owners []*Voter
-	for _, v := range c.Voters[1:] {
-		owns := func(q *Span) bool { return len(q.newest.Group) > 0 && q.newest.Group[0].Is(v.Member) }
-		if v.err == nil && slices.ContainsFunc(c.Spans, owns) {
+	for _, v := range e.Voters[1:] {
+		owns := func(span *Span) bool { return len(span.newest.Group) > 0 && span.newest.Group[0].Is(v.Member) }
+		if v.err == nil && slices.ContainsFunc(e.Spans, owns) {
 			owners = append(owners, v)
 		}
 	}
@@ -116,11 +116,11 @@ func (c *Election) askOwners(ctx context.Context) {
 	}
 	soon, cancel := o.Runtime.WithTimeout(ctx, finishTime+o.Config.RingTimeout/4)
 	defer cancel()
-	c.poll(soon, owners, c.Ballot, c.missingPromises, func(*Span) bool { return false })
+	e.poll(soon, owners, e.Ballot, e.missingPromises, func(*Span) bool { return false })
 	for _, v := range owners {
 		switch {
-		case v.err == nil && c.wish == nil:
-			c.Node.stopRedirecting()
+		case v.err == nil && e.wish == nil:
+			e.Node.stopRedirecting()
 		case v.err != nil && soon.Err() != nil:
 			v.asked, v.err = false, nil
 		}
@@ -129,14 +129,14 @@ func (c *Election) askOwners(ctx context.Context) {
 
 // missingPromises returns the key ranges in which a voter is a replica and has not promised yet. It returns nil if a
 // request for the voter's promise has already failed.
-func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
+func (e *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 	if v.asked && v.err != nil {
 		return nil
 	}
-	for _, q := range c.Spans {
-		isReplica := kv.Has(q.newest.Group, v.Member) || kv.Has(q.newest.Before, v.Member)
-		if isReplica && q.holdingFrom(v.granted) == nil {
-			arcs = append(arcs, q.Arc)
+	for _, span := range e.Spans {
+		isReplica := kv.Has(span.newest.Group, v.Member) || kv.Has(span.newest.Before, v.Member)
+		if isReplica && span.holdingFrom(v.granted) == nil {
+			arcs = append(arcs, span.Arc)
 		}
 	}
 	return arcs
@@ -145,8 +145,8 @@ func (c *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 // poll sends Grant RPCs to the voters in open, in parallel, and records the responses. It returns when enough is true
 // of all spans, or when all RPCs have ended. A nonzero ballot asks for promises, and the zero ballot only reads the
 // voters' state.
-func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, arcsFor func(*Voter) []ring.Arc, enough func(*Span) bool) {
-	o := c.Node.owner
+func (e *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, arcsFor func(*Voter) []ring.Arc, enough func(*Span) bool) {
+	o := e.Node.owner
 	answers := make([]kv.Granted, len(open))
 	to := make([]kv.Member, len(open))
 	arcs := make([][]ring.Arc, len(open))
@@ -181,15 +181,15 @@ func (c *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		}
 		// As the owner, this server must assign newer versions than any that the voter has seen.
 		o.replica.Clock.Follow(answers[i].Last)
-		c.computeSpans()
-		waitForAll := c.forced || (c.askAll && ballot.IsZero())
-		return c.every(enough) && !waitForAll
+		e.computeSpans()
+		waitForAll := e.forced || (e.askAll && ballot.IsZero())
+		return e.every(enough) && !waitForAll
 	})
 }
 
 // addVoter adds a server to the voters, unless a voter already has its identity or its address.
-func (c *Election) addVoter(m kv.Member) {
-	for _, v := range c.Voters {
+func (e *Election) addVoter(m kv.Member) {
+	for _, v := range e.Voters {
 		if v.Is(m) && !m.IsZero() {
 			return
 		}
@@ -200,5 +200,5 @@ func (c *Election) addVoter(m kv.Member) {
 			return
 		}
 	}
-	c.Voters = append(c.Voters, &Voter{Member: m})
+	e.Voters = append(e.Voters, &Voter{Member: m})
 }

@@ -16,59 +16,59 @@ import (
 // While a change of the replica set is unfinished, a quorum also needs a majority of the previous set. The election
 // that began the change may have failed before the previous set learned of it. That set may then have elected another
 // owner, whose writes the new set has never seen (mutant OneMajority).
-func (c *Election) quorum(q *Span, f func(v *Voter) bool) bool {
+func (e *Election) quorum(span *Span, f func(v *Voter) bool) bool {
 	is := func(m kv.Member) bool {
-		return slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && f(v) })
+		return slices.ContainsFunc(e.Voters, func(v *Voter) bool { return v.Is(m) && f(v) })
 	}
-	d := &q.newest
-	if c.forced {
-		return slices.ContainsFunc(slices.Concat(d.Group, d.Before), is)
+	promise := &span.newest
+	if e.forced {
+		return slices.ContainsFunc(slices.Concat(promise.Group, promise.Before), is)
 	}
-	most := func(group []kv.Member) bool { return kv.Most(group, is) && c.halfUpToDate(q, group, f) }
-	return most(d.Group) && (len(d.Before) == 0 || most(d.Before) || mutant.OneMajority.On())
+	most := func(group []kv.Member) bool { return kv.Most(group, is) && e.halfUpToDate(span, group, f) }
+	return most(promise.Group) && (len(promise.Before) == 0 || most(promise.Before) || mutant.OneMajority.On())
 }
 
 // reachable reports whether a quorum of the span's replicas has responded to the survey.
-func (c *Election) reachable(q *Span) bool {
-	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.Seen) != nil })
+func (e *Election) reachable(span *Span) bool {
+	return e.quorum(span, func(v *Voter) bool { return span.holdingFrom(v.Seen) != nil })
 }
 
 // granted reports whether a quorum of the span's replicas has promised the ballot.
-func (c *Election) granted(q *Span) bool {
-	return c.quorum(q, func(v *Voter) bool { return q.holdingFrom(v.granted) != nil })
+func (e *Election) granted(span *Span) bool {
+	return e.quorum(span, func(v *Voter) bool { return span.holdingFrom(v.granted) != nil })
 }
 
 // noQuorumError returns the error for a span without a quorum. The error names the replica set that lacks a majority,
 // its missing replicas, and why each of them is missing. Outdated replicas are also reported through Events.Outdated.
-func (c *Election) noQuorumError(q *Span) error {
-	e := &kv.ClosedError{Arc: q.Arc, Keep: q.newest.Group}
+func (e *Election) noQuorumError(span *Span) error {
+	noQuorum := &kv.ClosedError{Arc: span.Arc, Keep: span.newest.Group}
 	there := func(m kv.Member) bool {
-		return slices.ContainsFunc(c.Voters, func(v *Voter) bool {
-			if !v.Is(m) || q.outdated(v) {
+		return slices.ContainsFunc(e.Voters, func(v *Voter) bool {
+			if !v.Is(m) || span.outdated(v) {
 				return false
 			}
-			surveyOnly := c.Ballot.IsZero()
-			return q.holdingFrom(v.granted) != nil || (surveyOnly && q.holdingFrom(v.Seen) != nil)
+			surveyOnly := e.Ballot.IsZero()
+			return span.holdingFrom(v.granted) != nil || (surveyOnly && span.holdingFrom(v.Seen) != nil)
 		})
 	}
-	if len(q.newest.Before) > 0 && kv.Most(q.newest.Group, there) {
-		e.Keep = q.newest.Before
+	if len(span.newest.Before) > 0 && kv.Most(span.newest.Group, there) {
+		noQuorum.Keep = span.newest.Before
 	}
 	var errs []error
-	for _, m := range e.Keep {
+	for _, m := range noQuorum.Keep {
 		if there(m) {
 			continue
 		}
-		e.Missed = append(e.Missed, m)
-		for _, v := range c.Voters {
+		noQuorum.Missed = append(noQuorum.Missed, m)
+		for _, v := range e.Voters {
 			if v.Addr == m.Addr && v.err != nil {
 				errs = append(errs, v.err)
-			} else if v.Is(m) && q.outdated(v) {
+			} else if v.Is(m) && span.outdated(v) {
 				errs = append(errs, fmt.Errorf("%s: %w", m.Addr, errOutdated))
-				c.Node.owner.reportOutdated(m, q.Arc)
+				e.Node.owner.reportOutdated(m, span.Arc)
 			}
 		}
 	}
-	e.Err = errors.Join(errs...)
-	return e
+	noQuorum.Err = errors.Join(errs...)
+	return noQuorum
 }

@@ -14,39 +14,39 @@ import (
 // computeSpans rebuilds the spans from all responses so far. It cuts the key ranges at every boundary of a voter's
 // promise, finds the newest election result for each span, and adds the replicas that this result names to the voters.
 // In this way, a candidate follows the chain of replica sets from any old set to the current one.
-func (c *Election) computeSpans() {
-	c.Spans = nil
-	for _, arc := range c.arcs {
-		c.Spans = append(c.Spans, &Span{Arc: arc})
+func (e *Election) computeSpans() {
+	e.Spans = nil
+	for _, arc := range e.arcs {
+		e.Spans = append(e.Spans, &Span{Arc: arc})
 	}
-	for _, v := range c.Voters {
+	for _, v := range e.Voters {
 		for _, h := range slices.Concat(v.Seen, v.granted) {
-			c.cut(h.Deed.Arc.After)
-			c.cut(h.Deed.Arc.Through)
+			e.cut(h.Deed.Arc.After)
+			e.cut(h.Deed.Arc.Through)
 		}
 	}
-	for _, q := range c.Spans {
-		for _, v := range c.Voters {
-			for _, h := range []*kv.Holding{q.holdingFrom(v.Seen), q.holdingFrom(v.granted)} {
+	for _, span := range e.Spans {
+		for _, v := range e.Voters {
+			for _, h := range []*kv.Holding{span.holdingFrom(v.Seen), span.holdingFrom(v.granted)} {
 				if h == nil {
 					continue
 				}
-				c.Node.owner.replica.Promises.Observe(h.Deed.Promised.Epoch)
-				q.learn(&h.Deed)
+				e.Node.owner.replica.Promises.Observe(h.Deed.Promised.Epoch)
+				span.learn(&h.Deed)
 			}
 		}
-		q.newest.Group, q.newest.Before = c.withCurrentAddrs(q.newest.Group), c.withCurrentAddrs(q.newest.Before)
-		for _, m := range slices.Concat(q.newest.Group, q.newest.Before) {
-			c.addVoter(m)
+		span.newest.Group, span.newest.Before = e.withCurrentAddrs(span.newest.Group), e.withCurrentAddrs(span.newest.Before)
+		for _, m := range slices.Concat(span.newest.Group, span.newest.Before) {
+			e.addVoter(m)
 		}
 	}
 }
 
 // withCurrentAddrs returns a copy of a replica set with the addresses at which its members have responded.
-func (c *Election) withCurrentAddrs(group []kv.Member) []kv.Member {
+func (e *Election) withCurrentAddrs(group []kv.Member) []kv.Member {
 	group = slices.Clone(group)
 	for i, m := range group {
-		for _, v := range c.Voters {
+		for _, v := range e.Voters {
 			if v.Is(m) && v.Seen != nil {
 				group[i] = v.Member
 			}
@@ -56,12 +56,12 @@ func (c *Election) withCurrentAddrs(group []kv.Member) []kv.Member {
 }
 
 // cut splits the span that contains a ring position, so that a span ends at that position.
-func (c *Election) cut(at ring.ID) {
-	for i, q := range c.Spans {
-		if ring.Between(q.Arc.After, at, q.Arc.Through) {
-			rest := &Span{Arc: ring.Arc{After: at, Through: q.Arc.Through}}
-			q.Arc.Through = at
-			c.Spans = slices.Insert(c.Spans, i+1, rest)
+func (e *Election) cut(at ring.ID) {
+	for i, span := range e.Spans {
+		if ring.Between(span.Arc.After, at, span.Arc.Through) {
+			rest := &Span{Arc: ring.Arc{After: at, Through: span.Arc.Through}}
+			span.Arc.Through = at
+			e.Spans = slices.Insert(e.Spans, i+1, rest)
 			return
 		}
 	}
@@ -69,9 +69,9 @@ func (c *Election) cut(at ring.ID) {
 
 // holdingFrom returns the latest of a voter's holdings that covers the span, or nil if there is none. The holding may
 // cover more than the span, and its Summary then describes the larger range.
-func (q *Span) holdingFrom(holdings []kv.Holding) *kv.Holding {
+func (span *Span) holdingFrom(holdings []kv.Holding) *kv.Holding {
 	for i := range slices.Backward(holdings) {
-		if holdings[i].Deed.Arc.Contains(q.Arc.Through) {
+		if holdings[i].Deed.Arc.Contains(span.Arc.Through) {
 			return &holdings[i]
 		}
 	}
@@ -79,60 +79,60 @@ func (q *Span) holdingFrom(holdings []kv.Holding) *kv.Holding {
 }
 
 // every reports whether f is true of all spans.
-func (c *Election) every(f func(q *Span) bool) bool {
-	return !slices.ContainsFunc(c.Spans, func(q *Span) bool { return !f(q) })
+func (e *Election) every(f func(span *Span) bool) bool {
+	return !slices.ContainsFunc(e.Spans, func(span *Span) bool { return !f(span) })
 }
 
 // narrow removes the keys that the ring has assigned to other virtual nodes since the election began. Their current
 // owner continues to serve them. They stay out of this election even if the ring assigns them back, because their
 // records have not been copied.
-func (c *Election) narrow() {
+func (e *Election) narrow() {
 	var arcs []ring.Arc
-	for _, arc := range c.arcs {
-		arcs = append(arcs, arc.Overlap(c.Node.Snap.Load().Arc)...)
+	for _, arc := range e.arcs {
+		arcs = append(arcs, arc.Overlap(e.Node.Snap.Load().Arc)...)
 	}
-	c.arcs = arcs
+	e.arcs = arcs
 }
 
 // keepSpans continues the election with the spans that pass a quorum test. It returns an error for each span that it
 // removes.
-func (c *Election) keepSpans(can func(*Span) bool) error {
+func (e *Election) keepSpans(can func(*Span) bool) error {
 	var errs []error
 	var kept []*Span
-	for _, q := range c.Spans {
-		if can(q) {
-			kept = append(kept, q)
+	for _, span := range e.Spans {
+		if can(span) {
+			kept = append(kept, span)
 		} else {
-			errs = append(errs, c.noQuorumError(q))
+			errs = append(errs, e.noQuorumError(span))
 		}
 	}
-	c.limitTo(kept)
+	e.limitTo(kept)
 	return errors.Join(errs...)
 }
 
 // limitTo continues the election with only the given spans.
-func (c *Election) limitTo(spans []*Span) {
-	c.Spans, c.arcs = spans, nil
-	for _, q := range spans {
-		c.arcs = append(c.arcs, q.Arc)
+func (e *Election) limitTo(spans []*Span) {
+	e.Spans, e.arcs = spans, nil
+	for _, span := range spans {
+		e.arcs = append(e.arcs, span.Arc)
 	}
 }
 
 // learn updates the span's newest election result from a voter's promise. Two voters can know the same result at
 // different stages. In that case, learn keeps the later stage: a change of the replica set is complete if any voter
 // says so, and the newest Synced ballot wins.
-func (q *Span) learn(d *kv.Promise) {
+func (span *Span) learn(promise *kv.Promise) {
 	switch {
-	case d.Settled.Newer(q.newest.Settled):
-		q.newest = *d
-	case d.Settled == q.newest.Settled:
-		known := q.newest
-		if len(d.Before) == 0 {
-			q.newest = *d
+	case promise.Settled.Newer(span.newest.Settled):
+		span.newest = *promise
+	case promise.Settled == span.newest.Settled:
+		known := span.newest
+		if len(promise.Before) == 0 {
+			span.newest = *promise
 		}
-		if !known.Synced.Newer(d.Synced) {
-			known = *d
+		if !known.Synced.Newer(promise.Synced) {
+			known = *promise
 		}
-		q.newest.Synced, q.newest.SyncedMembers = known.Synced, known.SyncedMembers
+		span.newest.Synced, span.newest.SyncedMembers = known.Synced, known.SyncedMembers
 	}
 }

@@ -17,8 +17,8 @@ func (o *Owner) Expired(keys [][]byte) {
 		if err != nil {
 			return // The server has left its ring.
 		}
-		e := o.Ranges.At(at)
-		if e == nil {
+		rng := o.Ranges.At(at)
+		if rng == nil {
 			continue
 		}
 		r, _, err := o.replica.Store.GetAt(at, key)
@@ -30,7 +30,7 @@ func (o *Owner) Expired(keys [][]byte) {
 		}
 		// The previous owner has already reported the keys that expired well before this server took over. The margin
 		// of two sweeps covers the keys that it may not have reached.
-		told := uint64(r.Expires)<<16+hlc.SpanOf(2*o.Config.SweepInterval) < e.Since
+		told := uint64(r.Expires)<<16+hlc.SpanOf(2*o.Config.SweepInterval) < rng.Since
 		if tells && !told {
 			o.Events.Gone(key, true)
 		}

@@ -17,8 +17,8 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	defer o.replica.Promises.Inflight.Leave(o.replica.Promises.Inflight.Enter())
 	first := arc.After.Next()
 	l.Deed = *o.replica.Promises.At(first)
-	e := o.Ranges.At(first)
-	l.Owned = l.Deed.Over() || (e != nil && e.Ballot == l.Deed.Filled)
+	rng := o.Ranges.At(first)
+	l.Owned = l.Deed.Over() || (rng != nil && rng.Ballot == l.Deed.Filled)
 	l.Deed.Arc.After = arc.After
 	if l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
 		l.Deed.Arc.Through = arc.Through

@@ -34,8 +34,8 @@ var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an 
 // outdates reports whether a promise proves that the disk of replica m was rolled back, given m's own promise. It does
 // not apply to a server that has left the replica set. Such a server drops its records on purpose, although
 // SyncedMembers lists it until the next election.
-func outdates(d *kv.Promise, m kv.Member, own *kv.Promise) bool {
-	return d.Synced.Newer(own.Filled) && kv.Has(d.SyncedMembers, m) && (kv.Has(d.Group, m) || kv.Has(d.Before, m))
+func outdates(promise *kv.Promise, m kv.Member, own *kv.Promise) bool {
+	return promise.Synced.Newer(own.Filled) && kv.Has(promise.SyncedMembers, m) && (kv.Has(promise.Group, m) || kv.Has(promise.Before, m))
 }
 
 // purgeLimit returns Range.purgeLimit for an election that has just merged the records. Later writes get newer
@@ -49,8 +49,8 @@ func (o *Owner) purgeLimit() uint64 {
 
 // mayPurge reports whether a tombstone was written before the range's ballot was elected. Every replica that is in sync
 // under that ballot has then received the tombstone.
-func (e *Range) mayPurge(t kv.Entry) bool {
-	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On()
+func (rng *Range) mayPurge(t kv.Entry) bool {
+	return t.Version.Time < rng.purgeLimit || len(rng.Group) == 1 || mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On()
 }
 
 // renewForPurge re-elects the virtual nodes whose ballots are older than a tombstone that is due in the next round of
@@ -59,13 +59,13 @@ func (e *Range) mayPurge(t kv.Entry) bool {
 // The tombstone may lie in any key range. A snapshot that is outdated in one range is outdated in all, and the new
 // ballots also expose it in the ranges that have nothing to purge.
 func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Time) {
-	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return len(e.Group) == 1 || !poll.reached(e) })
+	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool { return len(rng.Group) == 1 || !poll.reached(rng) })
 	due := hlc.WallOf(now.Add(o.CollectInterval()*5/4 - poll.grace)) // the interval is jittered by a quarter
-	ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.purgeLimit >= due })
+	ranges = slices.DeleteFunc(ranges, func(rng *Range) bool { return rng.purgeLimit >= due })
 	var newest kv.Entry
-	blocked := func(e *Range) bool { return !newest.Version.IsZero() && !e.mayPurge(newest) }
+	blocked := func(rng *Range) bool { return !newest.Version.IsZero() && !rng.mayPurge(newest) }
 	// Bound: the tombstones that are due. Each iteration advances by one page.
-	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, func(e *Range) bool { return !blocked(e) }); {
+	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, func(rng *Range) bool { return !blocked(rng) }); {
 		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
 		if err != nil || len(page) == 0 {
 			break
@@ -78,7 +78,7 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 		}
 	}
 	for _, n := range o.Nodes {
-		if o.Ready() && slices.ContainsFunc(ranges, func(e *Range) bool { return e.Node == n && blocked(e) }) {
+		if o.Ready() && slices.ContainsFunc(ranges, func(rng *Range) bool { return rng.Node == n && blocked(rng) }) {
 			_ = n.renew(ctx, n.Snap.Load().Arc, nil) // the next round tries again
 		}
 	}
@@ -87,32 +87,32 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 // recordSynced checks that all replicas are in sync under the range's ballot, and has each of them store that fact in
 // Promise.Synced. It reports whether all have stored it. This server stores it last, so its own promises show whether
 // any work is left.
-func (e *Range) recordSynced(ctx context.Context) bool {
-	o := e.Node.owner
+func (rng *Range) recordSynced(ctx context.Context) bool {
+	o := rng.Node.owner
 	var promises []kv.Promise
-	for _, d := range o.replica.Promises.Within(e.Arc) {
-		if d.Synced != e.Ballot {
+	for _, promise := range o.replica.Promises.Within(rng.Arc) {
+		if promise.Synced != rng.Ballot {
 			promises = append(promises, kv.Promise{
-				Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before,
-				Synced: e.Ballot, SyncedMembers: e.Group,
+				Arc: promise.Arc, Settled: rng.Ballot, Group: rng.Group, Before: promise.Before,
+				Synced: rng.Ballot, SyncedMembers: rng.Group,
 			})
 		}
 	}
-	if len(promises) == 0 || len(e.Group) == 1 || mutant.SyncedUnrecorded.On() {
+	if len(promises) == 0 || len(rng.Group) == 1 || mutant.SyncedUnrecorded.On() {
 		return true
 	}
-	filled := e.countOthers(func(m kv.Member) error {
-		g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
-		if slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Filled != e.Ballot }) {
+	filled := rng.countOthers(func(m kv.Member) error {
+		resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
+		if slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return h.Deed.Filled != rng.Ballot }) {
 			return kv.ErrNotFilled
 		}
 		return err
 	})
-	if filled < len(e.Group)-1 {
+	if filled < len(rng.Group)-1 {
 		return false
 	}
-	stored := e.countOthers(func(m kv.Member) error { return o.replica.CallSettle(ctx, m, promises) })
-	if stored < len(e.Group)-1 {
+	stored := rng.countOthers(func(m kv.Member) error { return o.replica.CallSettle(ctx, m, promises) })
+	if stored < len(rng.Group)-1 {
 		return false
 	}
 	err := o.replica.Settle(ctx, kv.Member{}, promises)
@@ -125,17 +125,17 @@ func (n *Node) recordSyncedEarly(ctx context.Context, owned []*Range) {
 	if n.owner.polled.Load() == nil {
 		return
 	}
-	for _, e := range owned {
-		if !slices.ContainsFunc(e.Group, func(m kv.Member) bool { return n.absent(m, n.owner.Steady()) > 0 }) {
-			e.recordSynced(ctx) // the next repair tries again
+	for _, rng := range owned {
+		if !slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return n.absent(m, n.owner.Steady()) > 0 }) {
+			rng.recordSynced(ctx) // the next repair tries again
 		}
 	}
 }
 
 // countOthers calls f concurrently for each of the other replicas, and returns how many calls succeed.
-func (e *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
-	others := e.Group[1:]
-	e.Node.owner.Runtime.Gather(len(others), func(i int) error { return f(others[i]) }, nil, func(_ int, err error) (enough bool) {
+func (rng *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
+	others := rng.Group[1:]
+	rng.Node.owner.Runtime.Gather(len(others), func(i int) error { return f(others[i]) }, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
 			succeeded++
 		}
@@ -147,25 +147,25 @@ func (e *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
 // isOutdated reports whether this server's promises prove that the disk of replica m was rolled back.
 func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
 	return slices.ContainsFunc(holdings, func(h kv.Holding) bool {
-		return slices.ContainsFunc(o.replica.Promises.Within(h.Deed.Arc), func(d kv.Promise) bool { return outdates(&d, m, &h.Deed) })
+		return slices.ContainsFunc(o.replica.Promises.Within(h.Deed.Arc), func(promise kv.Promise) bool { return outdates(&promise, m, &h.Deed) })
 	})
 }
 
 // checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its
 // promise to a newer owner, so at least half of the replicas must confirm this server's ballot without being outdated.
 // A newer owner had a majority, and a majority overlaps every half.
-func (e *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
-	o := e.Node.owner
-	o.reportOutdated(outdated, e.Arc)
-	confirmed := e.countOthers(func(m kv.Member) error {
-		g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
-		superseded := slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(e.Ballot) })
-		if superseded || o.isOutdated(m, g.Holdings) {
+func (rng *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
+	o := rng.Node.owner
+	o.reportOutdated(outdated, rng.Arc)
+	confirmed := rng.countOthers(func(m kv.Member) error {
+		resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
+		superseded := slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(rng.Ballot) })
+		if superseded || o.isOutdated(m, resp.Holdings) {
 			return errSuperseded
 		}
 		return err
 	})
-	if 2*(1+confirmed) < len(e.Group) && !mutant.RefillUnconfirmed.On() {
+	if 2*(1+confirmed) < len(rng.Group) && !mutant.RefillUnconfirmed.On() {
 		return errOutdated
 	}
 	return nil
@@ -178,20 +178,20 @@ func (o *Owner) reportOutdated(m kv.Member, arc ring.Arc) {
 }
 
 // outdated reports whether a voter's disk was rolled back, according to the newest promise for the span.
-func (q *Span) outdated(v *Voter) bool {
-	h := q.holdingFrom(v.granted)
+func (span *Span) outdated(v *Voter) bool {
+	h := span.holdingFrom(v.granted)
 	if h == nil {
-		h = q.holdingFrom(v.Seen)
+		h = span.holdingFrom(v.Seen)
 	}
-	return h != nil && outdates(&q.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
+	return h != nil && outdates(&span.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
 }
 
 // halfUpToDate reports whether at least half of a replica set has responded and is not outdated. Every majority
 // overlaps that half, so some voter remembers each write and each promise that a majority has stored.
-func (c *Election) halfUpToDate(q *Span, group []kv.Member, responded func(v *Voter) bool) bool {
+func (e *Election) halfUpToDate(span *Span, group []kv.Member, responded func(v *Voter) bool) bool {
 	n := 0
 	for _, m := range group {
-		if slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && responded(v) && !q.outdated(v) }) {
+		if slices.ContainsFunc(e.Voters, func(v *Voter) bool { return v.Is(m) && responded(v) && !span.outdated(v) }) {
 			n++
 		}
 	}
@@ -200,11 +200,11 @@ func (c *Election) halfUpToDate(q *Span, group []kv.Member, responded func(v *Vo
 
 // inheritedSynced returns the fields Synced and SyncedMembers for the result of an election. It leaves out servers that
 // are no longer replicas, because they drop their records and may be added again later.
-func (q *Span) inheritedSynced() (kv.Ballot, []kv.Member) {
-	d := &q.newest
-	members := slices.DeleteFunc(slices.Clone(d.SyncedMembers), func(m kv.Member) bool { return !kv.Has(d.Group, m) && !kv.Has(d.Before, m) })
+func (span *Span) inheritedSynced() (kv.Ballot, []kv.Member) {
+	promise := &span.newest
+	members := slices.DeleteFunc(slices.Clone(promise.SyncedMembers), func(m kv.Member) bool { return !kv.Has(promise.Group, m) && !kv.Has(promise.Before, m) })
 	if len(members) == 0 || mutant.SyncedUninherited.On() {
 		return kv.Ballot{}, nil
 	}
-	return d.Synced, members
+	return promise.Synced, members
 }

@@ -46,9 +46,9 @@ func (o *Owner) CheckQuorum(ctx context.Context) error {
 
 // ownGroups returns the replica sets that this server is a member of, as far as it knows.
 func (o *Owner) ownGroups() (groups [][]kv.Member) {
-	for _, d := range o.replica.Promises.Within(ring.FullArc()) {
-		if kv.Has(d.Group, o.replica.Self()) {
-			groups = append(groups, d.Group)
+	for _, promise := range o.replica.Promises.Within(ring.FullArc()) {
+		if kv.Has(promise.Group, o.replica.Self()) {
+			groups = append(groups, promise.Group)
 		}
 	}
 	return groups
@@ -143,13 +143,13 @@ func (c *census) take(ctx context.Context) error {
 }
 
 // add stores a server's response, and returns the members of its replica sets.
-func (c *census) add(addr string, g *kv.Granted) (named []kv.Member) {
-	c.responses[addr] = g
-	if !g.Joining && !g.Leaving {
+func (c *census) add(addr string, resp *kv.Granted) (named []kv.Member) {
+	c.responses[addr] = resp
+	if !resp.Joining && !resp.Leaving {
 		c.available++
 	}
-	for _, h := range g.Holdings {
-		if kv.Has(h.Deed.Group, g.Member) {
+	for _, h := range resp.Holdings {
+		if kv.Has(h.Deed.Group, resp.Member) {
 			named = append(named, h.Deed.Group...)
 		}
 	}
@@ -159,21 +159,21 @@ func (c *census) add(addr string, g *kv.Granted) (named []kv.Member) {
 // check returns the first problem of the replica sets that the responding servers are members of.
 func (c *census) check() error {
 	for _, addr := range c.asked {
-		g := c.responses[addr]
-		if g == nil {
+		resp := c.responses[addr]
+		if resp == nil {
 			continue
 		}
-		for i := range g.Holdings {
-			d := &g.Holdings[i].Deed
-			if !kv.Has(d.Group, g.Member) {
+		for i := range resp.Holdings {
+			promise := &resp.Holdings[i].Deed
+			if !kv.Has(promise.Group, resp.Member) {
 				continue
 			}
-			inScope := c.wholeRing || c.concerns(d)
-			if !inScope || c.superseded(d) {
+			inScope := c.wholeRing || c.concerns(promise)
+			if !inScope || c.superseded(promise) {
 				continue
 			}
-			if err := c.checkSet(d); err != nil {
-				return fmt.Errorf("key range %v: %w", d.Arc, err)
+			if err := c.checkSet(promise); err != nil {
+				return fmt.Errorf("key range %v: %w", promise.Arc, err)
 			}
 		}
 	}
@@ -181,58 +181,58 @@ func (c *census) check() error {
 }
 
 // concerns reports whether a replica set lists this server, under any identity.
-func (c *census) concerns(d *kv.Promise) bool {
+func (c *census) concerns(promise *kv.Promise) bool {
 	self := c.owner.replica.Self()
-	return slices.ContainsFunc(slices.Concat(d.Group, d.Before), func(m kv.Member) bool { return m.Addr == self.Addr || m.Process == self.Process })
+	return slices.ContainsFunc(slices.Concat(promise.Group, promise.Before), func(m kv.Member) bool { return m.Addr == self.Addr || m.Process == self.Process })
 }
 
 // superseded reports whether a replica knows a later election result than the given promise. The census then checks the
 // later result instead.
-func (c *census) superseded(d *kv.Promise) bool {
-	return slices.ContainsFunc(d.Group, func(m kv.Member) bool {
-		return c.anyPromise(m, d.Arc, func(e *kv.Promise) bool {
-			completed := e.Settled == d.Settled && e.Over() && !d.Over()
-			return e.Settled.Newer(d.Settled) || completed
+func (c *census) superseded(promise *kv.Promise) bool {
+	return slices.ContainsFunc(promise.Group, func(m kv.Member) bool {
+		return c.anyPromise(m, promise.Arc, func(e *kv.Promise) bool {
+			completed := e.Settled == promise.Settled && e.Over() && !promise.Over()
+			return e.Settled.Newer(promise.Settled) || completed
 		})
 	})
 }
 
 // anyPromise reports whether f is true of a promise that replica m has for a key range.
 func (c *census) anyPromise(m kv.Member, arc ring.Arc, f func(*kv.Promise) bool) bool {
-	g := c.responses[m.Addr]
-	return g != nil && slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0 })
+	resp := c.responses[m.Addr]
+	return resp != nil && slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0 })
 }
 
 // checkSet returns an error if a replica set might not survive the loss of another server.
-func (c *census) checkSet(d *kv.Promise) error {
-	concerned := c.concerns(d)
+func (c *census) checkSet(promise *kv.Promise) error {
+	concerned := c.concerns(promise)
 	spare := c.available
-	notInSync := func(p *kv.Promise) bool { return p.Filled != d.Settled || p.Promised != d.Settled }
+	notInSync := func(p *kv.Promise) bool { return p.Filled != promise.Settled || p.Promised != promise.Settled }
 	var down []string
-	for _, m := range d.Group {
-		switch g := c.responses[m.Addr]; {
-		case g == nil:
+	for _, m := range promise.Group {
+		switch resp := c.responses[m.Addr]; {
+		case resp == nil:
 			down = append(down, m.Addr)
-		case !g.Member.Is(m):
+		case !resp.Member.Is(m):
 			return fmt.Errorf("the replica set still lists a former identity of %s", m.Addr)
-		case concerned && c.anyPromise(m, d.Arc, notInSync):
+		case concerned && c.anyPromise(m, promise.Arc, notInSync):
 			return fmt.Errorf("the replica on %s is not in sync", m.Addr)
-		case !g.Joining && !g.Leaving:
+		case !resp.Joining && !resp.Leaving:
 			spare--
 		}
 	}
 	if !c.wholeRing {
 		return nil
 	}
-	owner := c.responses[d.Group[0].Addr]
-	short := len(d.Group) < c.owner.Config.Replicas && spare > 0
+	owner := c.responses[promise.Group[0].Addr]
+	short := len(promise.Group) < c.owner.Config.Replicas && spare > 0
 	switch {
 	case len(down) > 0 && spare > 0:
 		return fmt.Errorf("the replica on %s is down, and has not been replaced yet", down[0])
-	case !d.Over():
-		return fmt.Errorf("the replica set of its owner %s is being changed", d.Group[0].Addr)
+	case !promise.Over():
+		return fmt.Errorf("the replica set of its owner %s is being changed", promise.Group[0].Addr)
 	case (concerned || short) && owner != nil && owner.Repairing:
-		return fmt.Errorf("its owner %s has not finished its repairs", d.Group[0].Addr)
+		return fmt.Errorf("its owner %s has not finished its repairs", promise.Group[0].Addr)
 	}
 	return nil
 }

@@ -25,30 +25,30 @@ import (
 // regroup moves each range in owned to the corresponding replica set in targets. It calls prepare to copy the records
 // to each new replica, and then runs an election. If all ranges have the same target but different ballots, one
 // election merges them into a single range. regroup returns errRenewed if it has run an election.
-func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
+func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
 	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool { return !kv.SameMembers(t, targets[0], kv.Has) })
-	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(e *Range) bool { return e.Ballot != owned[0].Ballot })
-	for i, e := range owned {
+	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(rng *Range) bool { return rng.Ballot != owned[0].Ballot })
+	for i, rng := range owned {
 		// Unlike kv.Has, slices.Contains also compares addresses, so a replica that has moved causes an election.
-		if kv.SameMembers(e.Group, targets[i], slices.Contains) && !mergeRanges {
+		if kv.SameMembers(rng.Group, targets[i], slices.Contains) && !mergeRanges {
 			continue
 		}
 		for _, m := range targets[i] {
-			if !kv.Has(e.Group, m) {
-				if err := prepare(e, m); err != nil {
+			if !kv.Has(rng.Group, m) {
+				if err := prepare(rng, m); err != nil {
 					return err
 				}
 			}
 		}
 		err = errRenewed
 		if !mergeRanges {
-			if err := n.renew(ctx, e.Arc, targets[i]); err != nil {
+			if err := n.renew(ctx, rng.Arc, targets[i]); err != nil {
 				return err
 			}
 		}
 	}
 	if mergeRanges {
-		return cmp.Or(n.renew(ctx, s.Arc, targets[0]), errRenewed)
+		return cmp.Or(n.renew(ctx, snap.Arc, targets[0]), errRenewed)
 	}
 	return err
 }
@@ -66,42 +66,42 @@ var errRenewed = errors.New("the repair was interrupted because the key range's 
 //
 // The last two steps keep the set from shrinking when a server fails, or when the ring is new or has temporarily lost
 // track of a server. If a replica is within its grace period, left is the time until the first such period ends.
-func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Member) (target []kv.Member, left time.Duration, err error) {
+func (n *Node) target(ctx context.Context, snap *overlay.Snapshot, group []kv.Member) (target []kv.Member, left time.Duration, err error) {
 	o := n.owner
 	now := o.Steady()
 	grace := o.grace()
 	target = []kv.Member{o.replica.Self()}
 	var fresh []kv.Member // servers that the ring wants and that are not replicas yet
 	var failed error
-	for _, r := range s.Group[1:] {
+	for _, r := range snap.Group[1:] {
 		i := slices.IndexFunc(group, func(m kv.Member) bool { return m.Addr == r.Addr })
 		if i >= 0 && n.absent(group[i], now) == 0 {
 			target = append(target, group[i])
 			continue
 		}
-		g, err := o.replica.CallGrant(ctx, kv.Member{Addr: r.Addr}, kv.Ballot{}, []ring.Arc{s.Arc})
+		resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: r.Addr}, kv.Ballot{}, []ring.Arc{snap.Arc})
 		switch {
-		case err == nil && kv.Has(group, g.Member): // The replica is back, possibly at a new address.
-			target = append(target, g.Member)
-			n.noteAbsent(g.Member, false, now)
+		case err == nil && kv.Has(group, resp.Member): // The replica is back, possibly at a new address.
+			target = append(target, resp.Member)
+			n.noteAbsent(resp.Member, false, now)
 		case err != nil:
-			failed = fmt.Errorf("add %v as a replica of key range %v: %w", r, s.Arc, err)
+			failed = fmt.Errorf("add %v as a replica of key range %v: %w", r, snap.Arc, err)
 			if i >= 0 { // Wait: either the ring will drop this replica soon, or the replica will respond.
 				return nil, 0, failed
 			}
 		default:
-			fresh = append(fresh, g.Member)
+			fresh = append(fresh, resp.Member)
 			// Clear any old absence, which would otherwise count once the server is a replica again.
-			n.noteAbsent(g.Member, false, now)
+			n.noteAbsent(resp.Member, false, now)
 		}
 	}
 	var here, gone []kv.Member // replicas that the ring does not want: those that are up, and those that are down
 	for _, m := range group[1:] {
 		away := n.absent(m, now)
-		var g kv.Granted
+		var resp kv.Granted
 		var err error
 		if away == 0 && !kv.Has(target, m) {
-			g, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{s.Arc})
+			resp, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{snap.Arc})
 			if kv.Dead(err) { // The replica has failed since this repair last reached it.
 				n.noteAbsent(m, true, now)
 				away = n.absent(m, now)
@@ -111,8 +111,8 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 		case kv.Has(target, m):
 		case away == 0:
 			switch {
-			case err != nil, g.Leaving:
-			case g.Joining && len(target) < o.Config.Replicas: // The ring may soon want this replica again.
+			case err != nil, resp.Leaving:
+			case resp.Joining && len(target) < o.Config.Replicas: // The ring may soon want this replica again.
 				target = append(target, m)
 				n.repairAfter(2 * o.Config.SettleDelay)
 			default:
@@ -149,28 +149,28 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 // If an earlier election left a change unfinished, this election repeats that change instead of making its own. A
 // promise names only two sets, so a further change would drop the oldest one. Later elections would then ignore a set
 // that may still hold the only copies of acknowledged writes (mutant UnfinishedIgnored).
-func (c *Election) nextGroup(q *Span) {
-	if c.forced {
-		q.group = []kv.Member{c.Node.owner.replica.Self()}
-		for _, v := range c.Voters[1:] {
-			if q.holdingFrom(v.granted) != nil && len(q.group) < c.Node.owner.Config.Replicas {
-				q.group = append(q.group, v.Member)
+func (e *Election) nextGroup(span *Span) {
+	if e.forced {
+		span.group = []kv.Member{e.Node.owner.replica.Self()}
+		for _, v := range e.Voters[1:] {
+			if span.holdingFrom(v.granted) != nil && len(span.group) < e.Node.owner.Config.Replicas {
+				span.group = append(span.group, v.Member)
 			}
 		}
 		return
 	}
-	if len(q.newest.Before) > 0 && !mutant.UnfinishedIgnored.On() {
-		q.before = q.newest.Before
-		q.group = kv.OwnFirst(q.newest.Group, c.Node.owner.replica.Self())
+	if len(span.newest.Before) > 0 && !mutant.UnfinishedIgnored.On() {
+		span.before = span.newest.Before
+		span.group = kv.OwnFirst(span.newest.Group, e.Node.owner.replica.Self())
 		return
 	}
-	q.before = q.newest.Group
-	q.group = c.wish
-	if q.group == nil {
-		q.group = c.leastChange(q)
+	span.before = span.newest.Group
+	span.group = e.wish
+	if span.group == nil {
+		span.group = e.leastChange(span)
 	}
-	if kv.SameMembers(q.before, q.group, kv.Has) {
-		q.before = nil
+	if kv.SameMembers(span.before, span.group, kv.Has) {
+		span.before = nil
 	}
 }
 
@@ -178,10 +178,10 @@ func (c *Election) nextGroup(q *Span) {
 // replica yet, it replaces a member with the same server ID or address, which is usually its own identity from before a
 // loss of data. If there is no such member and the set is full, it replaces a member that the ring does not want, or
 // else the last member.
-func (c *Election) leastChange(q *Span) []kv.Member {
-	o := c.Node.owner
+func (e *Election) leastChange(span *Span) []kv.Member {
+	o := e.Node.owner
 	own := o.replica.Self()
-	group := q.newest.Group
+	group := span.newest.Group
 	if kv.Has(group, own) {
 		return kv.OwnFirst(group, own)
 	}
@@ -189,7 +189,7 @@ func (c *Election) leastChange(q *Span) []kv.Member {
 	if out := slices.IndexFunc(group, formerSelf); out >= 0 {
 		group = slices.Delete(slices.Clone(group), out, out+1)
 	} else if len(group) >= o.Config.Replicas {
-		wanted := c.Node.Snap.Load().Group
+		wanted := e.Node.Snap.Load().Group
 		out = len(group) - 1
 		for i, m := range group {
 			if !slices.ContainsFunc(wanted, kv.At(m.Addr)) {
@@ -205,12 +205,12 @@ func (c *Election) leastChange(q *Span) []kv.Member {
 // need the old set, and the servers that have left it may drop their records. The caller must therefore have
 // synchronized the new replicas first. Errors are ignored, because a replica that misses the message only makes
 // elections consult both sets for longer.
-func (o *Owner) conclude(ctx context.Context, d kv.Promise) {
-	if len(d.Before) == 0 {
+func (o *Owner) conclude(ctx context.Context, promise kv.Promise) {
+	if len(promise.Before) == 0 {
 		return
 	}
-	everybody := slices.Concat(d.Group, d.Before)
-	over := []kv.Promise{{Arc: d.Arc, Settled: d.Settled, Group: d.Group}}
+	everybody := slices.Concat(promise.Group, promise.Before)
+	over := []kv.Promise{{Arc: promise.Arc, Settled: promise.Settled, Group: promise.Group}}
 	_ = o.replica.Settle(ctx, kv.Member{}, over)
 	o.Runtime.Gather(len(everybody), func(i int) error {
 		if everybody[i].Addr == o.Address {

@@ -26,26 +26,26 @@ func (o *Owner) WhyUnowned(id ring.ID) error {
 	if n == nil {
 		return kv.ErrNotReady
 	}
-	s := n.Snap.Load()
+	snap := n.Snap.Load()
 	// The node is joining. Its neighbors already know it, but its successor serves the keys until the join is complete.
-	if !s.Serving {
-		return &kv.NotOwnerError{Hint: cmp.Or(o.ownerByPromise(id), kv.FirstSuccessor(s.View))}
+	if !snap.Serving {
+		return &kv.NotOwnerError{Hint: cmp.Or(o.ownerByPromise(id), kv.FirstSuccessor(snap.View))}
 	}
-	if !s.Arc.Contains(id) || n.Yields() {
+	if !snap.Arc.Contains(id) || n.Yields() {
 		hint := cmp.Or(o.ownerByPromise(id), o.ring.Hint(id))
 		// The caller's successor list has skipped some nodes, and the predecessor is one of them.
-		if hint.IsZero() && !s.Arc.Contains(id) {
-			hint = s.View.Pred
+		if hint.IsZero() && !snap.Arc.Contains(id) {
+			hint = snap.View.Pred
 		}
 		return &kv.NotOwnerError{Hint: hint}
 	}
-	now := n.attempt.Load()
-	if now == nil {
+	current := n.attempt.Load()
+	if current == nil {
 		return ErrElecting
 	}
-	for _, d := range now.owners {
-		if d.Arc.Contains(id) && !o.Suspected(kv.RefOf(d.Group[0])) {
-			return &kv.NotOwnerError{Hint: ring.Ref{ID: d.Settled.Owner, Addr: d.Group[0].Addr}}
+	for _, promise := range current.owners {
+		if promise.Arc.Contains(id) && !o.Suspected(kv.RefOf(promise.Group[0])) {
+			return &kv.NotOwnerError{Hint: ring.Ref{ID: promise.Settled.Owner, Addr: promise.Group[0].Addr}}
 		}
 	}
 	return n.closedAt(id)
@@ -58,11 +58,11 @@ func (o *Owner) nearestNode(id ring.ID) *Node {
 	i, _ := slices.BinarySearchFunc(o.Nodes, id, func(n *Node, id ring.ID) int { return n.Self.ID.Compare(id) })
 	for k := range o.Nodes {
 		n := o.Nodes[(i+k)%len(o.Nodes)]
-		s := n.Snap.Load()
-		if s.Serving {
+		snap := n.Snap.Load()
+		if snap.Serving {
 			return n
 		}
-		linked := s.View.Pred != n.Self && kv.FirstSuccessor(s.View).Addr != o.Address
+		linked := snap.View.Pred != n.Self && kv.FirstSuccessor(snap.View).Addr != o.Address
 		if linked {
 			return n
 		}
@@ -78,22 +78,22 @@ func (o *Owner) ownerByPromise(id ring.ID) ring.Ref {
 		return ring.Ref{}
 	}
 	self := o.replica.Self()
-	d := o.replica.Promises.At(id)
-	if !kv.Has(d.Group, self) || d.Group[0].Is(self) || o.Suspected(kv.RefOf(d.Group[0])) {
+	promise := o.replica.Promises.At(id)
+	if !kv.Has(promise.Group, self) || promise.Group[0].Is(self) || o.Suspected(kv.RefOf(promise.Group[0])) {
 		return ring.Ref{}
 	}
-	return ring.Ref{ID: d.Settled.Owner, Addr: d.Group[0].Addr}
+	return ring.Ref{ID: promise.Settled.Owner, Addr: promise.Group[0].Addr}
 }
 
 // incumbents returns the newest promise of each span that another server owns. It omits owners whose last RPC has
 // failed.
-func (c *Election) incumbents() (owners []kv.Promise) {
-	for _, q := range c.Spans {
-		d := q.newest
-		failed := func(v *Voter) bool { return v.err != nil && v.Is(d.Group[0]) }
-		if len(d.Group) > 0 && !d.Group[0].Is(c.Node.owner.replica.Self()) && !slices.ContainsFunc(c.Voters, failed) {
-			d.Arc = q.Arc
-			owners = append(owners, d)
+func (e *Election) incumbents() (owners []kv.Promise) {
+	for _, span := range e.Spans {
+		promise := span.newest
+		failed := func(v *Voter) bool { return v.err != nil && v.Is(promise.Group[0]) }
+		if len(promise.Group) > 0 && !promise.Group[0].Is(e.Node.owner.replica.Self()) && !slices.ContainsFunc(e.Voters, failed) {
+			promise.Arc = span.Arc
+			owners = append(owners, promise)
 		}
 	}
 	return owners
@@ -104,17 +104,17 @@ func (n *Node) redirectTo(owners []kv.Promise) {
 	if len(owners) == 0 && n.attempt.Load() == nil {
 		return
 	}
-	now := n.currentAttempt()
-	now.owners = owners
-	n.attempt.Store(&now)
+	current := n.currentAttempt()
+	current.owners = owners
+	n.attempt.Store(&current)
 	n.owner.Ranges.wakeWaiters()
 }
 
 // stopRedirecting makes requests for the node's keys wait at this server, because the previous owner has just promised
 // the new ballot and no longer serves them.
 func (n *Node) stopRedirecting() {
-	now := n.currentAttempt()
-	now.owners = nil
-	now.closed = n.owner.Steady()
-	n.attempt.Store(&now)
+	current := n.currentAttempt()
+	current.owners = nil
+	current.closed = n.owner.Steady()
+	n.attempt.Store(&current)
 }

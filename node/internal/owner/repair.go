@@ -48,20 +48,20 @@ func (n *Node) repairNow(ctx context.Context) {
 			n.owner.Runtime.Go(func() { next.repairNow(ctx) })
 		}
 	}()
-	s := n.Snap.Load()
-	if ctx.Err() != nil || !s.Serving || n.Yields() {
+	snap := n.Snap.Load()
+	if ctx.Err() != nil || !snap.Serving || n.Yields() {
 		return
 	}
 	began := n.owner.Steady()
-	then := n.state(s)
+	then := n.state(snap)
 	doubts := n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
-	left, err := n.maintainGroup(ctx, s, then, nil)
+	left, err := n.maintainGroup(ctx, snap, then, nil)
 	renewed = errors.Is(err, errRenewed)
 	if renewed {
 		return
 	}
-	if len(n.owner.Ranges.Unowned(n, s.Arc)) > 0 {
+	if len(n.owner.Ranges.Unowned(n, snap.Arc)) > 0 {
 		n.electAfter(0)
 		err = cmp.Or(err, error(ErrElecting))
 	}
@@ -70,7 +70,7 @@ func (n *Node) repairNow(ctx context.Context) {
 		return
 	}
 	next := n.owner.Config.RepairInterval
-	if n.owner.Ranges.within(n, s.Arc) {
+	if n.owner.Ranges.within(n, snap.Arc) {
 		n.syncStatus.settled.Store(doubts)
 	} else if n.Doubts() {
 		// The node still owns keys that the ring has assigned elsewhere, and this repair has skipped them. The doubtful
@@ -88,9 +88,9 @@ func (n *Node) repairNow(ctx context.Context) {
 	}
 	switch {
 	case left > 0 && !wasHeld && events.Held != nil:
-		events.Held(n.Self, s.Arc, left)
+		events.Held(n.Self, snap.Arc, left)
 	case left == 0 && (!wasSettled || wasHeld) && events.Settled != nil:
-		events.Settled(n.Self, s.Arc, s.Group, n.owner.Steady().Sub(began))
+		events.Settled(n.Self, snap.Arc, snap.Group, n.owner.Steady().Sub(began))
 	}
 }
 
@@ -114,14 +114,14 @@ func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus
 // maintainGroup performs one repair of the node's ranges. It synchronizes every replica with this server, completes any
 // unfinished change of a replica set, and then starts the next change if the ring wants a different set. If a replica
 // is down, left is how much longer it may stay in its set. The argument then is the state in which the repair began.
-func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then state, report func(kv.Repaired)) (left time.Duration, err error) {
+func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then state, report func(kv.Repaired)) (left time.Duration, err error) {
 	o := n.owner
 	if mutant.RepairNever.On() {
 		return 0, nil
 	}
-	owned := o.Ranges.of(n, s.Arc)
-	g := &reconcile.Progress{Began: o.Steady()}
-	if n.progress.CompareAndSwap(nil, g) { // This fails if Process.Repair is running at the same time.
+	owned := o.Ranges.of(n, snap.Arc)
+	progress := &reconcile.Progress{Began: o.Steady()}
+	if n.progress.CompareAndSwap(nil, progress) { // This fails if Process.Repair is running at the same time.
 		defer n.progress.Store(nil)
 	}
 	grace := o.grace()
@@ -132,9 +132,9 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	// full is the error of a replica that is leaving and has no space for the records that it lacks. That error must
 	// not block the change that removes the replica.
 	var full error
-	for _, e := range owned {
-		for _, m := range e.Group[1:] {
-			err := n.syncReplica(ctx, e, m, g, report)
+	for _, rng := range owned {
+		for _, m := range rng.Group[1:] {
+			err := n.syncReplica(ctx, rng, m, progress, report)
 			if errors.Is(err, kv.ErrStoreFull) {
 				leaving := o.isLeaving(ctx, m)
 				if leaving {
@@ -169,17 +169,17 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	}
 	// Wait for a pending election, unless it lacks a quorum. Such an outage may last long, and must not keep the node's
 	// other ranges from getting their replica sets.
-	if len(o.Ranges.Unowned(n, s.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
+	if len(o.Ranges.Unowned(n, snap.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
 		return 0, ErrElecting
 	}
 	// A change of the replica set must be complete before the next one begins.
 	unfinished := false
-	for _, e := range owned {
-		for _, d := range o.replica.Promises.Within(e.Arc) {
-			unfinished = unfinished || !d.Over()
+	for _, rng := range owned {
+		for _, promise := range o.replica.Promises.Within(rng.Arc) {
+			unfinished = unfinished || !promise.Over()
 			allInSync := awaited == 0 && full == nil && errors.Join(errs...) == nil
-			if d.Settled == e.Ballot && allInSync {
-				o.conclude(ctx, d)
+			if promise.Settled == rng.Ballot && allInSync {
+				o.conclude(ctx, promise)
 			}
 		}
 	}
@@ -191,9 +191,9 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	}
 	n.recordSyncedEarly(ctx, owned)
 	targets := make([][]kv.Member, len(owned))
-	for i, e := range owned {
+	for i, rng := range owned {
 		var rest time.Duration
-		if targets[i], rest, err = n.target(ctx, s, e.Group); err != nil {
+		if targets[i], rest, err = n.target(ctx, snap, rng.Group); err != nil {
 			return 0, err
 		}
 		if left == 0 || (rest > 0 && rest < left) {
@@ -206,7 +206,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	if n.state(n.Snap.Load()) != then { // The ring or the ballot has changed, so the targets are obsolete.
 		return 0, ErrElecting
 	}
-	err = n.regroup(ctx, s, owned, targets, func(e *Range, m kv.Member) error { return n.copyRangeTo(ctx, e, m, g, report) })
+	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) error { return n.copyRangeTo(ctx, rng, m, progress, report) })
 	return left, cmp.Or(err, full)
 }
 
@@ -215,9 +215,9 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 // replicas return for an election.
 func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	now := n.owner.Steady()
-	for _, e := range owned {
-		if !kv.Most(e.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 }) {
-			short := *e
+	for _, rng := range owned {
+		if !kv.Most(rng.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 }) {
+			short := *rng
 			short.lacksQuorum = true
 			some = true
 			n.owner.Ranges.take(&n.owner.replica.Promises, &short)
@@ -247,12 +247,12 @@ func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repa
 // repairWithin synchronizes the replicas in those parts of the node's ranges that lie in within. It returns the number
 // of such parts.
 func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv.Repaired)) (parts int, err error) {
-	s := n.Snap.Load()
-	if !s.Serving {
+	snap := n.Snap.Load()
+	if !snap.Serving {
 		return 0, nil
 	}
-	g := &reconcile.Progress{Began: n.owner.Steady()}
-	if n.progress.CompareAndSwap(nil, g) {
+	progress := &reconcile.Progress{Began: n.owner.Steady()}
+	if n.progress.CompareAndSwap(nil, progress) {
 		defer n.progress.Store(nil)
 	}
 	received := 0
@@ -263,17 +263,17 @@ func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv
 		}
 	}
 	var errs []error
-	for _, e := range n.owner.Ranges.of(n, s.Arc) {
-		for _, part := range e.Arc.Overlap(within) {
+	for _, rng := range n.owner.Ranges.of(n, snap.Arc) {
+		for _, part := range rng.Arc.Overlap(within) {
 			parts++
-			one := *e
+			one := *rng
 			one.Arc = part
-			for _, m := range e.Group[1:] {
-				errs = append(errs, n.syncReplica(ctx, &one, m, g, count))
+			for _, m := range rng.Group[1:] {
+				errs = append(errs, n.syncReplica(ctx, &one, m, progress, count))
 			}
 			// If the owner has received records from one replica, the replicas that it compared earlier may lack them.
-			for i := 1; i < len(e.Group) && received > 0; i++ {
-				errs = append(errs, n.syncReplica(ctx, &one, e.Group[i], g, report))
+			for i := 1; i < len(rng.Group) && received > 0; i++ {
+				errs = append(errs, n.syncReplica(ctx, &one, rng.Group[i], progress, report))
 			}
 		}
 	}

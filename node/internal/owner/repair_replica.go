@@ -14,38 +14,38 @@ import (
 // range's ballot, each side gets the other's newer records. Otherwise the replica's records are replaced, because
 // records of different ballots must not be merged (see Election.merge). The replica also gets the election's result if
 // it has missed that.
-func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
+func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) error {
 	o := n.owner
-	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
+	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
 	if err != nil {
 		if report != nil {
-			report(kv.Repaired{Node: n.Self, Peer: kv.RefOf(m), Arc: e.Arc, Err: err})
+			report(kv.Repaired{Node: n.Self, Peer: kv.RefOf(m), Arc: rng.Arc, Err: err})
 		}
 		return err
 	}
 	filled := true // The replica has the records of the range's ballot.
 	told := true   // The replica knows as much about the election's result as this server does.
-	over := o.replica.Promises.At(e.Arc.Through).Over()
+	over := o.replica.Promises.At(rng.Arc.Through).Over()
 	for _, h := range granted.Holdings {
-		filled = filled && h.Deed.Promised == e.Ballot && h.Deed.Filled == e.Ballot
-		told = told && h.Deed.Settled == e.Ballot && (h.Deed.Over() || !over)
+		filled = filled && h.Deed.Promised == rng.Ballot && h.Deed.Filled == rng.Ballot
+		told = told && h.Deed.Settled == rng.Ballot && (h.Deed.Over() || !over)
 	}
 	if o.isOutdated(m, granted.Holdings) {
-		if err := e.checkRefill(ctx, m); err != nil {
+		if err := rng.checkRefill(ctx, m); err != nil {
 			return fmt.Errorf("%s: %w", m.Addr, err)
 		}
 	}
 	if !filled {
-		if err := n.copyRangeTo(ctx, e, m, g, report); err != nil {
+		if err := n.copyRangeTo(ctx, rng, m, progress, report); err != nil {
 			return err
 		}
 	}
 	if !filled || !told {
 		var promises []kv.Promise
-		for _, d := range o.replica.Promises.Within(e.Arc) {
+		for _, promise := range o.replica.Promises.Within(rng.Arc) {
 			promises = append(promises, kv.Promise{
-				Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before,
-				Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers,
+				Arc: promise.Arc, Settled: rng.Ballot, Group: rng.Group, Before: promise.Before,
+				Filled: rng.Ballot, Synced: promise.Synced, SyncedMembers: promise.SyncedMembers,
 			})
 		}
 		if err := o.replica.CallSettle(ctx, m, promises); err != nil {
@@ -55,33 +55,33 @@ func (n *Node) syncReplica(ctx context.Context, e *Range, m kv.Member, g *reconc
 			return nil // copyRangeTo has just compared the records.
 		}
 	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)
+	return n.compare(ctx, rng, reconcile.Comparison{Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.Level, Progress: progress}, report)
 }
 
 // copyRangeTo has server m promise the range's ballot, and then replaces its records in the range with the local ones.
 // The server is either about to become a replica, or has missed the election that made it one.
-func (n *Node) copyRangeTo(ctx context.Context, e *Range, m kv.Member, g *reconcile.Progress, report func(kv.Repaired)) error {
-	if _, err := n.owner.replica.CallGrant(ctx, m, e.Ballot, []ring.Arc{e.Arc}); err != nil {
+func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) error {
+	if _, err := n.owner.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc}); err != nil {
 		var by *kv.SupersededError
-		if errors.As(err, &by) && n.owner.Ranges.At(e.Arc.Through) != nil {
+		if errors.As(err, &by) && n.owner.Ranges.At(rng.Arc.Through) != nil {
 			n.owner.replica.Promises.Observe(by.Epoch)
 			// The server has promised a newer ballot, to a candidate that failed or to itself (see sweepPart). It will
 			// accept this owner again only under an even newer ballot.
-			_ = n.renew(ctx, e.Arc, nil)
+			_ = n.renew(ctx, rng.Arc, nil)
 		}
 		return err
 	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Direction: reconcile.GiveAll, Progress: g}, report)
+	return n.compare(ctx, rng, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress}, report)
 }
 
 // compare runs a comparison for a range, and passes the result to Events.Reconciled and to report, if not nil.
-func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
-	err := r.Perform(ctx, e.Arc)
+func (n *Node) compare(ctx context.Context, rng *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
+	err := r.Perform(ctx, rng.Arc)
 	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
 		n.owner.Events.Reconciled(n.Self, r.Ref(), r.Sent, r.Received, err)
 	}
 	if report != nil {
-		report(kv.Repaired{Node: n.Self, Peer: r.Ref(), Arc: e.Arc, Sent: r.Sent, Received: r.Received, Err: err})
+		report(kv.Repaired{Node: n.Self, Peer: r.Ref(), Arc: rng.Arc, Sent: r.Sent, Received: r.Received, Err: err})
 	}
 	return err
 }
@@ -89,12 +89,12 @@ func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, re
 // lostData reports whether the server of replica m has lost its data and restarted with a new identity. The replica m
 // can then never return.
 func (o *Owner) lostData(ctx context.Context, m kv.Member) bool {
-	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
-	return err == nil && g.Member.Process == m.Process && g.Member.Birth != m.Birth
+	resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
+	return err == nil && resp.Member.Process == m.Process && resp.Member.Birth != m.Birth
 }
 
 // isLeaving reports whether replica m is leaving the ring, and is waiting for other servers to take over its data.
 func (o *Owner) isLeaving(ctx context.Context, m kv.Member) bool {
-	g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
-	return err == nil && g.Leaving
+	resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+	return err == nil && resp.Leaving
 }

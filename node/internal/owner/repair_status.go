@@ -17,17 +17,17 @@ func (o *Owner) RepairStatus() kv.RepairStatus {
 			s.Held++
 			s.HeldTime = max(s.HeldTime, n.heldFor(o.Steady(), o.grace()))
 		}
-		g := n.progress.Load()
-		if g == nil {
+		progress := n.progress.Load()
+		if progress == nil {
 			continue
 		}
 		s.Comparing++
-		moved, left := g.Moved.Load(), g.Left.Load()
+		moved, left := progress.Moved.Load(), progress.Left.Load()
 		s.Moved += moved
-		s.Bytes += g.Bytes.Load()
+		s.Bytes += progress.Bytes.Load()
 		s.Left += left
 		if moved > 0 { // Repairs run in parallel, so the slowest one determines the remaining time.
-			s.LeftTime = max(s.LeftTime, time.Duration(float64(o.Steady().Sub(g.Began))/float64(moved)*float64(left)))
+			s.LeftTime = max(s.LeftTime, time.Duration(float64(o.Steady().Sub(progress.Began))/float64(moved)*float64(left)))
 		}
 	}
 	return s

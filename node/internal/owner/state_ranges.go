@@ -27,14 +27,14 @@ type Range struct {
 }
 
 // alike reports whether two ranges can be merged if they are adjacent.
-func (e *Range) alike(other *Range) bool {
-	return e.Node == other.Node && e.Ballot == other.Ballot && e.lacksQuorum == other.lacksQuorum && slices.Equal(e.Group, other.Group)
+func (rng *Range) alike(other *Range) bool {
+	return rng.Node == other.Node && rng.Ballot == other.Ballot && rng.lacksQuorum == other.lacksQuorum && slices.Equal(rng.Group, other.Group)
 }
 
 // Gave reports whether this server assigned version v during its current ownership of the range. If so, no other owner
 // has written the key since v.
-func (e *Range) Gave(v kv.Version) bool {
-	return v.Time > e.Since && v.Origin == e.Node.owner.replica.Clock.Origin
+func (rng *Range) Gave(v kv.Version) bool {
+	return v.Time > rng.Since && v.Origin == rng.Node.owner.replica.Clock.Origin
 }
 
 // Ranges is the set of ranges that a server's virtual nodes own. The ranges do not overlap, and are sorted by their end
@@ -59,9 +59,9 @@ func (s *Ranges) At(id ring.ID) *Range {
 	if len(list) == 0 {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(list, id, func(e *Range, id ring.ID) int { return e.Arc.Through.Compare(id) })
-	if e := list[i%len(list)]; e.Arc.Contains(id) {
-		return e
+	i, _ := slices.BinarySearchFunc(list, id, func(rng *Range, id ring.ID) int { return rng.Arc.Through.Compare(id) })
+	if rng := list[i%len(list)]; rng.Arc.Contains(id) {
+		return rng
 	}
 	return nil
 }
@@ -74,8 +74,8 @@ func (s *Ranges) take(by *replica.Promises, added ...*Range) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := s.All()
-	for _, e := range added {
-		for _, part := range e.withoutSuperseded(*by.Table.Load()) {
+	for _, rng := range added {
+		for _, part := range rng.withoutSuperseded(*by.Table.Load()) {
 			list = append(without(list, part.Arc), part)
 		}
 	}
@@ -83,11 +83,11 @@ func (s *Ranges) take(by *replica.Promises, added ...*Range) {
 }
 
 // withoutSuperseded returns the parts of the range for which no newer ballot has been promised.
-func (e *Range) withoutSuperseded(promised []kv.Promise) []*Range {
-	left := []*Range{e}
-	for _, d := range promised {
-		if d.Promised.Newer(e.Ballot) {
-			left = without(left, d.Arc)
+func (rng *Range) withoutSuperseded(promised []kv.Promise) []*Range {
+	left := []*Range{rng}
+	for _, promise := range promised {
+		if promise.Promised.Newer(rng.Ballot) {
+			left = without(left, promise.Arc)
 		}
 	}
 	return left
@@ -99,11 +99,11 @@ func (s *Ranges) drop(arc ring.Arc, upTo kv.Ballot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var kept, concerned []*Range
-	for _, e := range s.All() {
-		if e.Ballot.Newer(upTo) {
-			kept = append(kept, e)
+	for _, rng := range s.All() {
+		if rng.Ballot.Newer(upTo) {
+			kept = append(kept, rng)
 		} else {
-			concerned = append(concerned, e)
+			concerned = append(concerned, rng)
 		}
 	}
 	s.set(append(kept, without(concerned, arc)...))
@@ -115,10 +115,10 @@ func (s *Ranges) dropSuperseded(table []kv.Promise) (lost []*Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var kept []*Range
-	for _, e := range s.All() {
-		left := e.withoutSuperseded(table)
-		if len(left) != 1 || left[0] != e {
-			lost = append(lost, e.Node)
+	for _, rng := range s.All() {
+		left := rng.withoutSuperseded(table)
+		if len(left) != 1 || left[0] != rng {
+			lost = append(lost, rng.Node)
 		}
 		kept = append(kept, left...)
 	}
@@ -149,14 +149,14 @@ func (s *Ranges) set(list []*Range) {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b *Range) int { return a.Arc.Through.Compare(b.Arc.Through) })
 	kept := make([]*Range, 0, len(list))
-	for _, e := range list {
+	for _, rng := range list {
 		last := len(kept) - 1
-		adjacent := last >= 0 && kept[last].Arc.Through == e.Arc.After
-		if adjacent && kept[last].alike(e) && !e.Arc.IsFull() {
-			kept[last] = e.mergedWith(kept[last])
+		adjacent := last >= 0 && kept[last].Arc.Through == rng.Arc.After
+		if adjacent && kept[last].alike(rng) && !rng.Arc.IsFull() {
+			kept[last] = rng.mergedWith(kept[last])
 			continue
 		}
-		kept = append(kept, e)
+		kept = append(kept, rng)
 	}
 	if last := len(kept) - 1; last > 0 && kept[last].Arc.Through == kept[0].Arc.After && kept[last].alike(kept[0]) {
 		kept = append([]*Range{kept[0].mergedWith(kept[last])}, kept[1:last]...) // The range wraps around zero.
@@ -165,8 +165,8 @@ func (s *Ranges) set(list []*Range) {
 }
 
 // mergedWith returns the union of the range and the range just before it. The union has the later Since of the two.
-func (e *Range) mergedWith(before *Range) *Range {
-	one := *e
+func (rng *Range) mergedWith(before *Range) *Range {
+	one := *rng
 	one.Arc.After = before.Arc.After
 	one.Since = max(before.Since, one.Since)
 	return &one
@@ -174,13 +174,13 @@ func (e *Range) mergedWith(before *Range) *Range {
 
 // without returns the parts of the ranges that lie outside arc.
 func without(list []*Range, arc ring.Arc) (left []*Range) {
-	for _, e := range list {
-		if len(e.Arc.Overlap(arc)) == 0 {
-			left = append(left, e)
+	for _, rng := range list {
+		if len(rng.Arc.Overlap(arc)) == 0 {
+			left = append(left, rng)
 			continue
 		}
-		for _, rest := range remainder(e.Arc, arc) {
-			one := *e
+		for _, rest := range remainder(rng.Arc, arc) {
+			one := *rng
 			one.Arc = rest
 			left = append(left, &one)
 		}
@@ -207,9 +207,9 @@ func outside(parts []ring.Arc, arc ring.Arc) (left []ring.Arc) {
 // Unowned returns the parts of arc that a virtual node does not own, or owns without a quorum.
 func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 	parts := []ring.Arc{arc}
-	for _, e := range s.All() {
-		if e.Node == n && !e.lacksQuorum {
-			parts = outside(parts, e.Arc)
+	for _, rng := range s.All() {
+		if rng.Node == n && !rng.lacksQuorum {
+			parts = outside(parts, rng.Arc)
 		}
 	}
 	return parts
@@ -217,15 +217,15 @@ func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 
 // within reports whether all ranges of a virtual node lie inside arc.
 func (s *Ranges) within(n *Node, arc ring.Arc) bool {
-	return !slices.ContainsFunc(s.All(), func(e *Range) bool { return e.Node == n && len(remainder(e.Arc, arc)) > 0 })
+	return !slices.ContainsFunc(s.All(), func(rng *Range) bool { return rng.Node == n && len(remainder(rng.Arc, arc)) > 0 })
 }
 
 // of returns the ranges of a virtual node, clipped to arc. It omits ranges without a quorum.
 func (s *Ranges) of(n *Node, arc ring.Arc) (owned []*Range) {
-	for _, e := range s.All() {
-		for _, part := range e.Arc.Overlap(arc) {
-			if e.Node == n && !e.lacksQuorum {
-				one := *e
+	for _, rng := range s.All() {
+		for _, part := range rng.Arc.Overlap(arc) {
+			if rng.Node == n && !rng.lacksQuorum {
+				one := *rng
 				one.Arc = part
 				owned = append(owned, &one)
 			}

@@ -32,7 +32,9 @@ type absent struct {
 }
 
 // state returns the current state, given the node's current snapshot.
-func (n *Node) state(s *overlay.Snapshot) state { return state{s.Epoch, n.syncStatus.elections.Load()} }
+func (n *Node) state(snap *overlay.Snapshot) state {
+	return state{snap.Epoch, n.syncStatus.elections.Load()}
+}
 
 // lockSyncStatus locks syncStatus.mu. It first gives the simulator a chance to run another task.
 func (n *Node) lockSyncStatus() {

@@ -33,8 +33,8 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 	// A server that is leaving sweeps too, because it may be the only one that can tell the next owner the replica set.
 	if o.Phase.Load() >= env.Joined {
 		o.refill(ctx)
-		for _, d := range o.replica.Promises.Within(ring.FullArc()) {
-			_ = o.sweepPromise(ctx, d)
+		for _, promise := range o.replica.Promises.Within(ring.FullArc()) {
+			_ = o.sweepPromise(ctx, promise)
 		}
 	}
 	first, err := o.replica.Store.List(ring.FullArc(), kv.Cursor{}, 1)
@@ -47,12 +47,12 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 // sweepPromise sweeps the key range of a promise, in one part for each virtual node that the ring assigns a part to. It
 // skips parts without records, unless this server is a replica: the owner of an empty part needs to know the replica
 // set too.
-func (o *Owner) sweepPromise(ctx context.Context, d kv.Promise) error {
+func (o *Owner) sweepPromise(ctx context.Context, promise kv.Promise) error {
 	var errs []error
-	rest := d.Arc
+	rest := promise.Arc
 	// Bound: the virtual nodes of the ring. Each iteration advances past at least one of them.
 	for ctx.Err() == nil {
-		if !kv.Has(d.Group, o.replica.Self()) {
+		if !kv.Has(promise.Group, o.replica.Self()) {
 			first, err := o.replica.Store.List(rest, kv.Cursor{}, 1)
 			if err != nil || len(first) == 0 {
 				return errors.Join(append(errs, err)...)
@@ -87,14 +87,14 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 	if wanted && (owner.Self.Addr == o.Address || o.Ranges.At(owner.Self.ID) == nil) {
 		return nil
 	}
-	g, err := o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{arc})
+	resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{arc})
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, h := range g.Holdings {
+	for _, h := range resp.Holdings {
 		for _, own := range o.replica.Promises.Within(h.Deed.Arc) {
-			errs = append(errs, o.sweepPart(ctx, own, h.Deed, g.Member, wanted))
+			errs = append(errs, o.sweepPart(ctx, own, h.Deed, resp.Member, wanted))
 		}
 	}
 	return errors.Join(errs...)
@@ -127,23 +127,23 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 	// since own was read, the records stay, because that candidate may rely on them.
 	o.replica.Promises.Observe(theirs.Settled.Epoch)
 	ballot := o.NewBallot(o.Nodes[0])
-	change, err := o.replica.Promises.Change([]ring.Arc{own.Arc}, func(d *kv.Promise) error {
-		if d.Promised != own.Promised {
-			return kv.Superseded(d.Promised)
+	change, err := o.replica.Promises.Change([]ring.Arc{own.Arc}, func(promise *kv.Promise) error {
+		if promise.Promised != own.Promised {
+			return kv.Superseded(promise.Promised)
 		}
 		return nil
-	}, func(d *kv.Promise) {
-		*d = kv.Promise{Arc: d.Arc, Promised: ballot, Settled: theirs.Settled, Group: theirs.Group}
+	}, func(promise *kv.Promise) {
+		*promise = kv.Promise{Arc: promise.Arc, Promised: ballot, Settled: theirs.Settled, Group: theirs.Group}
 	})
 	saveErr := o.replica.Note(change)
 	if err := cmp.Or(err, saveErr); err != nil {
 		return err
 	}
 	if mutant.PromiseForgotten.On() || mutant.GroupForgotten.On() {
-		change, _ := o.replica.Promises.Change([]ring.Arc{own.Arc}, nil, func(d *kv.Promise) {
-			*d = kv.Promise{Arc: d.Arc, Promised: d.Promised}
+		change, _ := o.replica.Promises.Change([]ring.Arc{own.Arc}, nil, func(promise *kv.Promise) {
+			*promise = kv.Promise{Arc: promise.Arc, Promised: promise.Promised}
 			if mutant.PromiseForgotten.On() {
-				d.Promised = kv.Ballot{}
+				promise.Promised = kv.Ballot{}
 			}
 		})
 		_ = o.replica.Note(change)

@@ -43,7 +43,7 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		if previous == nil || kv.Elapsed(previous.ended, latest.began) > 3*interval {
 			break // this server may itself have been paused
 		}
-		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return !previous.reached(e) || !latest.reached(e) })
+		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool { return !previous.reached(rng) || !latest.reached(rng) })
 		grace := max(previous.grace, latest.grace) // one lost response must not shorten the period
 		if len(ranges) == 0 || grace == kv.KeptForever {
 			break
@@ -55,8 +55,8 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		}
 		after = page[len(page)-1]
 		page = slices.DeleteFunc(page, func(t kv.Entry) bool { return o.retains(t, now) })
-		for _, e := range ranges {
-			e.collect(ctx, page)
+		for _, rng := range ranges {
+			rng.collect(ctx, page)
 		}
 	}
 	if latest.grace != kv.KeptForever && o.replica.Clock.Known(now) == nil {
@@ -80,11 +80,11 @@ func (o *Owner) retains(t kv.Entry, now time.Time) bool {
 
 // collect purges those tombstones of a page that lie in the range and that all replicas have stored. The owner drops
 // its own copy last, so that the next round finds the tombstone again and retries if any step fails.
-func (e *Range) collect(ctx context.Context, page []kv.Entry) {
-	o := e.Node.owner
+func (rng *Range) collect(ctx context.Context, page []kv.Entry) {
+	o := rng.Node.owner
 	var records []kv.Record
 	for _, t := range page {
-		if !e.Arc.Contains(t.Place) || !e.mayPurge(t) {
+		if !rng.Arc.Contains(t.Place) || !rng.mayPurge(t) {
 			continue
 		}
 		r, ok, err := o.replica.Store.GetAt(t.Place, t.Key)
@@ -95,32 +95,32 @@ func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	if len(records) == 0 {
 		return
 	}
-	recorded := e.recordSynced(ctx)
+	recorded := rng.recordSynced(ctx)
 	if !recorded {
 		return
 	}
 	for len(records) > 0 {
 		batch := records[:o.batch(records)]
 		records = records[len(batch):]
-		entries := e.storedByAll(batch)
+		entries := rng.storedByAll(batch)
 		if len(entries) == 0 {
 			continue
 		}
-		purged := e.purgeOnOthers(entries)
+		purged := rng.purgeOnOthers(entries)
 		if !purged {
 			continue
 		}
-		dropped, err := o.replica.DropBy(e.Ballot, entries)
+		dropped, err := o.replica.DropBy(rng.Ballot, entries)
 		if err == nil && dropped > 0 && o.Events.Collected != nil {
-			o.Events.Collected(e.Node.Self, dropped)
+			o.Events.Collected(rng.Node.Self, dropped)
 		}
 	}
 }
 
 // purgeOnOthers asks the other replicas to drop tombstones, and reports whether all of them have responded.
-func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
-	o := e.Node.owner
-	others := e.Group[1:]
+func (rng *Range) purgeOnOthers(entries []kv.Entry) bool {
+	o := rng.Node.owner
+	others := rng.Group[1:]
 	done := 0
 	removed := make([]kv.Record, len(entries))
 	versions := make([]kv.Version, len(entries))
@@ -129,7 +129,7 @@ func (e *Range) purgeOnOthers(entries []kv.Entry) bool {
 		versions[i] = t.Version
 	}
 	o.Runtime.Gather(len(others), func(i int) error {
-		_, err := o.replica.CallApply(o.Context, others[i], e.Ballot, removed, versions)
+		_, err := o.replica.CallApply(o.Context, others[i], rng.Ballot, removed, versions)
 		return err
 	}, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
@@ -152,14 +152,14 @@ func (o *Owner) batch(records []kv.Record) int {
 
 // storedByAll sends records to all other replicas, so that a replica that lacks one stores it. It returns the entries
 // of the records whose exact version every replica then reports.
-func (e *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
-	o := e.Node.owner
-	others := e.Group[1:]
+func (rng *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
+	o := rng.Node.owner
+	others := rng.Group[1:]
 	have := make([]int, len(records))
 	answers := make([][]kv.Version, len(others))
 	if !mutant.TombstoneUnconfirmed.On() {
 		o.Runtime.Gather(len(others), func(i int) (err error) {
-			answers[i], err = o.replica.ApplyAt(others[i], e.Ballot, records)
+			answers[i], err = o.replica.ApplyAt(others[i], rng.Ballot, records)
 			return err
 		}, nil, func(i int, err error) (enough bool) {
 			for j, v := range answers[i] {

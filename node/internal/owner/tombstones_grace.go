@@ -17,8 +17,8 @@ type gracePoll struct {
 }
 
 // reached reports whether all other replicas of a range have responded.
-func (p *gracePoll) reached(e *Range) bool {
-	return !slices.ContainsFunc(e.Group[1:], func(m kv.Member) bool { return !kv.Has(p.responded, m) })
+func (p *gracePoll) reached(rng *Range) bool {
+	return !slices.ContainsFunc(rng.Group[1:], func(m kv.Member) bool { return !kv.Has(p.responded, m) })
 }
 
 // pollGrace finds out which replicas of this server's key ranges respond, and which grace period is in effect.
@@ -27,8 +27,8 @@ func (p *gracePoll) reached(e *Range) bool {
 // servers may become the owner of a key, and then accepts retries for as long as it expects tombstones to be kept.
 func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 	var addrs []string
-	for _, e := range o.Ranges.All() {
-		for _, m := range e.Group {
+	for _, rng := range o.Ranges.All() {
+		for _, m := range rng.Group {
 			addrs = append(addrs, m.Addr)
 		}
 	}

@@ -43,12 +43,12 @@ func (n *Node) closedAt(id ring.ID) error {
 
 // withReopenTime adds to an error how long it will be until a forced election makes the keys available again. It
 // returns the error unchanged if Config.ForgetDead is disabled.
-func (n *Node) withReopenTime(e *kv.ClosedError) error {
+func (n *Node) withReopenTime(noQuorum *kv.ClosedError) error {
 	last := n.attempt.Load()
 	if n.owner.Config.ForgetDead == 0 || last == nil {
-		return e
+		return noQuorum
 	}
-	with := *e
+	with := *noQuorum
 	with.Opens = max(n.owner.Config.ForgetDead-n.owner.Steady().Sub(last.closed), time.Second)
 	return &with
 }
@@ -70,11 +70,11 @@ func closedIn(err error) (all []*kv.ClosedError) {
 // closed returns the error of the node's last election, if the keys have had no owner for at least Config.RingTimeout.
 // A shorter gap is part of a normal failover.
 func (n *Node) closed() error {
-	now := n.attempt.Load()
-	if now == nil || now.err == nil || n.owner.Steady().Sub(now.closed) < n.owner.Config.RingTimeout {
+	current := n.attempt.Load()
+	if current == nil || current.err == nil || n.owner.Steady().Sub(current.closed) < n.owner.Config.RingTimeout {
 		return nil
 	}
-	return now.err
+	return current.err
 }
 
 // servedBy removes the key ranges of owners from the node's last error. Those ranges have an owner and a quorum again,
@@ -84,20 +84,20 @@ func (n *Node) servedBy(owners []kv.Promise) {
 	if last == nil || len(owners) == 0 {
 		return
 	}
-	now := *last
-	now.err = nil
-	for _, e := range closedIn(last.err) {
-		left := []ring.Arc{e.Arc}
-		for _, d := range owners {
-			left = outside(left, d.Arc)
+	current := *last
+	current.err = nil
+	for _, noQuorum := range closedIn(last.err) {
+		left := []ring.Arc{noQuorum.Arc}
+		for _, promise := range owners {
+			left = outside(left, promise.Arc)
 		}
 		for _, arc := range left {
-			part := *e
+			part := *noQuorum
 			part.Arc = arc
-			now.err = errors.Join(now.err, &part)
+			current.err = errors.Join(current.err, &part)
 		}
 	}
-	n.attempt.Store(&now)
+	n.attempt.Store(&current)
 }
 
 // ClosedArcs returns an error for each part of the node's key range that is unavailable for lack of a quorum.

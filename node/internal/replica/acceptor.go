@@ -36,7 +36,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 		}
 	}
 	phase := r.Phase.Load()
-	g := kv.Granted{
+	resp := kv.Granted{
 		Member:    r.Self(),
 		Last:      r.Clock.Last.Load(),
 		Joining:   r.Overseer.Joining(),
@@ -45,14 +45,14 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 		Repairing: r.Overseer.Repairing(),
 	}
 	if len(arcs) == 0 {
-		g.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
-		return g, nil
+		resp.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
+		return resp, nil
 	}
 	var parts []ring.Arc
 	for _, arc := range arcs {
-		for _, d := range r.Promises.Within(arc) {
-			g.Holdings = append(g.Holdings, kv.Holding{Deed: d})
-			parts = append(parts, d.Arc)
+		for _, promise := range r.Promises.Within(arc) {
+			resp.Holdings = append(resp.Holdings, kv.Holding{Deed: promise})
+			parts = append(parts, promise.Arc)
 		}
 	}
 	sums, err := r.Store.Digest(parts)
@@ -65,9 +65,9 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 		}
 	}
 	for i := range sums {
-		g.Holdings[i].Summary = sums[i]
+		resp.Holdings[i].Summary = sums[i]
 	}
-	return g, nil
+	return resp, nil
 }
 
 // ErrIncomplete is the error of Grant for a key range in which the store has lost records. The promise has been stored,
@@ -82,15 +82,15 @@ var ErrIncomplete = errlike.New(kv.ErrNotReady, "this replica has lost records t
 // without reaching it. If it refused, the new replica set might never reach a majority (mutant StrangersSilent).
 func (r *Replica) Promise(ballot kv.Ballot, arcs []ring.Arc) error {
 	r.Promises.Observe(ballot.Epoch)
-	change, err := r.Promises.Change(arcs, func(d *kv.Promise) error {
-		if d.Promised.Newer(ballot) {
-			return kv.Superseded(d.Promised)
+	change, err := r.Promises.Change(arcs, func(promise *kv.Promise) error {
+		if promise.Promised.Newer(ballot) {
+			return kv.Superseded(promise.Promised)
 		}
-		if mutant.StrangersSilent.On() && d.None() {
+		if mutant.StrangersSilent.On() && promise.None() {
 			return kv.ErrNotReady
 		}
 		return nil
-	}, func(d *kv.Promise) { d.Promised = ballot })
+	}, func(promise *kv.Promise) { promise.Promised = ballot })
 	if err != nil {
 		return err
 	}
@@ -108,37 +108,37 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 		return err
 	}
 	var change uint64
-	for _, s := range promises {
-		if err := s.Check(); err != nil {
+	for _, result := range promises {
+		if err := result.Check(); err != nil {
 			return err
 		}
-		r.Promises.Observe(s.Settled.Epoch)
-		change, _ = r.Promises.Change([]ring.Arc{s.Arc}, nil, func(d *kv.Promise) {
+		r.Promises.Observe(result.Settled.Epoch)
+		change, _ = r.Promises.Change([]ring.Arc{result.Arc}, nil, func(promise *kv.Promise) {
 			// The memory of requests starts over if this server is new to the replica set, because it has missed the
 			// earlier requests. It also starts over if the quorum shrinks, because a smaller quorum need not overlap
 			// the quorums of earlier writes. See witness.go.
-			newcomer := !kv.Has(d.Group, r.Self()) || (len(s.Before) > 0 && !kv.Has(s.Before, r.Self()))
-			smallerQuorum := len(s.Group)/2 < len(d.Group)/2
-			if s.Filled != d.Filled && !s.Filled.IsZero() && (newcomer || smallerQuorum) {
-				r.memory.joined(d.Arc, r.Steady().Sub(r.Began))
+			newcomer := !kv.Has(promise.Group, r.Self()) || (len(result.Before) > 0 && !kv.Has(result.Before, r.Self()))
+			smallerQuorum := len(result.Group)/2 < len(promise.Group)/2
+			if result.Filled != promise.Filled && !result.Filled.IsZero() && (newcomer || smallerQuorum) {
+				r.memory.joined(promise.Arc, r.Steady().Sub(r.Began))
 			}
 			switch {
-			case s.Settled.Newer(d.Settled):
-				d.Settled, d.Group, d.Before = s.Settled, s.Group, s.Before
-				d.Synced, d.SyncedMembers = s.Synced, s.SyncedMembers
-			case s.Settled == d.Settled && len(s.Before) == 0: // The change of the replica set is complete.
-				d.Before = nil
+			case result.Settled.Newer(promise.Settled):
+				promise.Settled, promise.Group, promise.Before = result.Settled, result.Group, result.Before
+				promise.Synced, promise.SyncedMembers = result.Synced, result.SyncedMembers
+			case result.Settled == promise.Settled && len(result.Before) == 0: // The change of the replica set is complete.
+				promise.Before = nil
 			}
-			if s.Settled == d.Settled && s.Synced.Newer(d.Synced) {
-				d.Synced, d.SyncedMembers = s.Synced, s.SyncedMembers
+			if result.Settled == promise.Settled && result.Synced.Newer(promise.Synced) {
+				promise.Synced, promise.SyncedMembers = result.Synced, result.SyncedMembers
 			}
-			if d.Promised.Newer(s.Settled) {
-				err = kv.Superseded(d.Promised)
+			if promise.Promised.Newer(result.Settled) {
+				err = kv.Superseded(promise.Promised)
 				return
 			}
-			d.Promised = s.Settled
-			if !s.Filled.IsZero() {
-				d.Filled = s.Filled
+			promise.Promised = result.Settled
+			if !result.Filled.IsZero() {
+				promise.Filled = result.Filled
 			}
 		})
 	}
@@ -213,11 +213,11 @@ func (r *Replica) Accepts(by kv.Ballot, at ring.ID) error { return accepts(r.Pro
 
 // acceptsAll calls Accepts for a batch of records. It checks consecutive records with the same promise only once.
 func (r *Replica) acceptsAll(by kv.Ballot, records []kv.Record) error {
-	var d *kv.Promise
+	var promise *kv.Promise
 	for i := range records {
-		if at := records[i].Place; d == nil || !d.Arc.Contains(at) {
-			d = r.Promises.At(at)
-			if err := accepts(d, by); err != nil {
+		if at := records[i].Place; promise == nil || !promise.Arc.Contains(at) {
+			promise = r.Promises.At(at)
+			if err := accepts(promise, by); err != nil {
 				return err
 			}
 		}
@@ -226,11 +226,11 @@ func (r *Replica) acceptsAll(by kv.Ballot, records []kv.Record) error {
 }
 
 // accepts applies the rules of Accepts to one promise.
-func accepts(d *kv.Promise, by kv.Ballot) error {
+func accepts(promise *kv.Promise, by kv.Ballot) error {
 	switch {
-	case d.Promised.Newer(by) && !mutant.PromiseIgnored.On():
-		return kv.Superseded(d.Promised)
-	case d.Filled != by && !mutant.UnfilledCount.On():
+	case promise.Promised.Newer(by) && !mutant.PromiseIgnored.On():
+		return kv.Superseded(promise.Promised)
+	case promise.Filled != by && !mutant.UnfilledCount.On():
 		return kv.ErrNotFilled
 	}
 	return nil

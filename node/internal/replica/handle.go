@@ -86,8 +86,8 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			if err := r.Accepts(by, at); err != nil {
 				return nil, err
 			}
-		} else if d := r.Promises.At(at); mayVote(d) {
-			f.Title, f.Members = d.Filled, len(d.Group)
+		} else if promise := r.Promises.At(at); mayVote(promise) {
+			f.Title, f.Members = promise.Filled, len(promise.Group)
 		}
 		if wants[i].Request != (kv.RequestID{}) {
 			f.Given, _ = r.Requests().Find(wants[i].Request)

@@ -64,8 +64,8 @@ func (r *Replica) Alone() bool {
 		return false
 	}
 	self := r.Self()
-	for _, d := range r.Promises.Within(ring.FullArc()) {
-		if len(d.Group) != 1 || !d.Group[0].Is(self) || !d.Over() {
+	for _, promise := range r.Promises.Within(ring.FullArc()) {
+		if len(promise.Group) != 1 || !promise.Group[0].Is(self) || !promise.Over() {
 			return false
 		}
 	}

@@ -13,21 +13,21 @@ import (
 
 // Vote reads a key from the local store into rec, for a near read by this server. The promise is nil if this server is
 // not a replica of the key. Otherwise ok reports whether the record counts toward a quorum.
-func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, ok bool) {
+func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (promise *kv.Promise, ok bool) {
 	if r.checkAddressee(kv.Member{}) != nil {
 		return nil, false
 	}
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // See Fetch.
-	d = r.Promises.At(at)
-	if d.Filled.IsZero() {
+	promise = r.Promises.At(at)
+	if promise.Filled.IsZero() {
 		return nil, false
 	}
-	if len(d.Group) < 2 || !mayVote(d) { // the only replica is the owner, which reads the record itself
-		return d, false
+	if len(promise.Group) < 2 || !mayVote(promise) { // the only replica is the owner, which reads the record itself
+		return promise, false
 	}
 	var err error
 	*rec, _, err = r.Store.GetAt(at, key)
-	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(key)
+	return promise, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(key)
 }
 
 // mayVote reports whether a replica with the given promise may vote in a near read. It may not in two cases:
@@ -37,8 +37,8 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 //   - A change of the replica set is unfinished. The old set may not know of the change. Another candidate could then
 //     win there and overwrite the key, while a majority of the new set still agrees on the old value (mutant
 //     NearUnfinished).
-func mayVote(d *kv.Promise) bool {
-	return (d.Filled == d.Promised || mutant.NearPromised.On()) && (d.Over() || mutant.NearUnfinished.On())
+func mayVote(promise *kv.Promise) bool {
+	return (promise.Filled == promise.Promised || mutant.NearPromised.On()) && (promise.Over() || mutant.NearUnfinished.On())
 }
 
 // midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant

@@ -48,8 +48,8 @@ func (r *Replica) ReplaceBy(by kv.Ballot, records []kv.Record, stored []kv.Versi
 func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	for _, e := range entries {
-		if d := r.Promises.At(e.Place); d.Promised.Newer(by) {
-			return 0, kv.Superseded(d.Promised)
+		if promise := r.Promises.At(e.Place); promise.Promised.Newer(by) {
+			return 0, kv.Superseded(promise.Promised)
 		}
 	}
 	return r.Store.Drop(entries)
@@ -77,12 +77,12 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 	var was []kv.Version
 	var drop []kv.Entry
 	for i := range records {
-		switch d := r.Promises.At(records[i].Place); {
-		case d.Promised.Newer(by) && !mutant.FillUnpromised.On():
-			return nil, kv.Superseded(d.Promised)
-		case d.Promised != by && !mutant.FillUnpromised.On():
+		switch promise := r.Promises.At(records[i].Place); {
+		case promise.Promised.Newer(by) && !mutant.FillUnpromised.On():
+			return nil, kv.Superseded(promise.Promised)
+		case promise.Promised != by && !mutant.FillUnpromised.On():
 			return nil, kv.ErrNotFilled
-		case d.Filled == by: // The replica is already in sync.
+		case promise.Filled == by: // The replica is already in sync.
 			if !records[i].Version.IsZero() {
 				newer = append(newer, records[i])
 			} else if r.mayPurge(records[i], replaces[i]) {
