@@ -131,7 +131,9 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 		agreeing := k.agreeing(clocks, clocks[majority])
 		now = now.Add(agreeing[len(agreeing)/2])
 	case !estimate.known: // There is no majority, and no earlier result to rely on.
-		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.maxSkew })
+		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool {
+			return (c - clocks[0]).Abs() <= k.maxSkew
+		})
 		estimate.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
 	shift := now.Sub(told)

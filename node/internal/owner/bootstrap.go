@@ -18,7 +18,8 @@ import (
 // Found does nothing if the server already has promises, which happens if it was killed after an earlier call. The
 // server may have promised newer ballots since then, so its virtual nodes have to win ordinary elections.
 func (o *Owner) Found(members kv.Membership) error {
-	if slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), func(promise kv.Promise) bool { return !promise.None() }) {
+	hasVoted := func(promise kv.Promise) bool { return !promise.None() }
+	if slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), hasVoted) {
 		return nil
 	}
 	o.replica.Founds.Store(true)
@@ -43,8 +44,8 @@ func (o *Owner) Found(members kv.Membership) error {
 	for _, promise := range promises {
 		if n, err := o.ring.Node(promise.Settled.Owner); err == nil {
 			owned = append(owned, &Range{
-				Node: o.Nodes[n.Index], Arc: promise.Arc, Ballot: promise.Settled, Group: promise.Group, Refs: kv.RefsOf(promise.Group),
-				Writes: new(env.Latch), Since: since,
+				Node: o.Nodes[n.Index], Arc: promise.Arc, Ballot: promise.Settled, Group: promise.Group,
+				Refs: kv.RefsOf(promise.Group), Writes: new(env.Latch), Since: since,
 			})
 		}
 	}

@@ -50,7 +50,8 @@ func (rng *Range) current(ctx context.Context) bool {
 	if len(others) > 0 {
 		o.Runtime.Gather(len(others), func(i int) error {
 			resp, err := o.replica.CallGrant(ctx, others[i], kv.Ballot{}, []ring.Arc{rng.Arc})
-			if err == nil && slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(rng.Ballot) }) {
+			promisedNewer := func(h kv.Holding) bool { return h.Deed.Promised.Newer(rng.Ballot) }
+			if err == nil && slices.ContainsFunc(resp.Holdings, promisedNewer) {
 				return errSuperseded
 			}
 			if o.isOutdated(others[i], resp.Holdings) {

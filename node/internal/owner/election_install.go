@@ -165,7 +165,8 @@ func (e *Election) fill(ctx context.Context, m kv.Member) error {
 	if i := slices.IndexFunc(e.Voters, func(v *Voter) bool { return v.Is(m) }); i >= 0 {
 		granted = e.Voters[i].granted
 	}
-	if slices.ContainsFunc(e.Spans, func(span *Span) bool { return kv.Has(span.group, m) && span.holdingFrom(granted) == nil }) {
+	needsPromise := func(span *Span) bool { return kv.Has(span.group, m) && span.holdingFrom(granted) == nil }
+	if slices.ContainsFunc(e.Spans, needsPromise) {
 		arcs := make([]ring.Arc, len(promises))
 		for i, promise := range promises {
 			arcs[i] = promise.Arc

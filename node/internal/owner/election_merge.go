@@ -45,7 +45,9 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 		// An owner synchronized this store just before the promise, and may have written records that the voter lacks.
 		return nil
 	}
-	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: e.Ballot, Direction: reconcile.TakeNewer, Urgent: e.urgent}
+	r := reconcile.Comparison{
+		Replica: o.replica, Peer: from.Member, By: e.Ballot, Direction: reconcile.TakeNewer, Urgent: e.urgent,
+	}
 	// Bound: the loop ends with the first pass that copies at most one batch. The merge copies any later writes.
 	for before := 0; ; before = r.Received {
 		if err := r.Perform(ctx, span.Arc); err != nil {
@@ -59,7 +61,9 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 
 // urgent reports whether clients are waiting for this election, because no other server is serving the keys.
 func (e *Election) urgent() bool {
-	return !slices.ContainsFunc(e.owners, func(promise kv.Promise) bool { return !e.Node.owner.Suspected(kv.RefOf(promise.Group[0])) })
+	return !slices.ContainsFunc(e.owners, func(promise kv.Promise) bool {
+		return !e.Node.owner.Suspected(kv.RefOf(promise.Group[0]))
+	})
 }
 
 // source returns the voter whose records belong to the newest ballot (Promise.Filled), or nil if no voter has records.

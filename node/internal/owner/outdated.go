@@ -35,7 +35,8 @@ var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an 
 // not apply to a server that has left the replica set. Such a server drops its records on purpose, although
 // SyncedMembers lists it until the next election.
 func outdates(promise *kv.Promise, m kv.Member, own *kv.Promise) bool {
-	return promise.Synced.Newer(own.Filled) && kv.Has(promise.SyncedMembers, m) && (kv.Has(promise.Group, m) || kv.Has(promise.Before, m))
+	isReplica := kv.Has(promise.Group, m) || kv.Has(promise.Before, m)
+	return isReplica && kv.Has(promise.SyncedMembers, m) && promise.Synced.Newer(own.Filled)
 }
 
 // purgeLimit returns Range.purgeLimit for an election that has just merged the records. Later writes get newer
@@ -50,7 +51,10 @@ func (o *Owner) purgeLimit() uint64 {
 // mayPurge reports whether a tombstone was written before the range's ballot was elected. Every replica that is in sync
 // under that ballot has then received the tombstone.
 func (rng *Range) mayPurge(t kv.Entry) bool {
-	return t.Version.Time < rng.purgeLimit || len(rng.Group) == 1 || mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On()
+	if mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On() {
+		return true
+	}
+	return t.Version.Time < rng.purgeLimit || len(rng.Group) == 1
 }
 
 // renewForPurge re-elects the virtual nodes whose ballots are older than a tombstone that is due in the next round of
@@ -59,13 +63,16 @@ func (rng *Range) mayPurge(t kv.Entry) bool {
 // The tombstone may lie in any key range. A snapshot that is outdated in one range is outdated in all, and the new
 // ballots also expose it in the ranges that have nothing to purge.
 func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Time) {
-	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool { return len(rng.Group) == 1 || !poll.reached(rng) })
+	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool {
+		return len(rng.Group) == 1 || !poll.reached(rng)
+	})
 	due := hlc.WallOf(now.Add(o.CollectInterval()*5/4 - poll.grace)) // the interval is jittered by a quarter
 	ranges = slices.DeleteFunc(ranges, func(rng *Range) bool { return rng.purgeLimit >= due })
 	var newest kv.Entry
 	blocked := func(rng *Range) bool { return !newest.Version.IsZero() && !rng.mayPurge(newest) }
+	unblocked := func(rng *Range) bool { return !blocked(rng) }
 	// Bound: the tombstones that are due. Each iteration advances by one page.
-	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, func(rng *Range) bool { return !blocked(rng) }); {
+	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, unblocked); {
 		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
 		if err != nil || len(page) == 0 {
 			break
@@ -135,7 +142,9 @@ func (n *Node) recordSyncedEarly(ctx context.Context, owned []*Range) {
 // countOthers calls f concurrently for each of the other replicas, and returns how many calls succeed.
 func (rng *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
 	others := rng.Group[1:]
-	rng.Node.owner.Runtime.Gather(len(others), func(i int) error { return f(others[i]) }, nil, func(_ int, err error) (enough bool) {
+	rng.Node.owner.Runtime.Gather(len(others), func(i int) error {
+		return f(others[i])
+	}, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
 			succeeded++
 		}
@@ -147,7 +156,9 @@ func (rng *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
 // isOutdated reports whether this server's promises prove that the disk of replica m was rolled back.
 func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
 	return slices.ContainsFunc(holdings, func(h kv.Holding) bool {
-		return slices.ContainsFunc(o.replica.Promises.Within(h.Deed.Arc), func(promise kv.Promise) bool { return outdates(&promise, m, &h.Deed) })
+		return slices.ContainsFunc(o.replica.Promises.Within(h.Deed.Arc), func(promise kv.Promise) bool {
+			return outdates(&promise, m, &h.Deed)
+		})
 	})
 }
 
@@ -202,7 +213,9 @@ func (e *Election) halfUpToDate(span *Span, group []kv.Member, responded func(v 
 // are no longer replicas, because they drop their records and may be added again later.
 func (span *Span) inheritedSynced() (kv.Ballot, []kv.Member) {
 	promise := &span.newest
-	members := slices.DeleteFunc(slices.Clone(promise.SyncedMembers), func(m kv.Member) bool { return !kv.Has(promise.Group, m) && !kv.Has(promise.Before, m) })
+	members := slices.DeleteFunc(slices.Clone(promise.SyncedMembers), func(m kv.Member) bool {
+		return !kv.Has(promise.Group, m) && !kv.Has(promise.Before, m)
+	})
 	if len(members) == 0 || mutant.SyncedUninherited.On() {
 		return kv.Ballot{}, nil
 	}

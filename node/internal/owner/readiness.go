@@ -183,7 +183,9 @@ func (c *census) check() error {
 // concerns reports whether a replica set lists this server, under any identity.
 func (c *census) concerns(promise *kv.Promise) bool {
 	self := c.owner.replica.Self()
-	return slices.ContainsFunc(slices.Concat(promise.Group, promise.Before), func(m kv.Member) bool { return m.Addr == self.Addr || m.Process == self.Process })
+	return slices.ContainsFunc(slices.Concat(promise.Group, promise.Before), func(m kv.Member) bool {
+		return m.Addr == self.Addr || m.Process == self.Process
+	})
 }
 
 // superseded reports whether a replica knows a later election result than the given promise. The census then checks the
@@ -200,7 +202,9 @@ func (c *census) superseded(promise *kv.Promise) bool {
 // anyPromise reports whether f is true of a promise that replica m has for a key range.
 func (c *census) anyPromise(m kv.Member, arc ring.Arc, f func(*kv.Promise) bool) bool {
 	resp := c.responses[m.Addr]
-	return resp != nil && slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0 })
+	return resp != nil && slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool {
+		return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0
+	})
 }
 
 // checkSet returns an error if a replica set might not survive the loss of another server.

@@ -26,8 +26,12 @@ import (
 // to each new replica, and then runs an election. If all ranges have the same target but different ballots, one
 // election merges them into a single range. regroup returns errRenewed if it has run an election.
 func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
-	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool { return !kv.SameMembers(t, targets[0], kv.Has) })
-	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(rng *Range) bool { return rng.Ballot != owned[0].Ballot })
+	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool {
+		return !kv.SameMembers(t, targets[0], kv.Has)
+	})
+	mergeRanges := !targetsDiffer && slices.ContainsFunc(owned, func(rng *Range) bool {
+		return rng.Ballot != owned[0].Ballot
+	})
 	for i, rng := range owned {
 		// Unlike kv.Has, slices.Contains also compares addresses, so a replica that has moved causes an election.
 		if kv.SameMembers(rng.Group, targets[i], slices.Contains) && !mergeRanges {

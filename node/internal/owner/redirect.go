@@ -91,7 +91,8 @@ func (e *Election) incumbents() (owners []kv.Promise) {
 	for _, span := range e.Spans {
 		promise := span.newest
 		failed := func(v *Voter) bool { return v.err != nil && v.Is(promise.Group[0]) }
-		if len(promise.Group) > 0 && !promise.Group[0].Is(e.Node.owner.replica.Self()) && !slices.ContainsFunc(e.Voters, failed) {
+		ownedElsewhere := len(promise.Group) > 0 && !promise.Group[0].Is(e.Node.owner.replica.Self())
+		if ownedElsewhere && !slices.ContainsFunc(e.Voters, failed) {
 			promise.Arc = span.Arc
 			owners = append(owners, promise)
 		}

@@ -206,7 +206,9 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	if n.state(n.Snap.Load()) != then { // The ring or the ballot has changed, so the targets are obsolete.
 		return 0, ErrElecting
 	}
-	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) error { return n.copyRangeTo(ctx, rng, m, progress, report) })
+	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) error {
+		return n.copyRangeTo(ctx, rng, m, progress, report)
+	})
 	return left, cmp.Or(err, full)
 }
 

@@ -55,7 +55,9 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 			return nil // copyRangeTo has just compared the records.
 		}
 	}
-	return n.compare(ctx, rng, reconcile.Comparison{Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.Level, Progress: progress}, report)
+	return n.compare(ctx, rng, reconcile.Comparison{
+		Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.Level, Progress: progress,
+	}, report)
 }
 
 // copyRangeTo has server m promise the range's ballot, and then replaces its records in the range with the local ones.
@@ -71,7 +73,9 @@ func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progres
 		}
 		return err
 	}
-	return n.compare(ctx, rng, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress}, report)
+	return n.compare(ctx, rng, reconcile.Comparison{
+		Replica: n.owner.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress,
+	}, report)
 }
 
 // compare runs a comparison for a range, and passes the result to Events.Reconciled and to report, if not nil.

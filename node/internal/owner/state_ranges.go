@@ -28,7 +28,8 @@ type Range struct {
 
 // alike reports whether two ranges can be merged if they are adjacent.
 func (rng *Range) alike(other *Range) bool {
-	return rng.Node == other.Node && rng.Ballot == other.Ballot && rng.lacksQuorum == other.lacksQuorum && slices.Equal(rng.Group, other.Group)
+	return rng.Node == other.Node && rng.Ballot == other.Ballot && rng.lacksQuorum == other.lacksQuorum &&
+		slices.Equal(rng.Group, other.Group)
 }
 
 // Gave reports whether this server assigned version v during its current ownership of the range. If so, no other owner
@@ -217,7 +218,9 @@ func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 
 // within reports whether all ranges of a virtual node lie inside arc.
 func (s *Ranges) within(n *Node, arc ring.Arc) bool {
-	return !slices.ContainsFunc(s.All(), func(rng *Range) bool { return rng.Node == n && len(remainder(rng.Arc, arc)) > 0 })
+	return !slices.ContainsFunc(s.All(), func(rng *Range) bool {
+		return rng.Node == n && len(remainder(rng.Arc, arc)) > 0
+	})
 }
 
 // of returns the ranges of a virtual node, clipped to arc. It omits ranges without a quorum.

@@ -43,13 +43,16 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		if previous == nil || kv.Elapsed(previous.ended, latest.began) > 3*interval {
 			break // this server may itself have been paused
 		}
-		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool { return !previous.reached(rng) || !latest.reached(rng) })
+		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool {
+			return !previous.reached(rng) || !latest.reached(rng)
+		})
 		grace := max(previous.grace, latest.grace) // one lost response must not shorten the period
 		if len(ranges) == 0 || grace == kv.KeptForever {
 			break
 		}
 		// Each batch costs disk syncs, so a page should fill a batch for every range.
-		page, err := o.replica.Store.Tombstones(hlc.WallOf(now.Add(-grace)), after, o.Config.BatchRecords*min(len(ranges), maxPageBatches))
+		pageSize := o.Config.BatchRecords * min(len(ranges), maxPageBatches)
+		page, err := o.replica.Store.Tombstones(hlc.WallOf(now.Add(-grace)), after, pageSize)
 		if err != nil || len(page) == 0 {
 			break
 		}

@@ -24,7 +24,9 @@ func (r *Replica) CallGrant(ctx context.Context, to kv.Member, ballot kv.Ballot,
 	if r.Suspected(kv.RefOf(to)) {
 		return kv.Granted{}, r.NotAsked(kv.RefOf(to))
 	}
-	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) (kv.Granted, error) { return r.Peers.Grant(ctx, to, ballot, arcs) })
+	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) (kv.Granted, error) {
+		return r.Peers.Grant(ctx, to, ballot, arcs)
+	})
 }
 
 // CallSettle calls Settle on a replica, which may be this server.
@@ -39,7 +41,9 @@ func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Pr
 
 // CallApply calls Apply on another server.
 func (r *Replica) CallApply(ctx context.Context, to kv.Member, by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
-	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Version, error) { return r.Peers.Apply(ctx, to, by, records, replaces) })
+	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Version, error) {
+		return r.Peers.Apply(ctx, to, by, records, replaces)
+	})
 }
 
 // ApplyAt stores records on a replica, which may be this server. It returns the versions that are stored afterward.
@@ -98,14 +102,18 @@ func checkFound(wants []kv.Want, found []kv.Found) error {
 
 // CallFetch calls Fetch on another server.
 func (r *Replica) CallFetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
-	found, err := env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Found, error) { return r.Peers.Fetch(ctx, to, by, wants) })
+	found, err := env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Found, error) {
+		return r.Peers.Fetch(ctx, to, by, wants)
+	})
 	return found, cmp.Or(err, r.placeFound(found))
 }
 
 // CallDigest calls Digest on another server.
 func (r *Replica) CallDigest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]kv.Summary, error) {
 	began := r.Steady()
-	sums, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Summary, error) { return r.Peers.Digest(ctx, to, arcs) })
+	sums, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Summary, error) {
+		return r.Peers.Digest(ctx, to, arcs)
+	})
 	// Reads choose replicas by round-trip time. Before the first read, this RPC may be the only source of a sample.
 	if err == nil && r.RoundTrips.Of(to.Addr) == 0 {
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
@@ -115,17 +123,23 @@ func (r *Replica) CallDigest(ctx context.Context, to ring.Ref, arcs []ring.Arc) 
 
 // CallOutline calls Outline on another server.
 func (r *Replica) CallOutline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
-	return env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Outline, error) { return r.Peers.Outline(ctx, to, arcs, detail) })
+	return env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Outline, error) {
+		return r.Peers.Outline(ctx, to, arcs, detail)
+	})
 }
 
 // CallName calls Name on another server.
 func (r *Replica) CallName(ctx context.Context, to ring.Ref, unnamed []kv.Unnamed) ([]kv.Entry, error) {
-	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) { return r.Peers.Name(ctx, to, unnamed) })
+	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) {
+		return r.Peers.Name(ctx, to, unnamed)
+	})
 	return entries, cmp.Or(err, r.placeEntries(entries))
 }
 
 // CallList calls List on another server.
 func (r *Replica) CallList(ctx context.Context, to ring.Ref, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
-	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) { return r.Peers.List(ctx, to, arc, from, limit) })
+	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) {
+		return r.Peers.List(ctx, to, arc, from, limit)
+	})
 	return entries, cmp.Or(err, r.placeEntries(entries))
 }

@@ -38,7 +38,9 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (promise *kv.Prom
 //     win there and overwrite the key, while a majority of the new set still agrees on the old value (mutant
 //     NearUnfinished).
 func mayVote(promise *kv.Promise) bool {
-	return (promise.Filled == promise.Promised || mutant.NearPromised.On()) && (promise.Over() || mutant.NearUnfinished.On())
+	inSync := promise.Filled == promise.Promised || mutant.NearPromised.On()
+	stableSet := promise.Over() || mutant.NearUnfinished.On()
+	return inSync && stableSet
 }
 
 // midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant

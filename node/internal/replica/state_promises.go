@@ -59,7 +59,9 @@ func (d *Promises) Load(stored []kv.Promise) {
 // Outdated reports whether this server's knowledge of the replica set may date from before its start, for any part of a
 // key range.
 func (d *Promises) Outdated(arc ring.Arc) bool {
-	return slices.ContainsFunc(d.Within(arc), func(own kv.Promise) bool { return !own.Settled.IsZero() && own.Settled.Epoch <= d.earlier })
+	return slices.ContainsFunc(d.Within(arc), func(own kv.Promise) bool {
+		return !own.Settled.IsZero() && own.Settled.Epoch <= d.earlier
+	})
 }
 
 // At returns the promise that covers a ring position, or the zero promise. The caller must not modify the result.
@@ -77,7 +79,9 @@ func (d *Promises) allPromisedTo(arc ring.Arc, to kv.Ballot) bool {
 	if last := d.At(arc.Through); last.Arc == arc { // the common case, which needs no allocation
 		return last.Promised == to && !last.Synced.Newer(last.Filled)
 	}
-	return !slices.ContainsFunc(d.Within(arc), func(p kv.Promise) bool { return p.Promised != to || p.Synced.Newer(p.Filled) })
+	return !slices.ContainsFunc(d.Within(arc), func(p kv.Promise) bool {
+		return p.Promised != to || p.Synced.Newer(p.Filled)
+	})
 }
 
 // Within returns the promises that cover a key range, clipped to that range and in ring order.
