@@ -28,8 +28,8 @@
 //
 // # Invariants
 //
-//  1. Once a candidate has a quorum of promises for a key, no owner with an older ballot can complete a quorum read or
-//     write of that key.
+//  1. Once a candidate has a quorum of promises for a key, no quorum accepts any further read or write of that key
+//     under an older ballot.
 //  2. An owner's store contains every record that a quorum has accepted under an older ballot, or a later record of the
 //     same key, unless the record was a tombstone and has been purged.
 //  3. A virtual node serves a range only after every later election is certain to learn of its ballot, its replica set
@@ -57,6 +57,9 @@
 // The old owner cannot interfere afterward. Each of its quorum reads and writes needs a majority, and every majority
 // now contains a replica that rejects t. The new owner serves only after a majority has stored the merged records under
 // u (OwnerUnfilled), so the argument holds again for the next election. No step depends on a clock or a timeout.
+//
+// The same argument protects a record that a read has returned, because a quorum read returns only a record that a
+// majority has stored. Package serve explains how it ensures that.
 //
 // The argument covers writes that a quorum has synced to disk. It does not cover a forced election (recover.go), which
 // gives up the missing replicas on purpose. The file outdated.go extends it to a replica whose disk was rolled back.

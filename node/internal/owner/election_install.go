@@ -18,9 +18,6 @@ import (
 // does with the values that it has found in phase 1. The replicas store the election's result together with the
 // records.
 
-// This file has what a proposer does with the records: it makes its own store the newest, gives the records to the
-// group that the arc is to have, and with them the promise.
-
 // install merges the records, and then stores the records and the election's result on the replicas, starting with this
 // server. The node becomes the owner of each span as soon as enough replicas have stored them (see Span.won). RPCs to
 // slower replicas continue in the background.

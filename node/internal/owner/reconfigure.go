@@ -207,8 +207,8 @@ func (e *Election) leastChange(span *Span) []kv.Member {
 
 // conclude tells the old and the new replicas that a change of the replica set is complete. Later elections no longer
 // need the old set, and the servers that have left it may drop their records. The caller must therefore have
-// synchronized the new replicas first. Errors are ignored, because a replica that misses the message only makes
-// elections consult both sets for longer.
+// synchronized at least a majority of the new set, and should have waited for the rest. Errors are ignored, because a
+// replica that misses the message only makes elections consult both sets for longer.
 func (o *Owner) conclude(ctx context.Context, promise kv.Promise) {
 	if len(promise.Before) == 0 {
 		return
