@@ -50,14 +50,14 @@ func (a Arc) Overlap(b Arc) []Arc {
 		}
 		return y
 	}
-	round := from.Compare(to) > 0
+	wraps := from.Compare(to) > 0
 	var parts []Arc
-	if round && !to.IsZero() {
+	if wraps && !to.IsZero() {
 		parts = append(parts, Arc{After: a.After, Through: a.After.Add(shorter(to, length))})
 	}
 	if from.Compare(length) < 0 {
 		end := length
-		if !round {
+		if !wraps {
 			end = shorter(to, length)
 		}
 		parts = append(parts, Arc{After: b.After, Through: a.After.Add(end)})

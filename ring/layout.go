@@ -105,9 +105,11 @@ func (l *Layout) Imbalance() (owned, stored float64) {
 func (l *Layout) enroll(s Server) token {
 	zone := slices.Index(l.zones, s.Zone)
 	if zone < 0 {
-		zone, l.zones = len(l.zones), append(l.zones, s.Zone)
+		zone = len(l.zones)
+		l.zones = append(l.zones, s.Zone)
 	}
-	l.servers, l.loads = append(l.servers, member{s.Addr, zone, s.VNodes}), append(l.loads, load{})
+	l.servers = append(l.servers, member{s.Addr, zone, s.VNodes})
+	l.loads = append(l.loads, load{})
 	return token{server: int32(len(l.servers) - 1), zone: int32(zone)}
 }
 
@@ -135,7 +137,9 @@ func (l *Layout) insert(loads []load, buffer, added []token, replicas int) []tok
 	merged, from := slices.Grow(buffer[:0], n+len(added)), 0
 	for i, p := range added {
 		next[i] = seek(l.tokens, p.at)
-		merged, from = append(append(merged, l.tokens[from:next[i]]...), p), next[i]
+		merged = append(merged, l.tokens[from:next[i]]...)
+		merged = append(merged, p)
+		from = next[i]
 	}
 	merged = append(merged, l.tokens[from:]...)
 	l.work += len(merged) / 8
@@ -190,7 +194,8 @@ func (l *Layout) replicaSet(tokens []token, i, replicas int) []token {
 			if inZone < each {
 				group = append(group, p)
 			}
-			if at++; at == len(tokens) {
+			at++
+			if at == len(tokens) {
 				at = 0
 			}
 			l.work += 1 + len(group)/4

@@ -27,15 +27,19 @@ func (l *Layout) Join(s Server) Server { return l.join(s, maxWork) }
 
 func (l *Layout) join(s Server, work int) Server {
 	limit := l.work + work
-	c, rounds := newIDSearch(l, s), maxRounds
+	search := newIDSearch(l, s)
+	rounds := maxRounds
 	if len(l.servers) > 2*s.VNodes || s.VNodes <= fewNodes {
 		rounds = largeRingRounds
 	}
-	for round := 0; round < rounds && l.work < limit && (round < minRounds || !c.even); round++ {
-		c.round(limit)
+	for round := 0; round < rounds && l.work < limit; round++ {
+		if round >= minRounds && search.even {
+			break
+		}
+		search.round(limit)
 	}
-	s.ID = s.ID.candidate(c.best.number)
-	l.place(s, c.own[0])
+	s.ID = s.ID.candidate(search.best.number)
+	l.place(s, search.own[0])
 	return s
 }
 
@@ -46,7 +50,9 @@ func (l *Layout) join(s Server, work int) Server {
 // the IDs from that result. Each founder can therefore call Found on its own, before or after the others.
 func (l *Layout) Found(servers []Server) []Server {
 	again := *l
-	again.servers, again.loads, again.zones = slices.Clone(l.servers), slices.Clone(l.loads), slices.Clone(l.zones)
+	again.servers = slices.Clone(l.servers)
+	again.loads = slices.Clone(l.loads)
+	again.zones = slices.Clone(l.zones)
 	planned := l.plan(servers, ServerID.seeded)
 	for i, s := range servers {
 		if !s.ID.Provisional() && s.ID != planned[i].ID { // it has chosen its ID when it knew other founders
@@ -66,10 +72,12 @@ func (l *Layout) plan(servers []Server, free func(ServerID) bool) []Server {
 	}
 	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(servers[a].ID[:], servers[b].ID[:]) })
 	var waiting []int
-	turn, inZone := make([]int, len(servers)), map[Zone]int{}
+	turn := make([]int, len(servers))
+	inZone := map[Zone]int{}
 	for _, i := range order {
 		s := servers[i]
-		if turn[i] = inZone[s.Zone]; free(s.ID) {
+		turn[i] = inZone[s.Zone]
+		if free(s.ID) {
 			waiting = append(waiting, i)
 		} else {
 			l.Add(s)
@@ -78,7 +86,8 @@ func (l *Layout) plan(servers []Server, free func(ServerID) bool) []Server {
 	}
 	// The zones take turns, so that each choice sees a ring that resembles the final one.
 	slices.SortStableFunc(waiting, func(a, b int) int { return cmp.Compare(turn[a], turn[b]) })
-	planned, limit := slices.Clone(servers), l.work+maxWork
+	planned := slices.Clone(servers)
+	limit := l.work + maxWork
 	for done, i := range waiting {
 		planned[i] = l.join(servers[i], (limit-l.work)/(len(waiting)-done))
 	}

@@ -54,10 +54,12 @@ type rating struct {
 
 func newIDSearch(l *Layout, s Server) *idSearch {
 	c := &idSearch{Layout: l, seed: s.ID, own: slices.Repeat([]token{l.enroll(s)}, s.VNodes), best: rating{1, math.Inf(1)}}
-	c.lost, c.fair = make([]int64, len(l.servers)), make([]fairLoad, len(l.servers))
+	c.lost = make([]int64, len(l.servers))
+	c.fair = make([]fairLoad, len(l.servers))
 	// While every server stores everything, a smaller replica set shows how well the servers' nodes are interleaved.
 	c.replicas = max(1, min(l.replicas, len(l.servers)-1))
-	perNode, total := l.storedPerNode(c.replicas), float64(len(l.tokens)+s.VNodes)
+	perNode := l.storedPerNode(c.replicas)
+	total := float64(len(l.tokens) + s.VNodes)
 	for i, s := range l.servers {
 		nodes := float64(s.vnodes)
 		c.fair[i] = fairLoad{owned: whole * nodes / total, stored: whole * min(1, nodes*perNode[s.zone])}
@@ -109,7 +111,8 @@ func (c *idSearch) round(limit int) {
 		}
 		c.locate(c.own, c.seed.candidate(r.number))
 		cost, even := c.storedCost()
-		if r.cost += cost; r.cost < c.best.cost {
+		r.cost += cost
+		if r.cost < c.best.cost {
 			c.best, c.even = r, even
 		}
 		if c.work >= limit {

@@ -90,14 +90,16 @@ func (v View) Candidates(n int, exclude ...Ref) []Ref {
 // pick returns the replica group of n processes that there would be without the given ones.
 func (v View) pick(n int, without []Ref) []Ref {
 	group := make([]Ref, 0, n)
-	for each, before := 1, -1; len(group) < n && len(group) > before; each++ { // each: how many of one zone this round allows
+	// Round k allows k servers from each zone. The loop ends when a round adds no server.
+	before := -1
+	for perZone := 1; len(group) < n && len(group) > before; perZone++ {
 		before = len(group)
 		for i := -1; i < len(v.Succs) && len(group) < n; i++ {
 			r := v.Self
 			if i >= 0 {
 				r = v.Succs[i]
 			}
-			if inZone(group, r.Zone) < each && !hostedIn(group, r.Addr) && !hostedIn(without, r.Addr) {
+			if inZone(group, r.Zone) < perZone && !hostedIn(group, r.Addr) && !hostedIn(without, r.Addr) {
 				group = append(group, r)
 			}
 		}

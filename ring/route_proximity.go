@@ -25,11 +25,16 @@ type candidate struct {
 // begins with a hop to them. Of nodes with the same cost, the closest to x comes first.
 func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 	var inline [maxAlternatives]candidate
-	best, usual, hops := inline[:0], s.usualToll(toll), s.hopEstimator()
+	best := inline[:0]
+	usual := s.usualToll(toll)
+	hops := s.hopEstimator()
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
 		for i := len(table) - 1; i >= 0; i-- {
 			n := table[i]
-			if !Between(s.self.ID, n.ID, x) || avoid != nil && avoid(n.ID) {
+			if !Between(s.self.ID, n.ID, x) {
+				continue
+			}
+			if avoid != nil && avoid(n.ID) {
 				continue
 			}
 			cost := toll(n)

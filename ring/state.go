@@ -88,8 +88,9 @@ func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref)
 // follows it.
 func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
 	fingers := make([]Ref, 0, 24) // as many as a ring of ten million nodes has
-	for behind := s.Reach(); ; {
-		target, ok := s.NextFinger(behind)
+	cursor := s.Reach()
+	for {
+		target, ok := s.NextFinger(cursor)
 		if !ok {
 			break
 		}
@@ -99,7 +100,7 @@ func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
 			break
 		}
 		fingers = append(fingers, f)
-		behind = f.ID
+		cursor = f.ID
 	}
 	return slices.Clone(fingers) // without the room to grow
 }
@@ -166,7 +167,8 @@ func (s *State) Join(m View) bool {
 // the predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
-	if v.Self.ID != succ.ID && !Between(s.self.ID, v.Self.ID, succ.ID) && !mutantAdoptAny.on() {
+	sameOrCloser := v.Self.ID == succ.ID || Between(s.self.ID, v.Self.ID, succ.ID)
+	if !sameOrCloser && !mutantAdoptAny.on() {
 		return false
 	}
 	if v.Self.ID == s.self.ID {
@@ -193,7 +195,10 @@ func (s *State) Closer(v View) (Ref, bool) {
 // DropSuccessor removes the failed first successor [Zave, StabilizeFromSuccessor]. It returns false if the given node
 // is no longer the first successor.
 func (s *State) DropSuccessor(dead Ref) bool {
-	if len(s.succs) == 0 || s.succs[0] != dead && !mutantDropAny.on() {
+	if len(s.succs) == 0 {
+		return false
+	}
+	if s.succs[0] != dead && !mutantDropAny.on() {
 		return false
 	}
 	s.succs = s.succs[1:]
@@ -216,7 +221,10 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 // A node may become its own predecessor only if its successor list is empty, because the node then claims the whole
 // ring.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
-	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
+	if s.pred != dead || p == dead || mutantPredecessorKept.on() {
+		return false
+	}
+	if p.ID == s.self.ID && len(s.succs) > 0 {
 		return false
 	}
 	if mutantPredecessorUnset.on() {

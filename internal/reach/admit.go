@@ -46,7 +46,8 @@ func (t *Table) Admit(addr string) (admitted bool, wait time.Duration) {
 	}
 	now := t.net.Now()
 	if !p.outage.holding {
-		p.outage.holding, p.outage.holdUntil = true, now+holdSteps*t.step(p)
+		p.outage.holding = true
+		p.outage.holdUntil = now + holdSteps*t.step(p)
 	}
 	return false, min(max(p.outage.holdUntil-now, 0), holdPoll)
 }
@@ -76,7 +77,8 @@ func (t *Table) called(p *peer) {
 	if !p.outage.calling(now) {
 		p.outage.holding = false
 	}
-	p.outage.needed, p.outage.callingUntil = now, now+callingFor
+	p.outage.needed = now
+	p.outage.callingUntil = now + callingFor
 	t.probeNow(p)
 }
 

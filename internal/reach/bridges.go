@@ -66,13 +66,14 @@ func (t *Table) canBridge(via string, p *peer) bool {
 
 // reset discards the connections to p, and with them the connections that p carries as a bridge.
 func (t *Table) reset(p *peer, how Ending) {
-	for _, behind := range t.indirect() {
-		switch {
-		case behind.route != routeVia(p.addr):
-		case how == Fail:
-			t.failed(behind)
-		default:
-			t.reset(behind, Reroute)
+	for _, bridged := range t.indirect() {
+		if bridged.route != routeVia(p.addr) {
+			continue
+		}
+		if how == Fail {
+			t.failed(bridged)
+		} else {
+			t.reset(bridged, Reroute)
 		}
 	}
 	t.net.Reset(p.addr, how)

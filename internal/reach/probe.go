@@ -143,7 +143,8 @@ func (t *Table) probeRound(p *peer) {
 	}
 	t.probeDown(p, "")
 	calling := p.outage.calling(t.net.Now())
-	if !needed || !calling && p.outage.rounds > earlyRounds && p.outage.rounds%earlyRounds != 0 {
+	tryBridges := calling || p.outage.rounds <= earlyRounds || p.outage.rounds%earlyRounds == 0
+	if !needed || !tryBridges {
 		return
 	}
 	// The direct probe gets a head start, so that a peer that has returned is not bridged.
@@ -173,7 +174,8 @@ func (t *Table) probeDown(p *peer, via string) {
 
 // probeRefuser finds out whether a peer still refuses calls, and whether it still answers.
 func (t *Table) probeRefuser(p *peer) {
-	epoch, via := p.epoch, p.route.Via
+	epoch := p.epoch
+	via := p.route.Via
 	answered := false
 	t.probe(p, via, func(a Answer) {
 		answered = a != NoAnswer

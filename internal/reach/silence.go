@@ -66,18 +66,22 @@ func (t *Table) nextStep(p *peer) {
 func (t *Table) countStep(p *peer, lateSteps int) {
 	s := p.silence
 	received, waiting := t.net.Traffic(p.addr)
-	heard := received != s.received || s.search != nil && s.search.alive
+	probeAnswered := s.search != nil && s.search.alive
+	heard := received != s.received || probeAnswered
 	if heard && s.search != nil {
 		p.slowUntil = t.net.Now() + slowFor
+	}
+	if lateStepsCount.on() {
+		lateSteps = 0
 	}
 	switch {
 	case heard && !waiting:
 		p.silence = nil
 		return
-	case heard, lateSteps >= pausedAfter && !lateStepsCount.on():
+	case heard, lateSteps >= pausedAfter:
 		// After a pause of this server, the probes that it had sent have timed out, so the count starts again.
 		*s = silence{received: received, since: t.net.Now()}
-	case lateSteps > 0 && !lateStepsCount.on():
+	case lateSteps > 0:
 		// This server was too busy to run its timer, and may not have read a response either.
 	default:
 		s.steps++
@@ -183,8 +187,8 @@ func (t *Table) searched(p *peer, s *search, via string, a Answer) {
 		t.regain(p, via) // the answer came after the verdict
 		return
 	}
-	current := s == p.afterFailure || p.silence != nil && s == p.silence.search
-	if !current {
+	ofCurrentSilence := p.silence != nil && s == p.silence.search
+	if s != p.afterFailure && !ofCurrentSilence {
 		return
 	}
 	present := via == p.route.Via

@@ -134,7 +134,8 @@ func (t *Table) setRoute(p *peer, route Route) {
 	} else if is && !was {
 		t.unusable.Add(-1)
 	}
-	p.route, p.since = route, t.net.Now()
+	p.route = route
+	p.since = t.net.Now()
 	p.silence, p.afterFailure = nil, nil
 	p.epoch++
 }

@@ -13,18 +13,21 @@ const maxKnown = 64
 // ones, and the oldest is dropped when there are too many. If all of refs are among the last maxKnown/2 already, it
 // returns known itself, else a copy.
 func withAddrs(known []string, refs []ring.Ref, own string) []string {
-	fresh, i := false, -1
+	copied := false
+	i := -1 // the index of r.Addr in known, or -1
 	for _, r := range refs {
 		if next := i + 1; next < len(known) && known[next] == r.Addr {
 			i = next // in the order of last time, as most of a successor list is
 		} else {
 			i = lastIndex(known, r.Addr)
 		}
-		if r.Addr == own || i >= 0 && i >= len(known)-maxKnown/2 {
+		recent := i >= 0 && i >= len(known)-maxKnown/2
+		if r.Addr == own || recent {
 			continue
 		}
-		if !fresh {
-			known, fresh = append(make([]string, 0, min(len(known)+len(refs), maxKnown)), known...), true
+		if !copied {
+			known = append(make([]string, 0, min(len(known)+len(refs), maxKnown)), known...)
+			copied = true
 		}
 		if i < 0 && len(known) == maxKnown {
 			i = 0

@@ -14,7 +14,8 @@ func (o *Overlay) Suspect(ref ring.Ref, err error) {
 		n.dropFinger(ref)
 	}
 	now := o.Steady()
-	if !o.Suspects.Add(ref.Addr, now, now.Add(o.Config.SuspectTime)) {
+	added := o.Suspects.Add(ref.Addr, now, now.Add(o.Config.SuspectTime))
+	if !added {
 		return
 	}
 	if o.Events.PeerFailed != nil {
@@ -87,10 +88,12 @@ func (o *Overlay) callRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid 
 		s, err = o.Peers.Route(ctx, to, id, avoid)
 		return err
 	}
-	if !hurry {
-		return s, o.CallRing(ctx, to, ask)
+	if hurry {
+		err = o.CallSoon(ctx, to, ask)
+	} else {
+		err = o.CallRing(ctx, to, ask)
 	}
-	return s, o.CallSoon(ctx, to, ask)
+	return s, err
 }
 
 // callForward hands a query over to a node of another process. It gives up if that is unusually slow to take it.

@@ -22,26 +22,38 @@ func (n *Node) change(op func(st *ring.State) bool) (done bool) {
 		}
 	}
 	n.overlay.Contacts.Remember(after.View.Succs, n.overlay.Address)
-	// [ToN] has a node tell its old predecessor about the new one. Here it tells it about every change, so that a
-	// newcomer gets into all r lists that it belongs to by r calls, one after the other, instead of in r intervals. The
-	// call is in vain if the predecessor is dead or has another successor.
-	if pred := before.View.Pred; pred != n.Self {
-		if !n.overlay.Config.PlainMaintenance {
-			n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
-		}
-	} else if len(after.View.Succs) == 0 {
-		n.stabilizeSoon() // n was alone: its new predecessor is its successor, too
-	}
-	// A new predecessor copied n's list before it notified n, and was not told of the changes in between.
-	if pred := after.View.Pred; unsettled && pred != before.View.Pred && pred != n.Self && !n.overlay.Config.PlainMaintenance {
-		n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
-	}
+	n.announce(before.View, after.View, unsettled)
 	if maySplitOrMerge(before.View, after.View) {
 		n.checkSoon()
 	}
-	if after.Epoch == before.Epoch {
-		return done
+	if after.Epoch != before.Epoch {
+		n.overlay.OnChange(n, before, after)
 	}
-	n.overlay.OnChange(n, before, after)
 	return done
+}
+
+// announce makes the nodes that copy n's successor list stabilize, after n's view has changed.
+//
+// Deviation: in [ToN], a node tells its old predecessor only about a new predecessor. Here it reports every change. A new
+// node therefore enters all r successor lists that it belongs to after r consecutive RPCs, instead of after r
+// stabilization intervals. The RPC has no effect if the predecessor is dead or already has a closer successor.
+func (n *Node) announce(before, after ring.View, unsettled bool) {
+	if before.Pred != n.Self {
+		n.sendChanged(before.Pred)
+	} else if len(after.Succs) == 0 {
+		n.stabilizeSoon() // n was alone, so its new predecessor is also its successor
+	}
+	// A new predecessor copied n's list before it notified n, so it has missed any change since then.
+	newPredecessor := after.Pred != before.Pred && after.Pred != n.Self
+	if newPredecessor && unsettled {
+		n.sendChanged(after.Pred)
+	}
+}
+
+// sendChanged tells a node in the background that n's neighbors have changed. If the RPC fails, that node learns of the
+// change in its next regular round.
+func (n *Node) sendChanged(to ring.Ref) {
+	if !n.overlay.Config.PlainMaintenance {
+		n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, to, n.Self) })
+	}
 }

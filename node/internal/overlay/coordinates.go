@@ -24,7 +24,10 @@ func (t *coordinates) setReported(s kv.Sighting) {
 // process.
 func (t *coordinates) setRelayed(s kv.Sighting) {
 	word, place := t.Place(s.Hash())
-	if place != nil && (word == 0 || s.At().Error() <= kv.Sighting(word).At().Error()) {
+	if place == nil {
+		return
+	}
+	if word == 0 || s.At().Error() <= kv.Sighting(word).At().Error() {
 		place.CompareAndSwap(word, uint64(s)) // if another task was first, its sighting will do
 	}
 }
@@ -52,7 +55,8 @@ func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
 	if table == nil {
 		return nil
 	}
-	rows, first := uint64(len(table)), o.Runtime.Uint64()
+	rows := uint64(len(table))
+	first := o.Runtime.Uint64()
 	for i := range rows {
 		row := &table[(first+i)%rows]
 		for j := range row {

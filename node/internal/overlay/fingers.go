@@ -9,13 +9,15 @@ import (
 // A pass refreshes all fingers in clockwise order, one every Config.FixFingersInterval. The pause between two passes is
 // ten times as long, unless Config.PlainMaintenance is set.
 func (n *Node) FixFinger(ctx context.Context) time.Duration {
-	idle, plain := 10*n.overlay.Config.FixFingersInterval, n.overlay.Config.PlainMaintenance
+	interval := n.overlay.Config.FixFingersInterval
+	plain := n.overlay.Config.PlainMaintenance
+	pause := 10 * interval
 	if plain {
-		idle = n.overlay.Config.FixFingersInterval
+		pause = interval
 	}
 	s := n.Snap.Load()
 	if len(s.View.Succs) < n.overlay.Config.Successors {
-		return idle // the successor list goes round the whole ring: no finger is needed
+		return pause // the successor list goes round the whole ring: no finger is needed
 	}
 	target, cursor, ok := n.nextFinger()
 	if !ok && plain {
@@ -23,21 +25,22 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	}
 	if !ok {
 		n.finishPass(ctx)
-		return idle
+		return pause
 	}
 	owner, err := n.fingerOwner(ctx, target)
 	if err != nil {
-		return n.overlay.Config.FixFingersInterval
+		return interval
 	}
 	finger := owner.Self
 	if n.overlay.usesProximity() {
 		finger = n.chooseFinger(ctx, n.candidates(owner))
 	}
-	if !n.setFinger(cursor, finger) {
+	more := n.setFinger(cursor, finger)
+	if !more {
 		n.finishPass(ctx)
-		return idle
+		return pause
 	}
-	return n.overlay.Config.FixFingersInterval
+	return interval
 }
 
 // finishPass ends a pass of fix_fingers by measuring the round trips to successors: routes may lead over them, too.

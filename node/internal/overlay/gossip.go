@@ -132,7 +132,11 @@ func (n *Node) closerNeighbors(nodes []ring.Ref) (pred, succ ring.Ref) {
 // adoptCloser does with the successor's predecessor.
 func (n *Node) adopt(ctx context.Context, closer ring.Ref) {
 	v, err := n.overlay.CallNeighbors(ctx, closer)
-	if err == nil && n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) }) {
+	if err != nil {
+		return
+	}
+	adopted := n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) })
+	if adopted {
 		n.stabilize(ctx)
 	}
 }

@@ -38,7 +38,11 @@ func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	if err != nil {
 		return err
 	}
-	if from != s.View.Pred && from.ID != n.Self.ID && n.offerCandidate(from) {
+	if from == s.View.Pred || from.ID == n.Self.ID {
+		return nil
+	}
+	start := n.offerCandidate(from)
+	if start {
 		o.Suspects.Drop(from.Addr)
 		o.Runtime.Go(func() { n.rectify(o.Context) })
 	}
@@ -51,7 +55,11 @@ func (o *Overlay) Changed(node ring.ID, from ring.Ref) error {
 	if err != nil {
 		return err
 	}
-	if succs := s.View.Succs; len(succs) > 0 && (succs[0].ID == from.ID || ring.Between(n.Self.ID, from.ID, succs[0].ID)) {
+	if len(s.View.Succs) == 0 {
+		return nil
+	}
+	succ := s.View.Succs[0]
+	if from.ID == succ.ID || ring.Between(n.Self.ID, from.ID, succ.ID) {
 		o.Suspects.Drop(from.Addr) // it has just called, so it is alive
 		n.stabilizeSoon()
 	}
@@ -70,7 +78,9 @@ func (o *Overlay) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	if err != nil {
 		return ring.Step{}, err
 	}
-	if succs := s.View.Succs; len(avoid) > 0 && len(succs) > 0 && slices.Contains(avoid, succs[0].ID) && !o.Config.PlainMaintenance {
+	succs := s.View.Succs
+	successorAvoided := len(succs) > 0 && slices.Contains(avoid, succs[0].ID)
+	if successorAvoided && !o.Config.PlainMaintenance {
 		n.stabilizeSoon() // the caller got no answer from the successor: find out whether it is dead
 	}
 	return n.route(id, kv.Avoiding(avoid)), nil

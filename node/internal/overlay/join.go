@@ -22,18 +22,21 @@ func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 	var err error
 	for attempt := range n.overlay.Config.MaxAttempts {
 		if attempt > 0 {
-			if err := n.overlay.Runtime.Sleep(ctx, n.overlay.Jitter(n.overlay.Config.StabilizeInterval/4)); err != nil {
+			pause := n.overlay.Jitter(n.overlay.Config.StabilizeInterval / 4)
+			if err := n.overlay.Runtime.Sleep(ctx, pause); err != nil {
 				return err
 			}
 		}
 		var before ring.View
-		if before, err = n.findPredecessor(ctx, seed); errors.Is(err, kv.ErrTaken) {
+		before, err = n.findPredecessor(ctx, seed)
+		if errors.Is(err, kv.ErrTaken) {
 			return err
 		}
 		if err != nil {
 			continue
 		}
-		if !n.change(func(st *ring.State) bool { return st.Join(before) }) {
+		joined := n.change(func(st *ring.State) bool { return st.Join(before) })
+		if !joined {
 			err = errlike.New(kv.ErrNoRoute, "the ring changed during the join")
 			continue
 		}
@@ -58,8 +61,12 @@ func (n *Node) Accepted(ctx context.Context) error {
 		if len(succs) == 0 {
 			return errlike.New(kv.ErrNoRoute, "the joining virtual node has no live successor")
 		}
-		if v, err := n.overlay.CallNeighbors(ctx, succs[0]); err == nil && v.Pred == n.Self && n.linkedFromPredecessor(ctx) {
-			return nil
+		succ, err := n.overlay.CallNeighbors(ctx, succs[0])
+		if err == nil && succ.Pred == n.Self {
+			linked := n.linkedFromPredecessor(ctx)
+			if linked {
+				return nil
+			}
 		}
 		if err := n.overlay.Runtime.Sleep(ctx, wait); err != nil {
 			return err
@@ -130,16 +137,13 @@ func (n *Node) findPredecessor(ctx context.Context, seed ring.Ref) (ring.View, e
 // lastLiveBefore returns the last live node of v's successor list that lies before n. If there is none, it cuts those before
 // n, which do not answer, from the list.
 func (n *Node) lastLiveBefore(ctx context.Context, v *ring.View) (ring.Ref, bool) {
-	before := 0
-	for before < len(v.Succs) && ring.Between(v.Self.ID, v.Succs[before].ID, n.Self.ID) {
-		before++
-	}
-	for _, s := range slices.Backward(v.Succs[:before]) {
+	preceding, following := splitSuccessors(*v, n.Self.ID)
+	for _, s := range slices.Backward(preceding) {
 		if _, err := n.overlay.CallNeighbors(ctx, s); err == nil {
 			return s, true
 		}
 	}
-	v.Succs = v.Succs[before:]
+	v.Succs = following
 	return ring.Ref{}, false
 }
 

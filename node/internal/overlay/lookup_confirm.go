@@ -15,38 +15,49 @@ const maxBack = 8
 // after the last live node before the identifier. It gives up after maxBack such predecessors, because there are
 // shorter ways, and on a guess whose predecessor is dead, because a live node may stand before that one.
 func (w *Walk) confirm(ctx context.Context, candidates []ring.Ref) (ring.View, bool) {
-	var preds []ring.ID // candidates that a predecessor pointer has named
-	for back := 0; len(candidates) > 0 && len(w.Hops) < w.overlay.Config.MaxHops && back < maxBack; {
-		c := candidates[0]
+	var preds []ring.ID // candidates that came from a predecessor pointer
+	stepsBack := 0
+	for len(candidates) > 0 && len(w.Hops) < w.overlay.Config.MaxHops && stepsBack < maxBack {
+		candidate := candidates[0]
 		candidates = candidates[1:]
-		if slices.Contains(w.Dead, c.ID) {
+		if w.isDead(candidate) {
 			continue
 		}
-		var v ring.View
-		err := w.readView(ctx, lead{c, w.candidateVia(c, preds)}, &v)
-		if err != nil {
+		var view ring.View
+		if err := w.readView(ctx, lead{candidate, w.candidateVia(candidate, preds)}, &view); err != nil {
 			continue
 		}
-		if v.Arc().Contains(w.ID) {
-			return v, true
+		if view.Arc().Contains(w.ID) {
+			return view, true
 		}
-		between := v.Pred // a node that the successor list did not know yet
-		if slices.Contains(w.Dead, between.ID) {
+
+		// The candidate's predecessor lies between w.ID and the candidate.
+		closer := view.Pred
+		if w.isDead(closer) {
 			if w.FromRoster {
-				return v, false
+				// The routing table may lack a live node that precedes the dead predecessor.
+				return view, false
 			}
-			var ok bool
-			if between, ok = w.firstLiveAfter(ctx); !ok || between == c {
-				return v, ok
+			first, found := w.firstLiveAfter(ctx)
+			if !found {
+				return view, false
 			}
+			if first == candidate {
+				return view, true // the candidate is about to inherit the dead predecessor's key range
+			}
+			closer = first
 		} else {
-			preds = append(preds, between.ID)
+			preds = append(preds, closer.ID)
 		}
-		candidates = append([]ring.Ref{between, c}, candidates...)
-		back++
+		// If the closer node is dead, the candidate may still be the owner, so it is asked again afterward.
+		candidates = append([]ring.Ref{closer, candidate}, candidates...)
+		stepsBack++
 	}
 	return ring.View{}, false
 }
+
+// isDead reports whether the lookup has found a node to be dead.
+func (w *Walk) isDead(r ring.Ref) bool { return slices.Contains(w.Dead, r.ID) }
 
 // candidateVia returns how the lookup learned of a candidate for the owner.
 func (w *Walk) candidateVia(c ring.Ref, preds []ring.ID) ring.Via {
@@ -70,28 +81,27 @@ func (w *Walk) firstLiveAfter(ctx context.Context) (ring.Ref, bool) {
 	if from.IsZero() {
 		from.Ref = w.overlay.lastBefore(w.ID)
 	}
-	if w.readView(ctx, from, &before) != nil {
+	if err := w.readView(ctx, from, &before); err != nil {
 		return ring.Ref{}, false
 	}
+	mayLive := func(r ring.Ref) bool { return !w.isDead(r) }
+	// Each iteration moves closer to w.ID, or finds another dead node.
 	for len(w.Hops) < w.overlay.Config.MaxHops {
-		i := 0
-		for i < len(before.Succs) && ring.Between(before.Self.ID, before.Succs[i].ID, w.ID) {
-			i++
-		}
-		closer := slices.IndexFunc(before.Succs[:i], func(r ring.Ref) bool { return !slices.Contains(w.Dead, r.ID) })
-		if closer < 0 {
-			rest := before.Succs[i:]
-			live := slices.IndexFunc(rest, func(r ring.Ref) bool { return !slices.Contains(w.Dead, r.ID) })
-			if live < 0 {
+		preceding, following := splitSuccessors(before, w.ID)
+		if !slices.ContainsFunc(preceding, mayLive) {
+			first := slices.IndexFunc(following, mayLive)
+			if first < 0 {
 				return ring.Ref{}, false
 			}
-			return rest[live], true
+			return following[first], true
 		}
-		// Bound: each turn comes closer to the identifier, or finds one more node dead.
-		for _, s := range slices.Backward(before.Succs[:i]) {
-			var v ring.View
-			if !slices.Contains(w.Dead, s.ID) && w.readView(ctx, lead{s, ring.ViaSuccessor}, &v) == nil {
-				before = v
+		for _, succ := range slices.Backward(preceding) {
+			if w.isDead(succ) {
+				continue
+			}
+			var view ring.View
+			if err := w.readView(ctx, lead{succ, ring.ViaSuccessor}, &view); err == nil {
+				before = view
 				break
 			}
 		}
@@ -99,12 +109,22 @@ func (w *Walk) firstLiveAfter(ctx context.Context) (ring.Ref, bool) {
 	return ring.Ref{}, false
 }
 
+// splitSuccessors divides a node's successor list into the entries before id, and the entries at or after id.
+func splitSuccessors(v ring.View, id ring.ID) (preceding, following []ring.Ref) {
+	i := 0
+	for i < len(v.Succs) && ring.Between(v.Self.ID, v.Succs[i].ID, id) {
+		i++
+	}
+	return v.Succs[:i], v.Succs[i:]
+}
+
 // readView reads the view of the node to into v. That is a hop, unless it is an own node.
 func (w *Walk) readView(ctx context.Context, to lead, v *ring.View) error {
 	if to.Addr == w.overlay.Address {
 		own, err := w.overlay.Neighbors(to.ID)
 		if err != nil {
-			w.avoid, w.Dead = append(w.avoid, to.ID), append(w.Dead, to.ID)
+			w.avoid = append(w.avoid, to.ID)
+			w.Dead = append(w.Dead, to.ID)
 			return err
 		}
 		*v = own

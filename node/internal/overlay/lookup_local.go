@@ -18,7 +18,10 @@ func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
 			continue
 		}
 		step := n.route(id, kv.Avoiding(avoid))
-		if len(step.Nodes) > 0 && (len(best.Nodes) == 0 || closer(id, step, best)) {
+		if len(step.Nodes) == 0 {
+			continue
+		}
+		if len(best.Nodes) == 0 || closer(id, step, best) {
 			best = step
 		}
 	}
@@ -27,7 +30,8 @@ func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
 	}
 	for _, n := range o.Nodes {
 		pred := n.Snap.Load().View.Pred
-		if !slices.Contains(avoid, pred.ID) && ring.Distance(id, pred.ID).Less(ring.Distance(id, best.Nodes[0].ID)) {
+		closerOwner := ring.Distance(id, pred.ID).Less(ring.Distance(id, best.Nodes[0].ID))
+		if closerOwner && !slices.Contains(avoid, pred.ID) {
 			best.Nodes = append([]ring.Ref{pred}, best.Nodes...)
 		}
 	}

@@ -28,11 +28,14 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 	if len(q.Hops) == 0 || len(q.Hops) > o.Config.MaxHops {
 		return fmt.Errorf("%w: a forwarded lookup must have between 1 and %d hops, but has %d", kv.ErrInvalid, o.Config.MaxHops, len(q.Hops))
 	}
-	if o.sending.Add(1) > maxForwards {
+	inFlight := o.sending.Add(1)
+	if inFlight > maxForwards {
 		o.sending.Add(-1)
 		return errTooManyForwards
 	}
-	if o.recentQueries().testAndSet(q.Number, node) { // noted only if it is taken, or a copy that comes another way would be lost
+	// Only an accepted query is recorded. Otherwise a later copy of a refused query would be dropped as a duplicate.
+	duplicate := o.recentQueries().testAndSet(q.Number, node)
+	if duplicate {
 		o.sending.Add(-1)
 		return nil
 	}
@@ -61,11 +64,13 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 		}
 		q.Hops = append(q.Hops, kv.Hop{Node: next.Ref, Via: next.via})
 		began := o.Runtime.Now()
-		if err := o.callForward(ctx, next.Ref, q); err == nil || ctx.Err() != nil {
+		err := o.callForward(ctx, next.Ref, q)
+		if err == nil || ctx.Err() != nil {
 			return
 		}
 		failed := &q.Hops[len(q.Hops)-1]
-		failed.RTT, failed.Err = o.Runtime.Now().Sub(began), kv.ErrPassedOver
+		failed.RTT = o.Runtime.Now().Sub(began)
+		failed.Err = kv.ErrPassedOver
 	}
 	o.answer(ctx, kv.Arrival{Number: q.Number, Hops: q.Hops}, q.Asker)
 }

@@ -23,7 +23,8 @@ func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
 		o.owners.Store(t)
 	}
 	i, _ := slices.BinarySearchFunc(t.nodes, id, func(r ring.Ref, id ring.ID) int { return r.ID.Compare(id) })
-	if i %= len(t.nodes); t.known[i] {
+	i %= len(t.nodes)
+	if t.known[i] {
 		return t.nodes[i]
 	}
 	return ring.Ref{}
@@ -42,7 +43,8 @@ func newOwnerTable(own []*Node) *ownerTable {
 	t := &ownerTable{seen: make([]*Snapshot, len(own))}
 	for i, n := range own {
 		s := n.Snap.Load()
-		t.seen[i], t.nodes = s, append(t.nodes, n.Self)
+		t.seen[i] = s
+		t.nodes = append(t.nodes, n.Self)
 		if s.Serving {
 			t.nodes = append(t.nodes, s.View.Succs...)
 		}

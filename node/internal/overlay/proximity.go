@@ -39,10 +39,12 @@ func (n *Node) measureUnknown(ctx context.Context, nodes []ring.Ref) {
 		if n.overlay.RoundTrips.Of(r.Addr) != 0 || r.Addr == n.overlay.Address || n.overlay.Suspected(r) {
 			continue
 		}
-		if _ = n.measure(ctx, r); ctx.Err() != nil { // a node that fails counts as slow from now on, or as suspect
+		_ = n.measure(ctx, r) // a failure marks the node as slow or as suspected
+		if ctx.Err() != nil {
 			return
 		}
-		if measured++; measured == maxMeasured {
+		measured++
+		if measured == maxMeasured {
 			return
 		}
 	}
@@ -60,7 +62,10 @@ func (n *Node) chooseFinger(ctx context.Context, candidates []ring.Ref) ring.Ref
 	n.measureUnknown(ctx, candidates)
 	for range maxMeasured {
 		best := n.fastest(candidates)
-		if best == candidates[0] || n.measure(ctx, best) == nil {
+		if best == candidates[0] {
+			return best
+		}
+		if err := n.measure(ctx, best); err == nil {
 			return best
 		}
 		candidates = slices.DeleteFunc(candidates, func(r ring.Ref) bool { return r == best })

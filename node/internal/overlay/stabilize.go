@@ -22,16 +22,18 @@ import (
 func (n *Node) StabilizeAfter(d time.Duration) {
 	n.overlay.After(&n.nextRound, d, func(ctx context.Context) {
 		n.stabilize(ctx)
-		const most = 16
+		const maxDoublings = 16
 		interval := n.overlay.Config.StabilizeInterval
-		n.StabilizeAfter(max(interval, min(interval<<min(n.rounds.Add(1)-1, most), n.overlay.Config.StabilizeQuiet)))
+		doublings := min(n.rounds.Add(1)-1, maxDoublings)
+		n.StabilizeAfter(max(interval, min(interval<<doublings, n.overlay.Config.StabilizeQuiet)))
 	})
 }
 
 // resetBackoff makes rounds of stabilization frequent again: a change at one node concerns others, and may be the first of
 // many. If rounds have become rarer, the next one comes early.
 func (n *Node) resetBackoff() {
-	if n.rounds.Swap(0) > 1 && n.overlay.Config.StabilizeQuiet > n.overlay.Config.StabilizeInterval {
+	quietRounds := n.rounds.Swap(0)
+	if quietRounds > 1 && n.overlay.Config.StabilizeQuiet > n.overlay.Config.StabilizeInterval {
 		n.StabilizeAfter(n.overlay.Config.StabilizeInterval)
 	}
 }
@@ -64,9 +66,12 @@ func (n *Node) stabilize(ctx context.Context) {
 		}
 	}
 	// Bound: a round is run again only if another task has asked for it.
-	for again := true; again; again = !n.Stabilizing.CompareAndSwap(running, idle) {
+	for {
 		n.Stabilizing.Store(running)
 		n.stabilizeOnce(ctx)
+		if n.Stabilizing.CompareAndSwap(running, idle) {
+			return
+		}
 	}
 }
 
@@ -78,26 +83,26 @@ func (n *Node) stabilizeOnce(ctx context.Context) {
 	flapping := false // a successor was dropped, adopted again, and dropped again
 	for range n.overlay.Config.Successors + n.overlay.Config.MaxAttempts {
 		n.shortcut()
-		succ := n.Snap.Load().View
-		var view ring.View
-		if len(succ.Succs) == 0 {
-			view = succ // alone: the node is its own successor
-		} else {
-			v, err := n.overlay.CallNeighbors(ctx, succ.Succs[0])
+		view := n.Snap.Load().View
+		succView := view // a node without successors is its own successor
+		if len(view.Succs) > 0 {
+			succ := view.Succs[0]
+			fetched, err := n.overlay.CallNeighbors(ctx, succ)
 			if kv.Dead(err) {
-				flapping = flapping || succ.Succs[0] == dropped
-				dropped = succ.Succs[0]
-				n.change(func(st *ring.State) bool { return st.DropSuccessor(dropped) })
+				flapping = flapping || succ == dropped
+				dropped = succ
+				n.change(func(st *ring.State) bool { return st.DropSuccessor(succ) })
 				continue
 			}
 			if err != nil {
 				return
 			}
-			n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) })
-			view = v
+			n.change(func(st *ring.State) bool { return st.AdoptSuccessor(fetched) })
+			succView = fetched
 		}
-		if !n.adoptCloser(ctx, view) {
-			n.notify(ctx, view)
+		adopted := n.adoptCloser(ctx, succView)
+		if !adopted {
+			n.notify(ctx, succView)
 			return
 		}
 	}
@@ -117,7 +122,10 @@ func (n *Node) adoptCloser(ctx context.Context, succ ring.View) bool {
 	if mutant.AdoptUnasked.On() {
 		v, err = ring.View{Self: succ.Pred, Succs: append([]ring.Ref{succ.Self}, succ.Succs...)}, nil
 	}
-	return err == nil && n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) })
+	if err != nil {
+		return false
+	}
+	return n.change(func(st *ring.State) bool { return st.AdoptSuccessor(v) })
 }
 
 // notify is the sending side of notify in [ToN] Fig. 6. It tells n's first successor, whose view is succ, that n may be
@@ -126,15 +134,15 @@ func (n *Node) adoptCloser(ctx context.Context, succ ring.View) bool {
 // A node without successors has no node to notify. It checks its predecessor instead, and becomes its own predecessor
 // if that node is dead.
 func (n *Node) notify(ctx context.Context, succ ring.View) {
-	switch {
-	case succ.Pred == n.Self:
-	case succ.Self.ID != n.Self.ID:
-		// If the error matters, the next round finds it.
-		_ = n.overlay.callNotify(ctx, succ.Self, n.Self)
-	default:
-		if _, err := n.overlay.CallNeighbors(ctx, succ.Pred); kv.Dead(err) {
-			n.change(func(st *ring.State) bool { return st.ReplacePredecessor(succ.Pred, n.Self) })
-		}
+	if succ.Pred == n.Self {
+		return
+	}
+	if succ.Self.ID != n.Self.ID {
+		_ = n.overlay.callNotify(ctx, succ.Self, n.Self) // if the RPC fails, the next round repeats it
+		return
+	}
+	if _, err := n.overlay.CallNeighbors(ctx, succ.Pred); kv.Dead(err) {
+		n.change(func(st *ring.State) bool { return st.ReplacePredecessor(succ.Pred, n.Self) })
 	}
 }
 
@@ -146,18 +154,23 @@ func (n *Node) notify(ctx context.Context, succ ring.View) {
 // that it claims, so that a forged notification changes nothing.
 func (n *Node) rectify(ctx context.Context) {
 	// Bound: at most one candidate waits, and only another notify makes a new one.
-	for c, ok := n.takeCandidate(); ok; c, ok = n.takeCandidate() {
-		if _, err := n.overlay.CallNeighbors(ctx, c); err != nil {
+	for {
+		candidate, ok := n.takeCandidate()
+		if !ok {
+			return
+		}
+		if _, err := n.overlay.CallNeighbors(ctx, candidate); err != nil {
 			continue
 		}
 		pred := n.Snap.Load().View.Pred
-		if n.change(func(st *ring.State) bool { return st.AdoptPredecessor(c) }) || pred == c {
+		adopted := n.change(func(st *ring.State) bool { return st.AdoptPredecessor(candidate) })
+		if adopted || pred == candidate {
 			continue
 		}
 		if _, err := n.overlay.CallNeighbors(ctx, pred); kv.Dead(err) {
-			n.change(func(st *ring.State) bool { return st.ReplacePredecessor(pred, c) })
+			n.change(func(st *ring.State) bool { return st.ReplacePredecessor(pred, candidate) })
 		} else {
-			n.rejected.Store(&c)
+			n.rejected.Store(&candidate)
 		}
 	}
 }

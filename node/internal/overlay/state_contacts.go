@@ -57,7 +57,8 @@ func (c *contacts) Remember(refs []ring.Ref, own string) {
 			return
 		}
 	}
-	c.known, c.pending = c.merged(own), [2][]ring.Ref{refs}
+	c.known = c.merged(own)
+	c.pending = [2][]ring.Ref{refs}
 }
 
 // merged returns known with met added to it; the caller holds mu.
@@ -111,7 +112,8 @@ func (c *contacts) addresses(own string) []string {
 		// addresses of its own.
 		return c.merged(own)
 	}
-	c.known, c.pending = c.merged(own), [2][]ring.Ref{}
+	c.known = c.merged(own)
+	c.pending = [2][]ring.Ref{}
 	return c.known
 }
 
