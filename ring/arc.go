@@ -42,7 +42,7 @@ func (a Arc) Overlap(b Arc) []Arc {
 	case a.IsFull():
 		return []Arc{b}
 	}
-	// As distances from where a begins, a is (0, length] and b is (from, to], which may go round past 0.
+	// Measured from the start of a, the arc a is (0, length] and the arc b is (from, to]. The latter may wrap around 0.
 	from, to, length := Distance(a.After, b.After), Distance(a.After, b.Through), Distance(a.After, a.Through)
 	shorter := func(x, y ID) ID {
 		if x.Compare(y) < 0 {
@@ -86,7 +86,7 @@ func (a Arc) Split(bits int) []Arc {
 	parts := make([]Arc, 0, 1<<bits+1)
 	after := a.After
 	for {
-		// The next boundary is the last identifier of the block that holds after + 1.
+		// The next boundary is the last identifier of the block that contains after + 1.
 		cut := after.Next().floor(k).Add(block).Prev()
 		if !Between(after, cut, a.Through) {
 			return append(parts, Arc{After: after, Through: a.Through})

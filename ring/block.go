@@ -22,7 +22,7 @@ func (a Arc) Block() (number uint64, ok bool) {
 		return 0, false
 	}
 	from, to := binary.BigEndian.Uint64(first[:8]), binary.BigEndian.Uint64(last[:8])
-	rest := from ^ to // has ones where identifiers of the block differ
+	rest := from ^ to // the bits in which the block's identifiers differ
 	depth := 64 - bits.Len64(rest)
 	if rest&(rest+1) != 0 || from&rest != 0 || depth > maxBlockDepth {
 		return 0, false
@@ -38,7 +38,7 @@ func BlockArc(number uint64) (a Arc, ok bool) {
 		return Arc{}, false
 	}
 	first, last := ID{}, ID{}.Prev()
-	prefix := number << (64 - depth) // the one in front falls out
+	prefix := number << (64 - depth) // shifts out the leading 1
 	binary.BigEndian.PutUint64(first[:8], prefix)
 	binary.BigEndian.PutUint64(last[:8], prefix|(1<<(64-depth)-1))
 	return Arc{After: first.Prev(), Through: last}, true

@@ -6,16 +6,17 @@ import (
 	"slices"
 )
 
-// The finger table of [ToN] section IV-C has 160 entries, entry k the successor of self + 2^k; in a ring of N nodes
-// only some log2 N of them differ, and the successor list already knows the nearest. So the state keeps just the
-// distinct fingers beyond the reach of its successor list, clockwise, and a pass of fix_fingers asks only for those: it
-// canFill at Reach, looks up NextFinger, stores the answer with SetFinger, goes on behind that answer, and has come
-// round when either reports false.
+// Deviation: the finger table of [ToN] section IV-D has 160 entries, one for the successor of self + 2^k for each k. In
+// a ring of N nodes, only about log2 N of those entries differ, and the nearest ones are already in the successor list.
+// A State therefore stores only the distinct fingers beyond its successor list, in clockwise order.
 //
-// A finger need not be the first node of its interval [self + 2^k, self + 2^(k+1)): any node of it halves the distance
-// that is left [Gummadi et al., SIGCOMM 2003]. So the one that answers soonest of the first few, Candidates, may be
-// chosen [ToN, section V-F]. And intervals may be narrower: with a base b of more than 2 there are b-1 fingers for each
-// digit of the distance, and fewer hops [Li et al., INFOCOM 2005].
+// A pass of fix_fingers looks up only those fingers. The pass starts at Reach, looks up NextFinger, stores the result
+// with SetFinger, and continues from the stored node. It ends when NextFinger or SetFinger returns false.
+//
+// A finger need not be the first node of its interval [self + 2^k, self + 2^(k+1)), because any node in the interval
+// halves the remaining distance [Gummadi et al., SIGCOMM 2003]. The caller may therefore choose the node with the
+// lowest latency among the Candidates [ToN, section V-F]. The intervals can also be narrower. With a base b greater
+// than 2, there are b-1 fingers for each digit of the distance, and lookups take fewer hops [Li et al., INFOCOM 2005].
 
 // Fingers returns the finger table: the nodes that lookups use as shortcuts across the ring. The fingers are distinct,
 // lie beyond the successor list, and are in clockwise order. The caller must not modify the slice. The State never
@@ -54,7 +55,7 @@ const MaxFingerBase = 256
 // node, going clockwise.
 func (s *State) NextFinger(pos ID) (ID, bool) {
 	distance, digit := Distance(s.self.ID, pos), 1+s.extra
-	low := max(0, distance.bitLen()-1) / digit * digit // bits behind its first digit
+	low := max(0, distance.bitLen()-1) / digit * digit // the number of bits below the leading digit
 	next := distance.floor(low).Add(PowerOfTwo(low))
 	return s.self.ID.Add(next), !next.IsZero()
 }
@@ -108,14 +109,14 @@ func (s *State) SetFinger(pos ID, f Ref) bool {
 	return true
 }
 
-// canFill reports whether f can be the finger of the interval that begins at target: f lies at target, or between target
-// and self.
+// canFill reports whether f can be the finger for the interval that begins at target. It can if f lies at or after
+// target, and before this node.
 func (s *State) canFill(target ID, f Ref) bool {
 	return (f.ID == target || Between(target, f.ID, s.self.ID)) && f.ID != s.self.ID
 }
 
-// between returns how many fingers lie strictly between after and before, and the index of the first of them, which is
-// len(s.fingers) if there is none.
+// between returns the index of the first finger that lies strictly between after and before, and the number of such
+// fingers. If there are none, the index is len(s.fingers).
 func (s *State) between(after, before ID) (at, n int) {
 	for at < len(s.fingers) && !Between(after, s.fingers[at].ID, before) {
 		at++
@@ -126,8 +127,8 @@ func (s *State) between(after, before ID) (at, n int) {
 	return at, n
 }
 
-// dropBeyond drops all fingers behind the identifier last if no finger interval begins there: no pass of fix_fingers
-// would ever look at them.
+// dropBeyond drops all fingers after the identifier last, if no further finger interval begins after it. No pass of
+// fix_fingers would ever refresh those fingers.
 func (s *State) dropBeyond(last ID) {
 	if _, more := s.NextFinger(last); !more {
 		s.dropFingers(last, s.self.ID)
@@ -148,7 +149,7 @@ func (s *State) DropFinger(dead Ref) {
 	}
 }
 
-// trimFingers drops the fingers that the state does not need, because its successor list reaches as far.
+// trimFingers drops the fingers that the successor list has made redundant.
 func (s *State) trimFingers() {
 	if reach := s.Reach(); reach != s.self.ID {
 		s.dropFingers(s.self.ID, reach.Next())

@@ -44,7 +44,7 @@ func (id ID) Short() string { return hex.EncodeToString(id[:4]) }
 // IsZero reports whether id is the identifier 0, which messages use for "no node".
 func (id ID) IsZero() bool { return id == ID{} }
 
-// words returns the identifier as three numbers, most significant first; the last has 32 bits.
+// words returns the identifier as three integers, most significant first. The last one has 32 bits.
 func (id *ID) words() (hi, mid, lo uint64) {
 	return binary.BigEndian.Uint64(id[0:8]), binary.BigEndian.Uint64(id[8:16]), uint64(binary.BigEndian.Uint32(id[16:20]))
 }
@@ -80,7 +80,7 @@ func order(less bool) int {
 
 // Less reports whether id is numerically less than other.
 func (id ID) Less(other ID) bool {
-	// The first words of two places on a ring almost always differ.
+	// The first 64 bits of two identifiers almost always differ.
 	if a, b := binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(other[:8]); a != b {
 		return a < b
 	}
@@ -95,12 +95,13 @@ func Between(a, x, b ID) bool {
 	if ah == xh || xh == bh || ah == bh {
 		return betweenTied(a, x, b)
 	}
-	// The first words decide: x is nearer to a, clockwise, than b is. Written this way it has no branch to guess wrong,
-	// and takes half the time of the definition.
+	// The first 64 bits decide: x is between a and b if its clockwise distance from a is smaller than that of b. This
+	// form has no branch to mispredict, and is twice as fast as the definition.
 	return xh-ah < bh-ah
 }
 
-// betweenTied is Between by its definition, for identifiers of which two have the same first word.
+// betweenTied computes Between by its definition. It handles the case in which two of the identifiers share their first
+// 64 bits.
 func betweenTied(a, x, b ID) bool {
 	if a.Less(b) {
 		return a.Less(x) && x.Less(b)
@@ -138,7 +139,7 @@ func PowerOfTwo(k int) (id ID) {
 	return id
 }
 
-// floor clears the k lowest bits, at most Bits - 1.
+// floor clears the k lowest bits. k must be less than Bits.
 func (id ID) floor(k int) ID {
 	clear(id[len(id)-k/8:])
 	id[len(id)-1-k/8] &^= 1<<(k%8) - 1
@@ -157,7 +158,7 @@ func (id ID) float() float64 {
 	return (float64(hi)*(1<<64)+float64(mid))*(1<<32) + float64(lo)
 }
 
-// bitLen returns the position of the highest set bit plus one; 0 for the identifier 0.
+// bitLen returns the number of bits needed to represent the identifier, which is 0 for the identifier 0.
 func (id ID) bitLen() int {
 	hi, mid, lo := id.words()
 	switch {

@@ -85,7 +85,7 @@ func (b Broken) Error() string { return string(b.Property) + ": " + b.Witness }
 func CheckRing(views []View, r int) []Broken {
 	s := newSnapshot(views)
 	if b := s.distinctMembers(); b != nil {
-		return b // all else would be about an ambiguous ring
+		return b // the other properties are undefined if identifiers are ambiguous
 	}
 	s.readLists()
 	s.findRings()
@@ -124,7 +124,7 @@ func CheckIdeal(views []View, r int) error {
 	return nil
 }
 
-// snapshot holds the views of all members. A member is denoted by its rank, its place in the order of identifiers.
+// snapshot holds the views of all members. A member is identified by its rank, which is its index in identifier order.
 type snapshot struct {
 	views []View
 	order []int32 // index in views, by rank
@@ -132,14 +132,14 @@ type snapshot struct {
 
 	skips []int32 // by rank: how often the member is skipped
 	best  []int32 // by rank: the member's best successor, or none
-	fate  []int32 // by rank: the ring to which the way over best successors leads, as one of the ring's members, or none
+	fate  []int32 // by rank: a member of the cycle that following best successors leads to, or none
 	ring  []bool  // by rank: the member is a ring member
 }
 
 const (
 	none      = -1 // no member
-	undecided = -2 // the fate of a member that findRings has not come to yet
-	onPath    = -3 // the fate of a member on the way that findRings is following
+	undecided = -2 // in fate: findRings has not visited the member yet
+	onPath    = -3 // in fate: the member is on the path that findRings is following
 )
 
 func newSnapshot(views []View) *snapshot {
@@ -161,9 +161,8 @@ func (s *snapshot) at(p int) *View { return &s.views[s.order[p]] }
 
 func (s *snapshot) name(p int32) Ref { return s.at(int(p)).Self }
 
-// lowerBound returns the number of members whose identifiers are smaller than id. Before it searches, it tries hint,
-// the number after hint, and 0: the entries of a successor list follow each other on the circle, so mostly one of them
-// is right.
+// lowerBound returns the number of members whose identifiers are smaller than id. It tries hint, hint+1 and 0 before it
+// does a binary search. One of them is usually right, because the entries of a successor list are adjacent on the ring.
 func (s *snapshot) lowerBound(id ID, hint int) int {
 	n := len(s.ids)
 	for _, h := range [3]int{hint, hint + 1, 0} {
@@ -183,9 +182,10 @@ func (s *snapshot) distinctMembers() []Broken {
 	return nil
 }
 
-// readLists finds the best successor of each member, and counts how often each member is skipped. A pair of neighbors
-// in an ESL skips all members of a range of ranks, so diff goes up by one where the range begins and down by one behind
-// its end; the sum of diff up to a rank is the count for that rank.
+// readLists finds each member's best successor, and counts how often each member is skipped.
+//
+// Two adjacent entries of an extended successor list skip a range of ranks. readLists adds 1 to diff at the start of
+// that range, and subtracts 1 just after its end. The prefix sums of diff are then the counts.
 func (s *snapshot) readLists() {
 	n := len(s.ids)
 	diff := make([]int32, n+1)
@@ -196,14 +196,14 @@ func (s *snapshot) readLists() {
 		if len(v.Succs) == 0 {
 			s.best[p] = int32(p)
 		}
-		last, after := v.Self.ID, p+1 // after: the first member behind last
+		last, after := v.Self.ID, p+1 // after is the rank of the first member that follows last
 		for i := range v.Succs {
 			e := &v.Succs[i]
 			at := s.lowerBound(e.ID, after)
 			if last.Less(e.ID) {
 				diff[after]++
 				diff[at]--
-			} else { // from last up to the top, and from 0 up to e
+			} else { // the range wraps around 0
 				diff[after]++
 				diff[n]--
 				diff[0]++
@@ -229,8 +229,9 @@ func (s *snapshot) readLists() {
 	}
 }
 
-// findRings follows the best successors from every member until it meets a member whose fate is known, the path itself,
-// which closes a ring, or a member without a best successor.
+// findRings finds the cycles of best successors. It follows the best successors from each member until it reaches one
+// of three things: a member whose fate is known, a member without a best successor, or its own path, which closes a
+// cycle.
 func (s *snapshot) findRings() {
 	n := len(s.ids)
 	s.fate, s.ring = make([]int32, n), make([]bool, n)
@@ -287,8 +288,8 @@ func (s *snapshot) sufficientPrincipals(r int) []Broken {
 	return []Broken{{SufficientPrincipals, fmt.Sprintf("only %d members are principals (no successor list skips them), but %d are required; %s is skipped", principals, r+1, s.at(skipped).Self)}}
 }
 
-// lists checks NoDuplicates and OrderedSuccessorLists. Entries whose distances from the member grow strictly are both
-// distinct and in order; only lists that fail this are looked at more closely.
+// lists checks NoDuplicates and OrderedSuccessorLists. If the distances from the member to its entries strictly
+// increase, the list satisfies both. Only the other lists need a closer look.
 func (s *snapshot) lists() []Broken {
 	var duplicates, disorder []Broken
 	for p := range s.ids {
@@ -299,7 +300,8 @@ func (s *snapshot) lists() []Broken {
 		if duplicates == nil && hasDuplicates(v) {
 			duplicates = []Broken{{NoDuplicates, fmt.Sprintf("%s has the successor list %v", v.Self, v.Succs)}}
 		}
-		// Such a list is in order in one case only: it comes round to the member itself with its last entry, and not before.
+		// Such a list is still ordered in one case: its last entry is the member itself, and all earlier entries are in
+		// clockwise order.
 		k := len(v.Succs)
 		wraps := k >= 2 && v.Succs[k-1].ID == v.Self.ID && clockwise(v.Self.ID, v.Succs[:k-1])
 		if disorder == nil && k >= 2 && !wraps {
@@ -312,7 +314,7 @@ func (s *snapshot) lists() []Broken {
 	return append(duplicates, disorder...)
 }
 
-// clockwise reports whether the entries follow self and each other clockwise, all before the circle closes.
+// clockwise reports whether the entries are in clockwise order from self, without reaching or passing self.
 func clockwise(self ID, list []Ref) bool {
 	last := self
 	for i := range list {
@@ -346,9 +348,9 @@ func (s *snapshot) rings() []Broken {
 			break
 		}
 	}
-	// The ring is ordered if the best successor of each ring member is the next ring member clockwise. Ranks go down here,
-	// so that next is always the ring member that follows p.
-	next := first // behind the last rank the circle goes on with the first
+	// The ring is ordered if each ring member's best successor is the next ring member clockwise. The loop goes through
+	// the ranks in descending order, so that next is always the ring member that follows p.
+	next := first // the first ring member follows the last one
 	for p := int32(len(s.ring)) - 1; p >= 0; p-- {
 		if !s.ring[p] {
 			continue

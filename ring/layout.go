@@ -12,12 +12,12 @@ import (
 type Layout struct {
 	replicas, successors int
 
-	tokens  []token // sorted by position; replaced, never changed in place
+	tokens  []token // sorted by position; copy-on-write
 	servers []member
 	loads   []load // of each server
 	zones   []Zone // distinct
 
-	group []token // memory for replicaSet
+	group []token // scratch space for replicaSet
 	work  int     // steps done so far; see maxWork
 }
 
@@ -34,8 +34,8 @@ type token struct {
 	server, zone int32  // indexes in Layout.servers and Layout.zones
 }
 
-// load is the fractions of all keys that a server owns and stores, in units of 1/whole. Sums of integers do not depend
-// on their order.
+// load holds the fractions of all keys that a server owns and stores, in units of 1/whole. They are integers so that a
+// sum does not depend on the order of its terms.
 type load struct{ owned, stored int64 }
 
 const whole = 1 << 60
@@ -179,7 +179,7 @@ func (l *Layout) credit(loads []load, tokens []token, i, replicas int, sign int6
 // valid until the next call.
 func (l *Layout) replicaSet(tokens []token, i, replicas int) []token {
 	group, reach := l.group[:0], min(l.successors+1, len(tokens))
-	for each, had := 1, -1; len(group) > had; each++ { // each: how many servers of one zone this round allows
+	for each, had := 1, -1; len(group) > had; each++ { // this round allows `each` servers per zone
 		had = len(group)
 		full := min(replicas, len(l.servers), each*len(l.zones))
 		for k, at := 0, i; k < reach && len(group) < full; k++ {

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// The search draws candidates in rounds. It stops after minRounds if the ring is even, and otherwise after
-	// maxRounds. A new server takes keys from at most one server per node, so it cannot even out a large ring by itself,
-	// and stops there after largeRingRounds. So does a server with at most fewNodes nodes, for which an even ring is
-	// often out of reach.
+	// The search rates candidates in rounds. It stops as soon as the ring is even, but runs at least minRounds and at
+	// most maxRounds. In two cases an even ring is often out of reach, so the limit is largeRingRounds instead. One is a
+	// large ring, because each node of the new server takes keys from only one other server. The other is a server with
+	// at most fewNodes nodes.
 	minRounds, largeRingRounds, maxRounds = 2, 4, 60
 	fewNodes                              = 3
 
@@ -55,7 +55,7 @@ func (l *Layout) Found(servers []Server) []Server {
 	again.zones = slices.Clone(l.zones)
 	planned := l.plan(servers, ServerID.seeded)
 	for i, s := range servers {
-		if !s.ID.Provisional() && s.ID != planned[i].ID { // it has chosen its ID when it knew other founders
+		if !s.ID.Provisional() && s.ID != planned[i].ID { // s chose its ID with a different set of founders
 			again.work = l.work
 			*l = again
 			return l.plan(servers, ServerID.Provisional)
@@ -64,7 +64,8 @@ func (l *Layout) Found(servers []Server) []Server {
 	return planned
 }
 
-// plan adds the servers whose IDs are not free, and then chooses IDs for the others, one after another.
+// plan first adds the servers whose IDs are fixed. It then chooses IDs for the servers for which free returns true, one
+// server at a time.
 func (l *Layout) plan(servers []Server, free func(ServerID) bool) []Server {
 	order := make([]int, len(servers))
 	for i := range order {

@@ -13,13 +13,14 @@ const (
 	// A round rates roundSize candidates by ownership, which is cheap, and the best of them also by stored data.
 	roundSize, shortlist = 1000, 250
 
-	// Deviations from the fair share that count the same: stored data varies less, because it is a sum of more ranges.
+	// A relative deviation of ownedScale in owned keys costs as much as one of storedScale in stored data. Stored data
+	// varies less, because it is the sum of more key ranges.
 	ownedScale, storedScale = 0.3, 0.12
 	// A ring is even if no server exceeds these multiples of its fair share.
 	evenOwned, evenStored = 1.18, 1.10
 
-	// Two further costs keep the ring easy to even out for servers that join later: that of a server's nodes being close
-	// to each other, and that of key ranges differing in size.
+	// Two additional costs keep the ring easy to balance for servers that join later. One penalizes a server whose nodes
+	// are close to each other, and the other penalizes key ranges of unequal size.
 	clusterWeight, rangeWeight = 3, 1.0 / 16
 )
 
@@ -33,9 +34,9 @@ type idSearch struct {
 
 	drawn int // candidates so far
 	best  rating
-	even  bool // with the best candidate
+	even  bool // the ring is even with the best candidate
 
-	// Memory that is reused.
+	// Scratch space.
 	ratings []rating
 	trial   []load
 	merged  []token

@@ -1,20 +1,21 @@
 package ring
 
-// A mutant is a State without one of its safeguards. Tests switch one on to see that the checks of the ring notice it.
-// Without the build tag `mutants`, the method on is the constant false, and the compiler leaves nothing of this.
+// A mutant is a deliberate bug that removes one safeguard from State. Tests enable each mutant to show that the ring's
+// checks detect it. Without the build tag `mutants`, the method on always returns false, and the compiler removes the
+// mutants' code.
 type mutant uint8
 
 const (
 	_ mutant = iota
-	// mutantAdoptAny: AdoptSuccessor sets what it is given, instead of comparing first.
+	// mutantAdoptAny: AdoptSuccessor accepts any node, even one beyond the current successor.
 	mutantAdoptAny
-	// mutantDropAny: DropSuccessor drops the first successor, whoever was found dead.
+	// mutantDropAny: DropSuccessor drops the first successor, even if a different node was found dead.
 	mutantDropAny
 	// mutantAdoptBare: a successor is adopted without its list.
 	mutantAdoptBare
-	// mutantJoinAnywhere: a node joins behind any member.
+	// mutantJoinAnywhere: Join accepts any member as the predecessor.
 	mutantJoinAnywhere
-	// mutantPredecessorAny: AdoptPredecessor also adopts a node that is farther away than the present predecessor.
+	// mutantPredecessorAny: AdoptPredecessor also adopts a node that is farther away than the current predecessor.
 	mutantPredecessorAny
 	// mutantPredecessorUnset: a dead predecessor is forgotten instead of replaced.
 	mutantPredecessorUnset

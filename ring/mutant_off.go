@@ -2,5 +2,5 @@
 
 package ring
 
-// on reports false: in this build, no mutant can be switched on.
+// on reports false, because this build has no mutants.
 func (mutant) on() bool { return false }

@@ -28,5 +28,5 @@ func SetMutant(name string) {
 	activeMutant.Store(uint32(i))
 }
 
-// on reports whether the safeguard is taken away.
+// on reports whether the mutant is enabled.
 func (m mutant) on() bool { return uint32(m) == activeMutant.Load() }

@@ -7,8 +7,7 @@ import (
 )
 
 // Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and a ring's rule
-// never changes. The zero value is BySHA256, which is the simulator's default and is used by rings that were created
-// before Chord supported BySlot.
+// never changes. The zero value is BySHA256, which is the simulator's default.
 type Placement uint8
 
 // The placement rules.
@@ -87,8 +86,8 @@ const Slots = 1 << 14
 // Slot returns a key's Redis Cluster hash slot.
 func Slot(key []byte) int { return int(crc16(Tag(key)) % Slots) }
 
-// blocks is what the keys begin with under which the blocks of large values are stored. The rest of such a key is
-// random bytes; braces among them mean nothing.
+// blocks is the prefix of the keys that store the blocks of large values. The rest of such a key is random bytes, so
+// braces in it do not form a hash tag.
 var blocks = []byte("\x00chord.block\x00")
 
 // Tag returns a key's hash tag, as Redis Cluster defines it: the text between the first { and the next }. If the key
@@ -104,7 +103,7 @@ func Tag(key []byte) []byte {
 	return key
 }
 
-// crcTable has the CRC16 of each byte.
+// crcTable holds the CRC16 of each byte value.
 var crcTable = func() (table [256]uint16) {
 	for i := range table {
 		crc := uint16(i) << 8
@@ -140,5 +139,5 @@ func (p Placement) TagArc(key []byte) (Arc, bool) {
 	return a, true
 }
 
-// tagBytes is how many bytes of a place come from the tag.
+// tagBytes is the number of leading bytes of a key's position that depend only on its hash tag.
 const tagBytes = 6

@@ -87,7 +87,7 @@ func (v View) Candidates(n int, exclude ...Ref) []Ref {
 	return append(group, v.pick(n, slices.Concat(exclude, group))...)
 }
 
-// pick returns the replica group of n processes that there would be without the given ones.
+// pick returns a replica set of n servers, chosen as in Group, but leaves out the servers of the nodes in without.
 func (v View) pick(n int, without []Ref) []Ref {
 	group := make([]Ref, 0, n)
 	// Round k allows k servers from each zone. The loop ends when a round adds no server.

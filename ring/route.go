@@ -17,7 +17,7 @@ type Step struct {
 	Nodes               []Ref
 }
 
-// maxAlternatives bounds the nodes that a step offers: one to go to and some to fall back on if it does not answer.
+// maxAlternatives limits the next hops in a step: the best one, and a few fallbacks in case it does not respond.
 const maxAlternatives = 4
 
 // Route returns the next hops of a lookup for the identifier x. It searches the fingers and the successor list for the
@@ -53,8 +53,8 @@ func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 		nodes = s.cheapest(x, avoid, toll)
 	}
 	if len(nodes) == 0 && len(s.succs) == 0 {
-		// The node is alone but for a predecessor that it has not adopted as its successor yet, or it has lost all its
-		// successors, and then its predecessor knows more.
+		// This node has no successors. Either it was alone and has just gained a predecessor, or all its successors have
+		// failed. In both cases, the predecessor is the only other node that could own x.
 		return Step{Covered: true, Nodes: append(appendLive(nodes, []Ref{s.pred}, avoid), s.self)}
 	}
 	return Step{Nodes: nodes}
@@ -69,8 +69,8 @@ func (s *State) RouteToPredecessor(x ID, avoid func(ID) bool) Step {
 	return s.Route(x, avoid)
 }
 
-// successorsFrom returns the part of the successor list that begins with the first node at or behind x. There must be one in the
-// list.
+// successorsFrom returns the suffix of the successor list that starts with the first node at or after x. The list must
+// contain such a node.
 func (s *State) successorsFrom(x ID) []Ref {
 	i := 0
 	for Between(s.self.ID, s.succs[i].ID, x) {
@@ -102,7 +102,7 @@ func live(refs []Ref, avoid func(ID) bool) []Ref {
 	return appendLive(make([]Ref, 0, len(refs)), refs, avoid)
 }
 
-// appendLive appends to nodes what live returns of refs.
+// appendLive is like live, but appends the result to nodes.
 func appendLive(nodes, refs []Ref, avoid func(ID) bool) []Ref {
 	for _, n := range refs {
 		if avoid == nil || !avoid(n.ID) {

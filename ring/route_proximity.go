@@ -2,27 +2,27 @@ package ring
 
 import "math"
 
-// Greedy routing goes to the node that is closest before the identifier. But over a node a little farther from the
-// identifier, a lookup may take as many hops and much less time. That is so most of all near the end, where there is a
-// whole successor list to choose from [Gummadi et al., SIGCOMM 2003: proximity route selection]. So State.cheapest
-// compares ways by what their first hop takes and by how many hops will follow.
+// Greedy routing picks the node that most closely precedes the identifier. A route through a slightly more distant node
+// may take the same number of hops and much less time. This is especially likely near the end of a lookup, when a whole
+// successor list is available [Gummadi et al., SIGCOMM 2003: proximity route selection]. State.cheapest therefore rates
+// each next hop by its own cost plus the estimated cost of the hops that will follow.
 
 // Toll is a cost function for routing. It returns the cost of a hop to a node, such as the round-trip time, in any
 // unit. It returns 0 if the cost is unknown.
 type Toll func(Ref) float64
 
-// laterHopWeight is the factor by which hops after the first count more than the usual toll. With less than 1.25, lookups
-// make more calls, and take hardly less time.
+// laterHopWeight is the cost of each hop after the first, as a multiple of the mean toll. With a weight below 1.25,
+// lookups send more RPCs and are barely faster.
 const laterHopWeight = 1.25
 
-// candidate is a next hop, and the estimated cost of the whole way to the identifier that begins with it.
+// candidate is a next hop, with the estimated cost of the whole route that starts with it.
 type candidate struct {
 	via  Ref
 	cost float64
 }
 
-// cheapest returns up to maxAlternatives nodes strictly between self and x, sorted by the cost of the way to x that
-// begins with a hop to them. Of nodes with the same cost, the closest to x comes first.
+// cheapest returns up to maxAlternatives nodes strictly between this node and x, sorted by the estimated cost of the
+// route to x through each of them. Among nodes of equal cost, the closest to x comes first.
 func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 	var inline [maxAlternatives]candidate
 	best := inline[:0]
@@ -67,8 +67,8 @@ func insertCandidate(best []candidate, w candidate) []candidate {
 	return best
 }
 
-// usualToll returns the mean of the known tolls to the fingers; if none of these is known, of those to the successors;
-// and 0 if no toll is known at all.
+// usualToll returns the mean of the known tolls to the fingers. If none is known, it uses the successors instead. It
+// returns 0 if no toll is known at all.
 func (s *State) usualToll(toll Toll) float64 {
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
 		sum, known := 0.0, 0
@@ -85,10 +85,10 @@ func (s *State) usualToll(toll Toll) float64 {
 	return 0
 }
 
-// hopEstimator returns a function that estimates how many hops a lookup makes over a distance, the hop to the owner
-// included. It takes all successor lists to reach as far as that of this node. Within this reach a lookup makes one
-// hop, and beyond it (b-1)/b hops for each digit of the distance in base b [ToN, section IV-E; Li et al., INFOCOM
-// 2005].
+// hopEstimator returns a function that estimates how many hops a lookup needs to cover a distance, including the hop to
+// the owner. It assumes that every successor list spans the same distance as this node's list. Within that distance, a
+// lookup takes one hop. Beyond it, a lookup takes (b-1)/b hops for each digit of the distance in base b [Li et al.,
+// INFOCOM 2005].
 func (s *State) hopEstimator() func(distance ID) float64 {
 	const justBeyond = 1.7 // fitted to greedy routing
 	reach := Distance(s.self.ID, s.Reach()).float()
@@ -100,7 +100,8 @@ func (s *State) hopEstimator() func(distance ID) float64 {
 			return 1
 		}
 		fraction, exponent := math.Frexp(times)
-		doublings := float64(exponent) + 2*fraction - 2 // the logarithm, interpolated between powers of two: an estimate needs no better one
+		// This approximates log2(times) by linear interpolation between powers of two.
+		doublings := float64(exponent) + 2*fraction - 2
 		return justBeyond + perDoubling*doublings
 	}
 }

@@ -8,7 +8,7 @@ type Via uint8
 
 // The sources of a hop. The values are those of the wire protocol.
 const (
-	ViaUnknown     Via = iota // not reported, for example by an older server
+	ViaUnknown     Via = iota // the server did not report the source
 	ViaStart                  // the node at which a client entered the ring
 	ViaFinger                 // a finger table
 	ViaSuccessor              // a successor list

@@ -32,10 +32,10 @@ import (
 type State struct {
 	self    Ref
 	pred    Ref
-	succs   []Ref // replaced, never changed in place: views share it
-	fingers []Ref // distinct, clockwise from self, all beyond the last of succs; replaced, never changed in place
+	succs   []Ref // copy-on-write, because Views share it
+	fingers []Ref // distinct, clockwise from self, and beyond the last successor; copy-on-write
 	r       int
-	extra   int // the base of the finger intervals is 2^(1+extra): see SpaceFingers
+	extra   int // the base of the finger intervals is 2^(1+extra); see SpaceFingers
 }
 
 // NewState returns the state of a node that forms a ring by itself (the create operation in [ToN] Fig. 6). The argument
@@ -83,11 +83,11 @@ func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref)
 	})
 }
 
-// idealFingers returns the fingers that a pass of fix_fingers finds in the ideal ring of the members. For each
-// interval, choose gets the index of the member that owns its start, and returns the finger: that member, or one that
-// follows it.
+// idealFingers returns the fingers that one pass of fix_fingers finds in a converged ring of the given members. For
+// each interval, choose receives the index of the member that owns the interval's start. It returns that member or a
+// later one as the finger.
 func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
-	fingers := make([]Ref, 0, 24) // as many as a ring of ten million nodes has
+	fingers := make([]Ref, 0, 24) // enough for a ring of ten million nodes
 	cursor := s.Reach()
 	for {
 		target, ok := s.NextFinger(cursor)
@@ -102,7 +102,7 @@ func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
 		fingers = append(fingers, f)
 		cursor = f.ID
 	}
-	return slices.Clone(fingers) // without the room to grow
+	return slices.Clone(fingers) // drop the unused capacity
 }
 
 // Self returns the node that the state belongs to.
@@ -142,6 +142,7 @@ func (s *State) Join(m View) bool {
 	if len(succs) > 0 {
 		next = succs[0]
 	}
+	// Copying the list of a node that is not adjacent could skip principals (mutant join-anywhere, with join-far).
 	if !Between(m.Self.ID, s.self.ID, next.ID) && !mutantJoinAnywhere.on() {
 		return false
 	}
@@ -167,6 +168,8 @@ func (s *State) Join(m View) bool {
 // the predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
+	// A stale response must not replace a closer successor that was adopted in the meantime (mutant adopt-any, with
+	// rounds-overlap).
 	sameOrCloser := v.Self.ID == succ.ID || Between(s.self.ID, v.Self.ID, succ.ID)
 	if !sameOrCloser && !mutantAdoptAny.on() {
 		return false
@@ -174,6 +177,8 @@ func (s *State) AdoptSuccessor(v View) bool {
 	if v.Self.ID == s.self.ID {
 		return false
 	}
+	// The successor's list provides the fallbacks for when the successor fails. Without it, one failure could disconnect
+	// this node (mutant adopt-bare).
 	if mutantAdoptBare.on() {
 		v.Succs = nil
 	}
@@ -198,6 +203,8 @@ func (s *State) DropSuccessor(dead Ref) bool {
 	if len(s.succs) == 0 {
 		return false
 	}
+	// The first entry may have become a live node while the caller waited for the dead one (mutant drop-any, with
+	// rounds-overlap).
 	if s.succs[0] != dead && !mutantDropAny.on() {
 		return false
 	}
@@ -208,6 +215,7 @@ func (s *State) DropSuccessor(dead Ref) bool {
 // AdoptPredecessor makes p the predecessor if p is closer to this node than the current predecessor is, and reports
 // whether it did so. The current predecessor need not be contacted first [Zave, Rectify].
 func (s *State) AdoptPredecessor(p Ref) bool {
+	// With a more distant predecessor, this node would claim the key range of a live node (mutant predecessor-any).
 	if !Between(s.pred.ID, p.ID, s.self.ID) && !mutantPredecessorAny.on() {
 		return false
 	}
@@ -221,12 +229,16 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 // A node may become its own predecessor only if its successor list is empty, because the node then claims the whole
 // ring.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
+	// After a failure, only this operation extends the key range. Without it, no node would ever claim the dead node's
+	// keys (mutant predecessor-kept).
 	if s.pred != dead || p == dead || mutantPredecessorKept.on() {
 		return false
 	}
 	if p.ID == s.self.ID && len(s.succs) > 0 {
 		return false
 	}
+	// [ToN] clears a dead predecessor. Here it stays until it is replaced, because the predecessor defines the key
+	// range, and a node without one would claim the whole ring (mutant predecessor-unset).
 	if mutantPredecessorUnset.on() {
 		p = s.self
 	}
@@ -234,10 +246,12 @@ func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	return true
 }
 
-// ordered returns the successor list that starts with first, which is not self, and goes on with the longest prefix of
-// rest that runs clockwise without reaching self, at most r entries in all. It is the present list if that is the same,
-// else a fresh one. Lists come from other nodes, so this is also where a disordered or hostile one is cut [Zave,
-// erratum to section VI-B: NoDuplicates must hold before anything can be said about order].
+// ordered builds a successor list of at most r entries. The list starts with first, which must not be this node. It
+// continues with the longest prefix of rest that runs clockwise without reaching this node. If the result equals the
+// current list, ordered returns the current list and allocates nothing.
+//
+// Lists come from other nodes, so this is also where an unordered or malicious list is truncated. The result never has
+// duplicates, which the ordering properties depend on [Zave, erratum to section VI-B].
 func (s *State) ordered(first Ref, rest []Ref) []Ref {
 	n, last := 0, first.ID
 	for n < len(rest) && n+1 < s.r && Between(last, rest[n].ID, s.self.ID) {

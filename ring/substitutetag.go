@@ -8,8 +8,8 @@ import (
 // NearTagBytes is the length of the result of [NearTag].
 const NearTagBytes = 7
 
-// nearBits is how many leading bits the positions of a key and of its NearTag share. Each further bit doubles the time
-// of the search, which takes about a millisecond.
+// nearBits is the number of leading bits that the positions of a key and of its NearTag have in common. The search
+// takes about a millisecond, and each additional bit would double that time.
 const nearBits = 26
 
 // NearTag returns a short hash tag that places other keys next to the given key on the ring. Normally, those keys would

@@ -3,13 +3,13 @@ package reach
 import "time"
 
 const (
-	// holdSteps is how long the first calls of a peer that is down wait for a probe of that peer. A peer that calls has
-	// usually just returned, and a refusal would cost it a second outage.
+	// holdSteps is the number of steps for which the first calls from a peer that is down are held, while this server
+	// probes that peer. Such a peer has usually just recovered, and refusing its calls would cause a second outage.
 	holdSteps = 4
-	// holdPoll is how often a call that is held asks again.
+	// holdPoll is the interval at which a held call asks Admit again.
 	holdPoll = 5 * time.Millisecond
-	// callingFor is how long a peer counts as calling after its last call. It exceeds maxPause, because a peer that is
-	// refused only sends probes.
+	// callingFor is how long a peer counts as calling after its last call. It must exceed maxPause, because a refused
+	// peer sends only probes, which can be that far apart.
 	callingFor = 5 * time.Second
 )
 
@@ -22,10 +22,11 @@ type inbound struct {
 
 func (in *inbound) calling(now time.Duration) bool { return now < in.callingUntil }
 
-// Admit decides on a call from the server at addr. If the call is not admitted and wait is positive, the caller must
-// hold the call for that time and ask again. If wait is 0, the caller must refuse the call.
+// Admit decides whether to accept a call from the server at addr. If the call is not admitted and wait is positive, the
+// caller must hold the call for that time and ask again. If wait is 0, the caller must refuse the call.
 //
-// Calls from clients, and from servers that do not name themselves, are always admitted and must not be passed here.
+// Calls from clients, and from servers that do not identify themselves, are always admitted and must not be passed
+// here.
 func (t *Table) Admit(addr string) (admitted bool, wait time.Duration) {
 	if t.unusable.Load() == 0 {
 		return true, 0
@@ -71,7 +72,7 @@ func (t *Table) AdmitProbe(addr string) Answer {
 	return Refuses
 }
 
-// called notes that a peer that is down is running, and probes it.
+// called records an incoming call from a peer that is down. The peer is evidently running, so called probes it.
 func (t *Table) called(p *peer) {
 	now := t.net.Now()
 	if !p.outage.calling(now) {
@@ -91,8 +92,8 @@ func (t *Table) Refused(addr string) {
 		return
 	}
 	t.lose(p, Route{State: Refused, Via: p.route.Via}, false)
-	// The peer probably refuses its neighbors too, and they must find out before they can take over its keys. A request
-	// for a bridge makes them call the peer.
+	// The peer probably refuses its ring neighbors too, and they must notice that before they can take over its keys.
+	// Asking them for a bridge makes them call the peer.
 	for _, via := range t.bridges(p) {
 		t.probe(p, via, func(Answer) {})
 	}

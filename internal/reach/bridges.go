@@ -10,19 +10,21 @@ import (
 // many neighbors.
 const maxBridges = 16
 
-// fewBridges is the number of servers besides the peer's neighbors that a search asks in a ring that is too large to
-// ask all. Nearly any server can bridge a cut link, and every server that calls a failed peer starts a search.
+// fewBridges is the number of servers that a search asks besides the peer's neighbors, if the ring is too large to ask
+// all. The number is small because almost any server can bridge a broken link, and because every server that calls a
+// failed peer starts a search of its own.
 const fewBridges = 3
 
 // bridges returns the servers to ask for a bridge to p.
 //
-// A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects
-// thus reach each other. Otherwise a server could reach the replicas of a key but not its owner, and would neither
-// serve the key nor leave it to that owner.
+// A bridge may itself be bridged, in which case the connections nest. Two servers can therefore reach each other
+// whenever any chain of working links connects them. Otherwise a server might reach a key's replicas but not its owner,
+// and could then neither serve the key nor forward requests to the owner.
 func (t *Table) bridges(p *peer) []string { return t.usable(t.ring.Bridges(p.addr), p) }
 
-// searchBridges returns the servers that a search asks for a bridge to p. Most silent peers have simply stopped, so a
-// search asks only one server if all are unlikely to know p. The others are asked later, if p is still needed.
+// searchBridges returns the servers that a search asks for a bridge to p. If the candidates are arbitrary servers,
+// which are unlikely to know p, it returns only one, because most silent peers have simply stopped. The probes during
+// the outage try the other candidates, if there are further calls to p.
 func (t *Table) searchBridges(p *peer) []string {
 	candidates := t.ring.Bridges(p.addr)
 	found := t.usable(candidates, p)
@@ -53,8 +55,9 @@ func (t *Table) usable(candidates Candidates, p *peer) []string {
 	return found
 }
 
-// canBridge reports whether the server via can be called, by a route that does not lead through p. It is true if via is
-// empty. Every new route must pass this test, so routes never form a cycle.
+// canBridge reports whether the server via can be called by a route that does not lead through p. An empty via stands
+// for the direct route, for which the result is true. Every new route must pass this test, so routes never form a
+// cycle.
 func (t *Table) canBridge(via string, p *peer) bool {
 	for b := t.peers[via]; b != nil; b = t.peers[b.route.Via] {
 		if b == p || !b.route.State.Usable() {
@@ -82,14 +85,15 @@ func (t *Table) reset(p *peer, how Ending) {
 // Candidates are servers that may reach a peer.
 type Candidates struct {
 	Addrs     []string // the best first
-	Arbitrary bool     // they are a few of many servers, and the peer's position is unknown, as it is without gossip
+	Arbitrary bool     // Addrs is a small sample, because the peer's neighbors are unknown, as without gossip
 }
 
-// Around returns the servers whose virtual nodes are next to the peer's among the given nodes, followed by the servers
-// in others, or by the first few of them if they are many. It leaves out the server self, and sorts nodes.
+// Around returns the candidates for a bridge from the server self to peer. First come the servers whose virtual nodes
+// are adjacent to the peer's in nodes. They are followed by the servers in others, or by the first few of those if the
+// list is long. Around sorts nodes in place.
 //
-// A peer's neighbors are its best bridges. They certainly know that it is a member, and if the peer has failed, they
-// are the servers that must find out, because they take over its keys.
+// A peer's neighbors are its best bridges. They certainly know that the peer is a member of the ring. If the peer has
+// failed, they are also the servers that most need to find out, because they take over its keys.
 func Around(self, peer string, nodes []ring.Ref, others []string) Candidates {
 	slices.SortFunc(nodes, func(a, b ring.Ref) int { return a.ID.Compare(b.ID) })
 	var around []string

@@ -17,12 +17,13 @@ const (
 	maxCongestedStep = 2 * time.Second
 )
 
-// congestion holds the longest silence, and the longest of any other peer. Only the second counts, because a single
-// slow peer is no congestion, and must not delay the verdict on another.
+// congestion holds the longest recent silence, and the longest recent silence of any other peer. Only the second one
+// lengthens the steps, because a single slow peer does not indicate congestion, and must not delay the verdict on
+// another peer.
 type congestion struct {
 	longest, second time.Duration
-	of              *peer         // that had the longest silence
-	at              time.Duration // up to which the silences have decayed
+	of              *peer         // the peer with the longest silence
+	at              time.Duration // the time up to which decay has been applied
 }
 
 // decay shortens the silences for the time that has passed.
@@ -37,7 +38,7 @@ func (c *congestion) decay(now time.Duration) {
 	}
 }
 
-// wasAlive records a silence of p that did not mean a failure.
+// wasAlive records a silence of p after which p turned out to be alive.
 func (t *Table) wasAlive(p *peer, silence time.Duration) {
 	if silence < minCongestedSilence {
 		return
@@ -54,8 +55,9 @@ func (t *Table) wasAlive(p *peer, silence time.Duration) {
 	}
 }
 
-// ranLate records that a timer for p was late. A response passes the same queue several times, so it may take that much
-// longer. A timer that is later than maxLateness shows a pause, which says nothing about the load.
+// ranLate records that a timer for p was late. An RPC waits in the scheduler's queue several times, so the delay counts
+// as a silence several times as long. A delay of maxLateness or more is ignored, because it indicates a pause of this
+// server rather than load.
 func (t *Table) ranLate(p *peer, late time.Duration) {
 	const passes, maxLateness = 4, time.Second
 	if late < maxLateness {
@@ -72,5 +74,5 @@ func (t *Table) congestedStep() time.Duration {
 	return min(t.congestion.second/2, maxCongestedStep)
 }
 
-// congested reports whether congestion has made the steps longer than any round trip does.
+// congested reports whether congestion has made the steps longer than maxStep.
 func (t *Table) congested() bool { return t.congestedStep() > maxStep }

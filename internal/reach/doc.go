@@ -3,16 +3,43 @@
 // The ring protocol assumes that a server is either reachable by all others or visibly dead. Real networks fail partly,
 // so this package makes every network fault look like a crash, or like no fault. It applies three rules:
 //
-//   - Prompt (silence.go). A peer that stays silent while calls wait is declared down. Calls to it then fail at once,
-//     until it answers a probe (probe.go).
-//   - Transitive (silence.go). If only another server reaches the peer, that server becomes a bridge, and carries all
-//     connections to the peer. The connections to a bridge may cross another bridge (bridges.go).
-//   - Symmetric (admit.go). A server refuses a peer that it cannot call back. A server that can only call, or only
-//     answer, is therefore isolated in both directions, and cannot keep or take keys that it cannot serve.
+//   - Detection is prompt. A peer that stays silent while calls are waiting is declared down. Calls to it then fail at
+//     once, until it answers a probe. Without this rule, every call to a hung server would wait for its own timeout
+//     (mutant never-down).
+//   - Reachability is transitive. If only another server reaches the peer, that server becomes a bridge, and carries
+//     all connections to the peer. Without this rule, one broken link would make two servers disagree with all others
+//     about who is alive (mutant never-bridge).
+//   - Reachability is symmetric. A server refuses calls from a peer that it cannot call back. Without this rule, a
+//     server that can only make calls could keep or take over keys that it cannot serve (mutant admit-all).
 //
-// Safety does not depend on these rules: a wrong verdict costs an election. There are no heartbeats. While no call
-// waits and every peer is called directly, the package sends nothing.
+// These rules affect only availability. Wrongly declaring a peer down costs an election, but loses no data. There are
+// no heartbeats: while no call is waiting and every peer is called directly, the package sends nothing.
 //
-// A [Table] is a passive state machine. It has no goroutine, clock or randomness of its own, and acts only through a
-// [Network]. Package rpc/internal/peers implements Network with TCP connections, and the simulator with virtual time.
+// # Terms
+//
+// A step is the unit of all waits, about one and a half round trips to the peer. A ping is an RPC on an existing
+// connection, and a probe is an RPC on a new connection. A search probes a silent peer directly and through possible
+// bridges. The verdict ends the search: the peer is either bridged or declared down. An outage lasts from then until a
+// peer that is down answers again.
+//
+// # Invariants
+//
+//   - Routes never form a cycle, although the route to a bridge may cross another bridge; see Table.canBridge.
+//   - A timer never runs after the route for which it was set has changed; see Table.after.
+//   - A [Table] is a passive state machine. It has no goroutine, clock or randomness of its own, and acts only through
+//     a [Network]. Package rpc/internal/peers implements Network with TCP connections, and the simulator with virtual
+//     time.
+//
+// # Files
+//
+//	table.go       Table, and the state of each peer
+//	link.go        the states of a route
+//	network.go     the interfaces to the network and to the ring
+//	step.go        the length of a step
+//	congestion.go  longer steps under overload
+//	silence.go     from silence to a search and a verdict
+//	bridges.go     the choice of bridges
+//	probe.go       probing a peer during an outage
+//	admit.go       refusing calls from a peer that is down
+//	mutant*.go     deliberate bugs that the tests must detect
 package reach

@@ -1,7 +1,7 @@
 package reach
 
-// mutant is a deliberate bug that disables one rule, so that tests can show that they detect its absence. Without the
-// build tag `mutants`, the method on is constantly false.
+// mutant is a deliberate bug that disables one rule, so that tests can show that they detect the rule's absence.
+// Without the build tag `mutants`, the method on always returns false.
 type mutant uint8
 
 const (

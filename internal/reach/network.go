@@ -14,10 +14,12 @@ type Network interface {
 	Traffic(peer string) (received int64, waiting bool)
 	// Ping makes an ordinary call that the peer can answer immediately. The response shows in Traffic.
 	Ping(peer string)
-	// Probe makes such a call on a new connection, through the server via unless that is empty, and then calls done. The
-	// peer passes it to Table.AdmitProbe. A bridge checks Table.Bridges, and pings the peer before it connects.
+	// Probe is like Ping, but uses a new connection, and passes the result to done. The connection goes through the
+	// server via, unless via is empty. The peer answers with Table.AdmitProbe. A bridge first checks Table.Bridges, and
+	// pings the peer before it connects.
 	Probe(peer, via string, timeout time.Duration, done func(Answer))
-	// Reset discards the connections to the peer, because the route has changed, and ends their calls as told.
+	// Reset discards the connections to the peer because the route has changed. The argument how says what happens to
+	// the calls in flight.
 	Reset(peer string, how Ending)
 }
 
@@ -33,13 +35,13 @@ const (
 	Refuses
 )
 
-// Ending says what becomes of the calls in flight when a route changes. The peer may have received any of them.
+// Ending says what happens to the calls in flight when a route changes. The peer may have received any of them.
 type Ending uint8
 
 const (
 	// Fail ends the calls as if the peer had crashed.
 	Fail Ending = iota
-	// Reroute sends the calls that are safe to repeat again, by the new route. The other calls end as if they had timed
+	// Reroute resends the calls that are safe to retry, using the new route. The other calls end as if they had timed
 	// out, because the peer is alive.
 	Reroute
 	// Drain lets the calls finish, because the old route probably still works. After DrainTime, it acts like Reroute.

@@ -10,8 +10,8 @@ const (
 	// The pause between two rounds of probes is at least minPauseSteps, and grows to maxPause as an outage lasts.
 	minPauseSteps = 4
 	maxPause      = 500 * time.Millisecond
-	// The pause is also at least a multiple of the time for which nobody has needed the peer. A peer that nobody has
-	// needed since the verdict has most likely left the ring.
+	// The pause is also at least a multiple of the time since the last call to or from the peer. The multiple is larger
+	// if there has been no call since the verdict, because such a peer has most likely left the ring.
 	idleBackoff   = 2
 	unusedBackoff = 6
 	// neededFor is how long the rounds stay frequent after a call.
@@ -19,17 +19,17 @@ const (
 	// forgetAfter is how long an outage is tracked after this server last tried to call the peer, or the peer called.
 	// A later call to the peer is sent as usual, and leads to a new verdict.
 	forgetAfter = 30 * time.Second
-	// bridgesPerRound is the number of bridges that each round of probes tries, in rotation. It tries all of them if the
-	// peer is known to be running.
+	// bridgesPerRound is the number of bridges that a round of probes tries, in rotation. A round tries all bridges if
+	// the peer is known to be running.
 	bridgesPerRound = 2
-	// After earlyRounds, only one in that many rounds tries bridges. A server that gains a link tries its bridges
-	// anyway (see regain), so these rounds are only a fallback.
+	// The first earlyRounds rounds all try bridges. After that, only one in every earlyRounds rounds does. These later
+	// rounds are only a fallback, because a server tries its bridges whenever it regains a link; see regain.
 	earlyRounds = 5
 )
 
 // outage is the state of a peer that is down or refuses calls.
 type outage struct {
-	silent     bool          // the peer was declared down for its silence alone
+	silent     bool          // the peer was declared down only for its silence, without a failed connection
 	needed     time.Duration // when this server last tried to call the peer, or the peer called
 	probed     time.Duration // when the last round of probes began
 	rounds     int
@@ -59,7 +59,7 @@ func (t *Table) regain(p *peer, via string) {
 	t.setRoute(p, routeVia(via))
 	t.ring.Back(p.addr)
 	t.retryDirect(p)
-	// If this server was the isolated one, its other peers are back too, or p may reach them.
+	// If this server was the isolated one, its other peers are now reachable too, either directly or through p.
 	for _, other := range t.indirect() {
 		if !other.route.State.Usable() {
 			t.probeNow(other)
@@ -68,9 +68,11 @@ func (t *Table) regain(p *peer, via string) {
 	}
 }
 
-// tryBridgesSoon tries all bridges to a peer that is down or refuses calls, unless the direct probe succeeds first. A
-// peer that refuses calls may no longer be reachable by its route, and the probes tell it that this server is running.
-// When a partition ends, many links return together, and one attempt serves them all.
+// tryBridgesSoon tries all bridges to a peer that is down or refuses calls, after a short delay. The delay lets a
+// direct probe succeed first. It also merges the many requests that arise when a partition ends into one attempt.
+//
+// A peer that refuses calls is included because its current route may no longer work, and because the probes show the
+// peer that this server is running.
 func (t *Table) tryBridgesSoon(p *peer) {
 	if p.outage.bridgesDue {
 		return
@@ -84,8 +86,8 @@ func (t *Table) tryBridgesSoon(p *peer) {
 	})
 }
 
-// nextRound schedules the next round of probes. Rounds become rare for a peer that nobody needs, such as one that has
-// left the ring.
+// nextRound schedules the next round of probes. Rounds become rare if there are no calls to the peer, for example
+// because it has left the ring.
 func (t *Table) nextRound(p *peer) {
 	now := t.net.Now()
 	idle := now - p.outage.needed
@@ -106,7 +108,8 @@ func (t *Table) nextRound(p *peer) {
 	})
 }
 
-// needed notes a call that was not sent. If the rounds have become rare, it starts one.
+// needed records a call that was not sent because of the outage. If the last round of probes is old, it starts a new
+// one.
 func (t *Table) needed(p *peer) {
 	now := t.net.Now()
 	p.outage.needed = now
@@ -115,8 +118,9 @@ func (t *Table) needed(p *peer) {
 	}
 }
 
-// probeNow starts an extra round of probes, or as soon as the last round is a step old. That round may have begun just
-// before the link returned. Waiting for the next regular round would leave this link down while the others are back.
+// probeNow starts an extra round of probes. If the last round is less than a step old, the extra round is delayed but
+// not skipped, because the last round may have begun just before the link recovered. Waiting for the next regular round
+// would leave this link down while the others are already back.
 func (t *Table) probeNow(p *peer) {
 	wait := p.outage.probed + t.step(p) - t.net.Now()
 	switch {
@@ -131,8 +135,8 @@ func (t *Table) probeNow(p *peer) {
 	}
 }
 
-// probeRound probes a peer that is down or refuses calls. Every probe opens a new connection, because TCP retransmits
-// ever more rarely on an old one.
+// probeRound probes a peer that is down or refuses calls. Every probe opens a new connection, because TCP's
+// retransmission backoff makes an old connection slow to notice a recovery.
 func (t *Table) probeRound(p *peer) {
 	needed := p.neededSinceVerdict() && p.outage.needed >= p.outage.probed
 	p.outage.probed = t.net.Now()

@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// What happens after a peer has been silent for this many steps.
+// The numbers of silent steps after which a server escalates.
 const (
-	pingAfter    = 2 // the calls may just be slow, so the peer gets one that it can answer immediately
+	pingAfter    = 2 // the waiting calls may just be slow, so send one that the peer can answer immediately
 	searchAfter  = 3 // new connections are tried, directly and through other servers
 	verdictAfter = 8 // the peer is bridged, or declared down
 )
 
-// A search makes each bridge ping the peer, and a bridge whose ping is not answered starts a search of its own. If the
-// peer is merely distant or slow, these searches must not sustain each other.
+// A search makes each bridge ping the peer, and a bridge whose ping is not answered starts a search of its own. For a
+// peer that is merely distant or slow, these searches could trigger each other forever. The following delays prevent
+// that.
 const (
-	// suspectSearchAfter replaces searchAfter in a count that Suspect has begun, so that the ping gets as many steps as
-	// any other call.
+	// suspectSearchAfter replaces searchAfter if Suspect has started the count. That count starts at pingAfter, so the
+	// ping gets as many steps as any other call.
 	suspectSearchAfter = pingAfter + searchAfter
-	// slowSearchAfter replaces both for slowFor, after a peer has answered although a search had begun.
+	// slowSearchAfter replaces both thresholds for a peer that has responded only after a search had begun. It applies
+	// for the duration slowFor.
 	slowSearchAfter = 6
 	slowFor         = 10 * time.Second
 )
@@ -26,23 +28,24 @@ const (
 // pausedAfter is the number of steps by which a timer must be late to show that this server was paused.
 const pausedAfter = 4
 
-// silence counts the steps since a peer last sent something. It lasts from the start of a call until the peer has sent
-// something and no call waits. It outlasts callers that give up, so that short timeouts also lead to a verdict.
+// silence counts the steps since a peer last sent anything. The count starts with a call, and ends when the peer has
+// sent something and no call is waiting. It continues after callers have given up, so that calls with short timeouts
+// also lead to a verdict.
 type silence struct {
 	received int64 // the peer's traffic when the count began
 	since    time.Duration
 	steps    int
-	suspect  bool    // Suspect has begun the count
-	search   *search // nil before searchAfter
+	suspect  bool    // Suspect has started the count
+	search   *search // nil until the search starts
 }
 
 // search is the state of the probes that look for a working route to a silent peer.
 type search struct {
 	since   time.Duration // when the silence began
-	alive   bool          // the present route answered on a new connection
-	broken  bool          // the present route failed outright, so nothing is gained by waiting for it
+	alive   bool          // the current route answered on a new connection
+	broken  bool          // the current route failed outright, so there is no point in waiting for it
 	found   bool          // another route answered
-	another string
+	another string        // the bridge of that route; empty if it is the direct route
 }
 
 // listen starts to count the silence of p.
@@ -52,6 +55,7 @@ func (t *Table) listen(p *peer) {
 	t.nextStep(p)
 }
 
+// nextStep sets the timer for the end of the next step of p's silence.
 func (t *Table) nextStep(p *peer) {
 	step := t.step(p)
 	due := t.net.Now() + step
@@ -62,7 +66,11 @@ func (t *Table) nextStep(p *peer) {
 	})
 }
 
-// countStep ends a step. lateSteps is the number of whole steps by which its timer was late.
+// countStep ends a step of p's silence, and escalates if the peer is still silent. lateSteps is the number of whole
+// steps by which the timer was late.
+//
+// A late timer means that this server was paused or overloaded, so the step does not count. Otherwise a server would
+// declare its healthy peers down after its own pause (mutant late-steps-count).
 func (t *Table) countStep(p *peer, lateSteps int) {
 	s := p.silence
 	received, waiting := t.net.Traffic(p.addr)
@@ -79,7 +87,7 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 		p.silence = nil
 		return
 	case heard, lateSteps >= pausedAfter:
-		// After a pause of this server, the probes that it had sent have timed out, so the count starts again.
+		// The count also restarts after a pause of this server, because its probes have timed out in the meantime.
 		*s = silence{received: received, since: t.net.Now()}
 	case lateSteps > 0:
 		// This server was too busy to run its timer, and may not have read a response either.
@@ -117,9 +125,10 @@ func (t *Table) searchStep(p *peer) int {
 }
 
 // Failed reports that a connection to the peer could not be opened through via, or directly if via is empty. Either the
-// peer has stopped, or a firewall blocks the connection. The search for another route then starts at once. It continues
-// even if the peer is heard, because a stateful firewall lets established connections pass. Under congestion,
-// attempts to connect fail for other reasons, and only silence starts a search.
+// peer has stopped, or a firewall blocks the connection, so the search for another route starts at once. The search
+// continues even if the peer sends data, because a stateful firewall lets established connections pass.
+//
+// Under congestion, Failed does nothing, because connection attempts then also fail for healthy peers.
 func (t *Table) Failed(addr, via string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -151,8 +160,8 @@ func (t *Table) failed(p *peer) {
 	}
 }
 
-// Suspect reports that another server has found the peer silent. This server is about to ping the peer, and counts from
-// there, so that both reach their verdicts at about the same time.
+// Suspect reports that another server has found the peer silent. This server is about to ping the peer, so it starts
+// its count at pingAfter. Both servers then reach their verdicts at about the same time.
 func (t *Table) Suspect(addr string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,7 +187,7 @@ func (t *Table) startSearch(p *peer) {
 	}
 }
 
-// searched takes in the result of one probe of a search.
+// searched handles the result of one probe of a search.
 func (t *Table) searched(p *peer, s *search, via string, a Answer) {
 	if via == "" && a != NoAnswer {
 		t.wasAlive(p, min(t.net.Now()-s.since, 2*probeTimeout)-probeRoundTrips*p.roundTrip)
@@ -229,7 +238,7 @@ func (t *Table) retryDirect(p *peer) {
 				t.reset(p, Drain)
 			}
 		})
-		// Without this call, an idle link would stay bridged for ever to a peer that has stopped.
+		// Without this ping, an idle link to a peer that has stopped would stay bridged forever.
 		t.net.Ping(p.addr)
 	})
 }

@@ -13,7 +13,7 @@ const (
 	// A verdict was wrong if the silent peer answers within wrongWithin. The step then doubles for doubledFor.
 	wrongWithin  = time.Second
 	doubledFor   = time.Minute
-	maxDoublings = 2 // takes minStep beyond maxStep
+	maxDoublings = 2 // enough to raise minStep to maxStep
 )
 
 // Answered records the round trip of a call that the peer could answer immediately.
@@ -32,7 +32,7 @@ func (t *Table) Answered(addr string, roundTrip time.Duration) {
 		p.roundTrip += (roundTrip - p.roundTrip) / 8
 	}
 	if first && p.route.State == Direct && p.silence != nil {
-		p.epoch++ // cancels the step in progress, which is as long as for the most distant peer
+		p.epoch++ // cancels the current step, which assumed the most distant peer
 		t.listen(p)
 	}
 }

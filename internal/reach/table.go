@@ -28,15 +28,15 @@ type peer struct {
 	addr  string
 	route Route
 	since time.Duration // when the route was set
-	epoch uint64        // changes with the route, which cancels the timers and probes of the previous route
+	epoch uint64        // increases with each route change, which cancels the previous route's timers
 
 	roundTrip    time.Duration // 0: the peer has never answered
-	doublings    uint8         // of the step, after wrong verdicts
+	doublings    uint8         // how often wrong verdicts have doubled the step
 	doubledUntil time.Duration
-	slowUntil    time.Duration // until then, the peer is known to answer only after a search has begun
+	slowUntil    time.Duration // until then, searches start later; see slowSearchAfter
 
 	silence      *silence // nil while no response is outstanding
-	afterFailure *search  // the search that a failed connection has started
+	afterFailure *search  // the search that a failed connection attempt has started
 	outage       outage   // while the route is not usable
 }
 
@@ -62,7 +62,7 @@ func (t *Table) Call(addr string) Route {
 	return p.route
 }
 
-// Route returns the present route to a peer, and has no effect.
+// Route returns the current route to a peer. Unlike Call, it has no side effects.
 func (t *Table) Route(addr string) Route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,8 +72,9 @@ func (t *Table) Route(addr string) Route {
 	return Route{}
 }
 
-// Bridges reports whether this server may connect another server to addr. It may if addr is a member of the ring that
-// it calls directly, so only the caller chooses the route, and no route leads out of the ring.
+// Bridges reports whether this server may act as a bridge to addr. It may if addr is a member of the ring that this
+// server calls directly. As a result, only the caller chooses a route, and a bridge never connects to a host outside
+// the ring.
 func (t *Table) Bridges(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -54,8 +54,8 @@ func (t *Table) Find(hash uint64) uint64 {
 	return word
 }
 
-// findIn returns the word of a peer and its place. If there is none, the place is one that it may take; nil if all
-// are taken.
+// findIn returns a peer's word and slot. If the peer is not in the table, it returns zero and a free slot of the peer's
+// row. The slot is nil if the row is full.
 func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 	var free *atomic.Uint64
 	row := rowOf(table, hash)
@@ -72,7 +72,7 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 	return 0, free
 }
 
-// rowOf returns the row of a table that has the places of a peer.
+// rowOf returns the row in which the peer with the given hash belongs.
 func rowOf(table []Row, hash uint64) *Row { return &table[hash>>1&uint64(len(table)-1)] }
 
 // Taken chooses a peer to evict. It returns an occupied slot, which a new peer with the given hash may overwrite. Call
@@ -85,7 +85,7 @@ func (t *Table) Taken(hash uint64) *atomic.Uint64 {
 // slot. For a new peer, it returns zero and a free slot, and grows the table if necessary. The slot is nil if the row
 // is full and the table cannot grow.
 func (t *Table) Place(hash uint64) (uint64, *atomic.Uint64) {
-	// Bound: the table is larger each time around.
+	// Bound: each iteration doubles the table, up to MostRows.
 	for rows := 1; ; rows *= 2 {
 		table := t.sized(rows)
 		rows = len(table)
@@ -95,9 +95,9 @@ func (t *Table) Place(hash uint64) (uint64, *atomic.Uint64) {
 	}
 }
 
-// sized returns the table, which it grows to at least so many rows.
+// sized returns the table, after growing it to the given number of rows if it is smaller.
 func (t *Table) sized(rows int) []Row {
-	// Bound: another task has grown it each time around.
+	// Bound: the loop repeats only if another task has grown the table in the meantime.
 	for {
 		old := t.rows.Load()
 		if old != nil && len(*old) >= rows {

@@ -66,7 +66,8 @@ func (t *RoundTrips) note(addr string, rtt time.Duration, evicts bool) {
 	word, slot := t.Place(hash)
 	switch {
 	case word != 0:
-		slot.CompareAndSwap(word, uint64(Estimate(word).Observe(rtt))) // else another call was first: one is enough
+		// If a concurrent update wins, this sample is dropped, which an average can tolerate.
+		slot.CompareAndSwap(word, uint64(Estimate(word).Observe(rtt)))
 		return
 	case slot == nil && !evicts:
 		return

@@ -49,7 +49,7 @@ func (p Position) Coordinate() Coordinate {
 	return Coordinate(axis(p.X)<<(axisBits+heightBits+errorBits) | axis(p.Y)<<(heightBits+errorBits) | height<<errorBits | share)
 }
 
-// position is the reverse of Position.Coordinate.
+// position is the inverse of Position.Coordinate.
 func (c Coordinate) position() Position {
 	axis := func(shift int) float64 { return float64(int64(c) << (64 - axisBits - shift) >> (64 - axisBits)) }
 	return Position{
@@ -70,7 +70,7 @@ func (c Coordinate) RoundTrip(to Coordinate) time.Duration {
 	return time.Duration(apart * float64(Unit))
 }
 
-// span returns how far two positions are apart, and the vector from the second to the first in the plane.
+// span returns the distance between two positions, including both heights, and the vector from to to p in the plane.
 func (p Position) span(to Position) (apart, dx, dy float64) {
 	dx, dy = p.X-to.X, p.Y-to.Y
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
@@ -106,5 +106,6 @@ func (p Position) Observe(rtt time.Duration, to Coordinate, direction uint64) Po
 	return p
 }
 
-// minHeight is positive, because a height of 0 would stay 0.
+// minHeight is positive because Observe changes a height in proportion to the heights, so heights of 0 would never
+// grow.
 const minHeight = 0.2

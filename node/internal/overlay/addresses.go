@@ -6,18 +6,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// maxKnown is how many addresses of other processes this process remembers. Healing needs only a few.
+// maxKnown is the number of other servers' addresses that a server remembers. Healing needs only a few.
 const maxKnown = 64
 
-// withAddrs returns the list known with the addresses of refs added, except own. Addresses seen lately are its last
-// ones, and the oldest is dropped when there are too many. If all of refs are among the last maxKnown/2 already, it
-// returns known itself, else a copy.
+// withAddrs returns known with the addresses of refs moved or added to its end, except own. If the list is full, the
+// oldest address is dropped.
+//
+// withAddrs never modifies known. To avoid a copy in the common case, it does not move an address that is already among
+// the last maxKnown/2.
 func withAddrs(known []string, refs []ring.Ref, own string) []string {
 	copied := false
 	i := -1 // the index of r.Addr in known, or -1
 	for _, r := range refs {
 		if next := i + 1; next < len(known) && known[next] == r.Addr {
-			i = next // in the order of last time, as most of a successor list is
+			i = next // successor lists rarely change, so the order is usually the same as last time
 		} else {
 			i = lastIndex(known, r.Addr)
 		}
@@ -41,7 +43,7 @@ func withAddrs(known []string, refs []ring.Ref, own string) []string {
 	return known
 }
 
-// lastIndex is slices.Index from the end, where the addresses seen lately stand.
+// lastIndex is like slices.Index, but searches from the end, where the recently seen addresses are.
 func lastIndex(addrs []string, addr string) int {
 	for i, a := range slices.Backward(addrs) {
 		if a == addr {

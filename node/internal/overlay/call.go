@@ -7,8 +7,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Suspect notes that the process that hosts ref did not answer, and takes ref out of the own nodes' fingers. Own
-// nodes whose first successor that process hosts stabilize at once.
+// Suspect records that an RPC to ref has failed, and removes ref from the local finger tables. If ref's server was not
+// already suspected, the local nodes whose first successor is on that server stabilize at once.
 func (o *Overlay) Suspect(ref ring.Ref, err error) {
 	for _, n := range o.Nodes {
 		n.dropFinger(ref)
@@ -26,10 +26,11 @@ func (o *Overlay) Suspect(ref ring.Ref, err error) {
 	}
 }
 
-// recheck closes the ring at once around the local nodes' neighbors at addr, which may have failed.
+// recheck repairs the ring at once around the server at addr, which may have failed.
 //
-// Servers notice a failure at slightly different times. The node before a failed one may therefore have notified the
-// node after it too early, and would not try again until its next round. It is asked to try again now.
+// Servers notice a failure at slightly different times. The node before the failed one may have notified a local node
+// while the failed node still seemed alive, so rectify rejected it. That node would not try again until its next round,
+// so recheck asks it to stabilize now.
 func (o *Overlay) recheck(addr string) {
 	for _, n := range o.Nodes {
 		view := n.Snap.Load().View
@@ -45,12 +46,15 @@ func (o *Overlay) recheck(addr string) {
 	}
 }
 
+// CallNeighbors fetches the view of a node. The protocol also uses this RPC to test whether a node is alive.
+//
+// Like the other call functions in this file, it sends no RPC if the node is local.
 func (o *Overlay) CallNeighbors(ctx context.Context, to ring.Ref) (v ring.View, err error) {
 	if to.Addr == o.Address {
 		return o.Neighbors(to.ID)
 	}
 	if o.Suspected(to) {
-		// Another call of this process has failed lately; this one would only wait as long, in vain.
+		// Another RPC to this server has failed recently, and this one would probably wait for the same timeout.
 		return ring.View{}, o.NotAsked(to)
 	}
 	err = o.CallRing(ctx, to, func(ctx context.Context) error {
@@ -69,6 +73,7 @@ func (o *Overlay) callNotify(ctx context.Context, to, from ring.Ref) error {
 	})
 }
 
+// CallChanged tells the node to that the neighbors of the node from have changed.
 func (o *Overlay) CallChanged(ctx context.Context, to, from ring.Ref) error {
 	if to.Addr == o.Address {
 		return o.Changed(to.ID, from)
@@ -78,8 +83,8 @@ func (o *Overlay) CallChanged(ctx context.Context, to, from ring.Ref) error {
 	})
 }
 
-// callRoute asks the node to for the way to id. In a hurry it fails with ErrNotSoon when the answer is unusually
-// late, because the lookup can ask other nodes.
+// callRoute asks a node for its next step toward id. If hurry is set, callRoute fails with ErrNotSoon as soon as the
+// response is unusually late, so that the lookup can ask another node.
 func (o *Overlay) callRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID, hurry bool) (s ring.Step, err error) {
 	if to.Addr == o.Address {
 		return o.Route(to.ID, id, avoid)
@@ -96,7 +101,8 @@ func (o *Overlay) callRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid 
 	return s, err
 }
 
-// callForward hands a query over to a node of another process. It gives up if that is unusually slow to take it.
+// callForward passes a recursive query to a node of another server. It gives up if the acknowledgment is unusually
+// late.
 func (o *Overlay) callForward(ctx context.Context, to ring.Ref, q kv.Query) error {
 	if o.Suspected(to) {
 		return o.NotAsked(to)

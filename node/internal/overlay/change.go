@@ -5,13 +5,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// change applies op to n's state and returns what op reported. It tells others if n's neighbors have changed.
+// change applies op to n's state and returns op's result. If n's neighbors have changed, it also checks the invariants
+// and informs the predecessor, healing and the layers above.
 func (n *Node) change(op func(st *ring.State) bool) (done bool) {
 	before, after, done := n.Update(op)
 	if after == before {
 		return done
 	}
-	unsettled := n.rounds.Load() <= 1 // the neighbors have also changed a moment ago
+	unsettled := n.rounds.Load() <= 1 // the previous change was at most one round ago
 	n.resetBackoff()
 	if err := n.validate(); err != nil {
 		if mutant.Invariants {

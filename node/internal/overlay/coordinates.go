@@ -8,10 +8,12 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// coordinates has a sighting, and so the coordinate, of each of many processes.
+// coordinates caches the network coordinates of other servers. Each entry is a kv.Sighting, which packs a coordinate
+// with the hash of the server's address.
 type coordinates struct{ peertable.Table }
 
-// setReported takes in the sighting that a process has told of itself. It may replace that of another process.
+// setReported stores a coordinate that a server has reported about itself. If the cache is full, it evicts another
+// server.
 func (t *coordinates) setReported(s kv.Sighting) {
 	_, place := t.Place(s.Hash())
 	if place == nil {
@@ -20,19 +22,19 @@ func (t *coordinates) setReported(s kv.Sighting) {
 	place.Store(uint64(s))
 }
 
-// setRelayed takes in a sighting that a third process has told, unless the known one is more exact. It replaces no other
-// process.
+// setRelayed stores a coordinate that a third server has relayed, unless the cached coordinate has a smaller error. It
+// never evicts another server.
 func (t *coordinates) setRelayed(s kv.Sighting) {
 	word, place := t.Place(s.Hash())
 	if place == nil {
 		return
 	}
 	if word == 0 || s.At().Error() <= kv.Sighting(word).At().Error() {
-		place.CompareAndSwap(word, uint64(s)) // if another task was first, its sighting will do
+		place.CompareAndSwap(word, uint64(s)) // if another task has just stored a coordinate, that one is good enough
 	}
 }
 
-// of returns the coordinate of the process at addr, zero if no sighting tells it.
+// of returns the coordinate of the server at addr, or zero if it is unknown.
 func (t *coordinates) of(addr string) kv.Coordinate {
 	if t.Rows() == nil {
 		return 0
@@ -40,16 +42,17 @@ func (t *coordinates) of(addr string) kv.Coordinate {
 	return kv.Sighting(t.Find(peertable.Hash(addr))).At()
 }
 
-// Coordinate is Process.Coordinate.
+// Coordinate returns this server's network coordinate. Before the first measurement, that is vivaldi.Newcomer.
 func (o *Overlay) Coordinate() kv.Coordinate {
 	return max(kv.Coordinate(o.Contacts.coordinate.Load()), vivaldi.Newcomer.Coordinate())
 }
 
-// maxSightings bounds the sightings that a member is told at a time. In a cluster of a thousand, they are one byte
-// in forty of what gossip tells that member then.
+// maxSightings limits the coordinates that one gossip exchange carries. In a ring of a thousand servers, they make up
+// about 2.5% of the exchange.
 const maxSightings = 512
 
-// Sightings is Process.Sightings.
+// Sightings returns cached coordinates to gossip to a peer. A peer that is joining gets all of them. Any other peer
+// gets at most maxSightings, starting at a random row of the cache.
 func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
 	table := o.coordinates.Rows()
 	if table == nil {
@@ -71,7 +74,7 @@ func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
 	return sightings
 }
 
-// HearSightings is Process.HearSightings.
+// HearSightings stores the coordinates of other servers that a peer has relayed.
 func (o *Overlay) HearSightings(sightings []kv.Sighting) {
 	for _, s := range sightings {
 		if s.Hash() != 0 && !s.At().IsZero() {
@@ -80,11 +83,12 @@ func (o *Overlay) HearSightings(sightings []kv.Sighting) {
 	}
 }
 
-// maxCoordinateError is the largest error with which a coordinate is of use. The coordinate of a process that starts has an
-// error of 1, that of a process at rest among others at rest about 0.15.
+// maxCoordinateError is the largest relative error at which a coordinate is still used. The error is 1 when a server
+// starts, and about 0.15 in a stable ring.
 const maxCoordinateError = 0.4
 
-// estimateRoundTrip estimates, by coordinates, the round trip to a process to which none was measured; 0 if they do not tell.
+// estimateRoundTrip predicts the round-trip time to a server from network coordinates. It returns 0 if either
+// coordinate is unknown or too inaccurate.
 func (o *Overlay) estimateRoundTrip(addr string) time.Duration {
 	own, at := kv.Coordinate(o.Contacts.coordinate.Load()), o.coordinates.of(addr)
 	if own.IsZero() || at.IsZero() || own.Error() > maxCoordinateError || at.Error() > maxCoordinateError {

@@ -17,7 +17,7 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	}
 	s := n.Snap.Load()
 	if len(s.View.Succs) < n.overlay.Config.Successors {
-		return pause // the successor list goes round the whole ring: no finger is needed
+		return pause // the successor list covers the whole ring, so no finger is needed
 	}
 	target, cursor, ok := n.nextFinger()
 	if !ok && plain {
@@ -43,7 +43,8 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	return interval
 }
 
-// finishPass ends a pass of fix_fingers by measuring the round trips to successors: routes may lead over them, too.
+// finishPass ends a pass over the fingers by measuring unknown round-trip times to successors, because successors can
+// be next hops too.
 func (n *Node) finishPass(ctx context.Context) {
 	if n.overlay.usesProximity() {
 		n.measureUnknown(ctx, n.Snap.Load().View.Succs)

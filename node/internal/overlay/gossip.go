@@ -10,12 +10,13 @@ import (
 	"github.com/chordkv/chord/ring/peertable"
 )
 
-// Hearsay is what other processes say about who is alive, by gossip for instance. It is a hint, never believed: this
-// process calls the one that is said to be dead or alive, and only the outcome of that call changes the ring. So
-// hearsay that is wrong, late or forged costs a call, and the ring is as correct without any. A lookup first asks
-// the node that would own the identifier if all hearsay were true, and else goes by successor lists and fingers.
+// Gossip is only a hint. When gossip reports a server as dead or alive, this server calls that server, and only the
+// result of the RPC changes a successor list or predecessor. Gossip that is wrong, late or forged therefore costs an
+// RPC, but cannot damage the ring. The ring is also correct without any gossip.
 
-// HearDead is Process.HearDead.
+// HearDead handles a gossip report that the server with the given nodes has failed. If no local node points to one of
+// those nodes, HearDead just removes them from the routing table. Otherwise it first verifies the report with an RPC,
+// and then also repairs the finger tables and successor lists.
 func (o *Overlay) HearDead(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 {
 		return
@@ -39,20 +40,20 @@ func (o *Overlay) HearDead(ctx context.Context, nodes []ring.Ref) {
 	}
 }
 
-// HearStopped is Process.HearStopped.
+// HearStopped handles a gossip report that a server has shut down. The ring treats that like a failure.
 func (o *Overlay) HearStopped(ctx context.Context, nodes []ring.Ref) { o.HearDead(ctx, nodes) }
 
-// HearLeft is Process.HearLeft.
+// HearLeft handles a gossip report that a server has left the ring. The ring treats that like a failure.
 func (o *Overlay) HearLeft(ctx context.Context, nodes []ring.Ref) { o.HearDead(ctx, nodes) }
 
-// HearLost is Process.HearLost.
+// HearLost handles a broken connection to the server at addr, which may have crashed. It does not block.
 func (o *Overlay) HearLost(addr string) {
 	if o.Ready() {
 		o.recheck(addr)
 	}
 }
 
-// firstInUse returns the first of the given nodes that is a neighbor or finger of an own node.
+// firstInUse returns one of the given nodes that is a predecessor, successor or finger of a local node.
 func (o *Overlay) firstInUse(nodes []ring.Ref) (ring.Ref, bool) {
 	for _, n := range o.Nodes {
 		view, fingers := n.Snap.Load().View, n.Fingers()
@@ -65,18 +66,20 @@ func (o *Overlay) firstInUse(nodes []ring.Ref) (ring.Ref, bool) {
 	return ring.Ref{}, false
 }
 
-// rosterCapacity is how many nodes the roster may have: those of Config.RoutingPeers processes, and an eighth more for
-// dead nodes, because a death is heard of some seconds later than the process that replaces the dead one.
+// rosterCapacity returns the number of nodes that the routing table may hold: enough for Config.RoutingPeers servers
+// with as many nodes as this one, plus an eighth. The extra space is for dead nodes, because gossip reports a failure a
+// few seconds later than it reports the replacement server.
 func (o *Overlay) rosterCapacity() int {
 	wanted := o.Config.RoutingPeers * len(o.Nodes)
 	return wanted + wanted/8
 }
 
-// HearAlive takes in that the process that hosts the given nodes, all at one address, is said to be alive. It
-// remembers the address, for healing, and the nodes, for lookups, as long as Config.RoutingPeers has room. If one of
-// these nodes would be a closer neighbor of an own node, it is called, and adopted if it answers: either it was
-// suspected wrongly, or it belongs to another ring of the same cluster, and the two rings merge. HearAlive blocks
-// for two calls for each own node that may get a closer neighbor.
+// HearAlive handles a gossip report that the server with the given nodes is alive. It remembers the address for
+// healing, and adds the nodes to the routing table if there is room.
+//
+// One of the nodes may be closer to a local node than its current predecessor or successor is. Then either the server
+// was wrongly suspected, or it is in a separate ring of the same cluster. The local node adopts the closer node if it
+// responds, which merges the rings. HearAlive blocks during the RPCs for adopting a successor.
 func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 || nodes[0].Addr == o.Address {
 		return
@@ -84,15 +87,15 @@ func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	o.Contacts.rememberAddr(nodes[0].Addr, o.Address)
 	o.Contacts.addToRoster(nodes, o.rosterCapacity())
 	if !o.Ready() {
-		return // the own nodes have no places yet to compare with
+		return // the local nodes have no neighbors to compare with yet
 	}
 	for _, n := range o.Nodes {
 		pred, succ := n.closerNeighbors(nodes)
 		if !pred.IsZero() || !succ.IsZero() {
-			o.Suspects.Drop(nodes[0].Addr) // a suspected process would not be called
+			o.Suspects.Drop(nodes[0].Addr) // no RPC would be sent to a suspected server
 		}
 		if !pred.IsZero() {
-			_ = o.Notify(n.Self.ID, pred) // as pred itself would; it fails only if the own node gives up its place
+			_ = o.Notify(n.Self.ID, pred) // on behalf of pred; fails only if n is giving up its position
 		}
 		if !succ.IsZero() {
 			n.adopt(ctx, succ)
@@ -100,7 +103,8 @@ func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	}
 }
 
-// HearRoundTrip is Process.HearRoundTrip.
+// HearRoundTrip records a round-trip time that gossip has measured to the server at addr. The last argument is that
+// server's network coordinate, or zero.
 func (o *Overlay) HearRoundTrip(addr string, rtt time.Duration, at kv.Coordinate) {
 	o.RoundTrips.Glimpse(addr, rtt)
 	if !at.IsZero() {
@@ -109,8 +113,8 @@ func (o *Overlay) HearRoundTrip(addr string, rtt time.Duration, at kv.Coordinate
 	}
 }
 
-// closerNeighbors returns which of the given nodes are closer neighbors of n than its present predecessor and
-// successor; zero where there is none.
+// closerNeighbors returns the best predecessor and the best successor for n among the given nodes. Each result is zero
+// unless it is closer than n's current neighbor.
 func (n *Node) closerNeighbors(nodes []ring.Ref) (pred, succ ring.Ref) {
 	view := n.Snap.Load().View
 	before, after := view.Pred.ID, n.Self.ID
@@ -128,8 +132,8 @@ func (n *Node) closerNeighbors(nodes []ring.Ref) (pred, succ ring.Ref) {
 	return pred, succ
 }
 
-// adopt makes the node closer the first successor of n if it answers and lies between n and the present one, as
-// adoptCloser does with the successor's predecessor.
+// adopt makes closer the first successor of n, if it responds and lies between n and the current successor. It then
+// stabilizes, so that the new successor is notified.
 func (n *Node) adopt(ctx context.Context, closer ring.Ref) {
 	v, err := n.overlay.CallNeighbors(ctx, closer)
 	if err != nil {

@@ -7,10 +7,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file answers what other processes ask about the ring. These calls never wait.
+// This file handles the RPCs of the ring protocol. Handlers never block (rule 8 in docs/design.md), so the latency of
+// these RPCs does not depend on a third server, and a timeout means that the called server has a problem.
 
-// hosted returns an own node and its snapshot. The error is ErrNotReady if the node has no place in a ring yet, or
-// gives it up; a node that is joining has one already.
+// hosted returns a local node and its snapshot. It returns ErrNotReady if the node has no position in a ring yet, or is
+// giving up its position. Callers treat that error like a failure of the node. A joining node has a position as soon as
+// it has copied a successor list.
 func (o *Overlay) hosted(node ring.ID) (*Node, *Snapshot, error) {
 	n, err := o.Node(node)
 	if err != nil {
@@ -23,7 +25,7 @@ func (o *Overlay) hosted(node ring.ID) (*Node, *Snapshot, error) {
 	return n, s, nil
 }
 
-// Neighbors is Process.Neighbors.
+// Neighbors returns the view of a local node: its predecessor and successor list, read atomically.
 func (o *Overlay) Neighbors(node ring.ID) (ring.View, error) {
 	_, s, err := o.hosted(node)
 	if err != nil {
@@ -32,7 +34,8 @@ func (o *Overlay) Neighbors(node ring.ID) (ring.View, error) {
 	return s.View, nil
 }
 
-// Notify is Process.Notify.
+// Notify handles the claim of the node from that it may be a local node's predecessor. Verifying the claim takes RPCs,
+// so rectify does that in the background.
 func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	n, s, err := o.hosted(node)
 	if err != nil {
@@ -49,7 +52,8 @@ func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	return nil
 }
 
-// Changed is Process.Changed.
+// Changed handles the news that the neighbors of the node from have changed. The local node stabilizes at once if the
+// sender is its first successor, or lies before its first successor.
 func (o *Overlay) Changed(node ring.ID, from ring.Ref) error {
 	n, s, err := o.hosted(node)
 	if err != nil {
@@ -60,13 +64,14 @@ func (o *Overlay) Changed(node ring.ID, from ring.Ref) error {
 	}
 	succ := s.View.Succs[0]
 	if from.ID == succ.ID || ring.Between(n.Self.ID, from.ID, succ.ID) {
-		o.Suspects.Drop(from.Addr) // it has just called, so it is alive
+		o.Suspects.Drop(from.Addr) // the server has just sent an RPC, so it is alive
 		n.stabilizeSoon()
 	}
 	return nil
 }
 
-// Route is Process.Route.
+// Route handles one step of another server's iterative lookup of id. If node is zero, the local node with the best step
+// responds.
 func (o *Overlay) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	if node.IsZero() {
 		if err := o.Present(); err != nil {
@@ -81,7 +86,7 @@ func (o *Overlay) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	succs := s.View.Succs
 	successorAvoided := len(succs) > 0 && slices.Contains(avoid, succs[0].ID)
 	if successorAvoided && !o.Config.PlainMaintenance {
-		n.stabilizeSoon() // the caller got no answer from the successor: find out whether it is dead
+		n.stabilizeSoon() // the successor may be dead, because the caller's lookup could not use it
 	}
 	return n.route(id, kv.Avoiding(avoid)), nil
 }

@@ -50,11 +50,12 @@ func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 	return err
 }
 
-// Accepted stabilizes until n's successor has n as its predecessor, and n's predecessor has n as its successor. The
-// first is not enough where two nodes join side by side: their successor takes the nearer one, which does not know
-// the other yet and would answer for the other's arc too.
+// Accepted stabilizes until n's successor has n as its predecessor, and n's predecessor has n as its successor.
+//
+// The first condition is not enough if two nodes join at adjacent positions. Their common successor accepts the second
+// node. That node does not know the first one yet, and would claim the first node's key range too.
 func (n *Node) Accepted(ctx context.Context) error {
-	wait := 5 * time.Millisecond // meanwhile the successor calls n back: see rectify
+	wait := 5 * time.Millisecond // time for the successor's rectify to call n back
 	for range n.overlay.Config.MaxAttempts {
 		n.stabilize(ctx)
 		succs := n.Snap.Load().View.Succs
@@ -76,9 +77,8 @@ func (n *Node) Accepted(ctx context.Context) error {
 	return errlike.New(kv.ErrNoRoute, "the joining virtual node has not been accepted by its neighbors %v", n.Snap.Load().View)
 }
 
-// linkedFromPredecessor reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined
-// meanwhile, n adopts that one as the predecessor to ask next. If it lies beyond n, the predecessor is told to
-// stabilize.
+// linkedFromPredecessor reports whether n's predecessor has n as its first successor. If not, it takes a step toward
+// that state, so that the caller's next attempt can succeed.
 func (n *Node) linkedFromPredecessor(ctx context.Context) bool {
 	pred := n.Snap.Load().View.Pred
 	v, err := n.overlay.CallNeighbors(ctx, pred)
@@ -90,8 +90,10 @@ func (n *Node) linkedFromPredecessor(ctx context.Context) bool {
 	case next == n.Self:
 		return true
 	case ring.Between(n.Self.ID, next.ID, pred.ID):
-		_ = n.overlay.CallChanged(ctx, pred, n.Self) // pred may have looked before n joined, or still suspect n's process
+		// The predecessor skips n. It may have stabilized before n joined, or may still suspect n's server.
+		_ = n.overlay.CallChanged(ctx, pred, n.Self)
 	default:
+		// Another node has joined between the predecessor and n.
 		if _, err := n.overlay.CallNeighbors(ctx, next); err == nil {
 			n.change(func(st *ring.State) bool { return st.AdoptPredecessor(next) })
 		}
@@ -99,8 +101,13 @@ func (n *Node) linkedFromPredecessor(ctx context.Context) bool {
 	return false
 }
 
-// findPredecessor returns the view of the live node after which n belongs. Dead nodes before n are left out of its
-// successor list: that node is about to drop them itself.
+// findPredecessor returns the view of the last live node before n. Dead nodes between that node and n are removed from
+// the view's successor list, because that node is about to drop them anyway.
+//
+// The owner of n's identifier names a predecessor, but other nodes may have joined after that predecessor since. If n
+// copied the list of such a distant node, n's own list could skip live nodes, which breaks Zave's invariant.
+// findPredecessor therefore moves forward until no live node is left in between. ring.State.Join checks the same
+// condition (mutant join-far, with join-anywhere).
 func (n *Node) findPredecessor(ctx context.Context, seed ring.Ref) (ring.View, error) {
 	w := Walk{overlay: n.overlay, ID: n.Self.ID}
 	w.start(seed)
@@ -108,13 +115,13 @@ func (n *Node) findPredecessor(ctx context.Context, seed ring.Ref) (ring.View, e
 	switch {
 	case err != nil:
 		return ring.View{}, err
-	case owner.Self.ID == n.Self.ID && owner.Self.Addr != n.Self.Addr: // another live process has n's identifier
+	case owner.Self.ID == n.Self.ID && owner.Self.Addr != n.Self.Addr: // another live server has n's identifier
 		return ring.View{}, &kv.TakenError{Addr: owner.Self.Addr}
 	}
 	v, err := n.overlay.CallNeighbors(ctx, owner.Pred)
 	if kv.Dead(err) {
-		// The owner does not know yet which node comes before its dead predecessor. It is the one whose successor list
-		// covers the predecessor's identifier.
+		// The owner's predecessor is dead, and the owner has not replaced it yet. Start instead from a node whose
+		// successor list covers the dead node's identifier.
 		w := Walk{overlay: n.overlay, ID: owner.Pred.ID}
 		w.start(owner.Self)
 		if _, err = w.Approach(ctx); err == nil {
@@ -134,8 +141,8 @@ func (n *Node) findPredecessor(ctx context.Context, seed ring.Ref) (ring.View, e
 	return ring.View{}, errlike.New(kv.ErrNoRoute, "the join needed more than %d hops", n.overlay.Config.MaxHops)
 }
 
-// lastLiveBefore returns the last live node of v's successor list that lies before n. If there is none, it cuts those before
-// n, which do not answer, from the list.
+// lastLiveBefore returns the last node in v's successor list that precedes n and responds. If there is none, it removes
+// the unresponsive nodes before n from the list, and returns false.
 func (n *Node) lastLiveBefore(ctx context.Context, v *ring.View) (ring.Ref, bool) {
 	preceding, following := splitSuccessors(*v, n.Self.ID)
 	for _, s := range slices.Backward(preceding) {
@@ -147,6 +154,6 @@ func (n *Node) lastLiveBefore(ctx context.Context, v *ring.View) (ring.Ref, bool
 	return ring.Ref{}, false
 }
 
-// Yields reports whether n must not be elected as an owner, because its process leaves the ring or has stopped, or
-// because n has stepped aside.
+// Yields reports whether n must not be elected as an owner. That is the case if its server is leaving the ring or has
+// stopped, or if n has stepped aside.
 func (n *Node) Yields() bool { return n.overlay.Phase.Load() >= env.Closing || n.Aside.Load() }

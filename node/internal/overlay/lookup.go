@@ -10,12 +10,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Lookup is Process.Lookup.
+// Lookup finds the owner of id by an iterative lookup.
 func (o *Overlay) Lookup(ctx context.Context, id ring.ID) (kv.Lookup, error) {
 	return o.LookupBy(ctx, kv.Iterative, id)
 }
 
-// LookupBy is Process.LookupBy.
+// LookupBy finds the owner of id by a lookup of the given style. If a recursive lookup fails, an iterative lookup takes
+// over and avoids the nodes that have failed.
 func (o *Overlay) LookupBy(ctx context.Context, style kv.Style, id ring.ID) (kv.Lookup, error) {
 	w := o.walk(id)
 	defer w.end()
@@ -38,7 +39,8 @@ func (o *Overlay) recursionHelps(id ring.ID) bool {
 	return o.Present() == nil && len(o.Contacts.Consult((*Roster).Owners, id)) == 0
 }
 
-// Locate is Lookup without the hops. It begins at the process via, a Ref without ID, or, if that is zero, here.
+// Locate finds the owner of id by an iterative lookup, and does not report the hops. If via is zero, the lookup starts
+// at the local nodes. Otherwise it starts at the server via, which is a Ref with only an address.
 func (o *Overlay) Locate(ctx context.Context, id ring.ID, via ring.Ref) (owner ring.View, err error) {
 	w := o.walk(id)
 	defer w.end()
@@ -46,9 +48,10 @@ func (o *Overlay) Locate(ctx context.Context, id ring.ID, via ring.Ref) (owner r
 	return w.findSuccessor(ctx)
 }
 
-// walks keeps the Walks of finished lookups, so that new ones can use the memory of their slices.
+// walks holds finished Walks, so that later lookups can reuse their slices.
 var walks = sync.Pool{New: func() any { return new(Walk) }}
 
+// walk returns a Walk from the pool. The caller must call end when the lookup has finished.
 func (o *Overlay) walk(id ring.ID) *Walk {
 	w := walks.Get().(*Walk)
 	w.overlay = o
@@ -61,32 +64,35 @@ func (w *Walk) end() {
 	walks.Put(w)
 }
 
-// leadsCapacity and hopsCapacity are the capacities of Walk.open and Walk.Hops that most lookups in a large ring need.
+// The initial capacities of Walk.leads and Walk.Hops are enough for most lookups in a large ring.
 const (
 	leadsCapacity = 24
 	hopsCapacity  = 8
 )
 
-// Walk is one lookup under way, of the owner of ID.
+// Walk is the state of one iterative lookup, which searches for the owner of ID. It is a depth-first search: the lookup
+// asks the best node of the latest response, and falls back on earlier responses when nodes fail.
 type Walk struct {
 	overlay     *Overlay
 	ID          ring.ID
-	leads       []lead    // nodes to ask next, the best last
-	avoid       []ring.ID // nodes that did not answer, or not soon, or know no way but through such nodes
-	Dead        []ring.ID // those of avoid that did not answer within the full timeout
-	patient     bool      // several nodes did not answer soon: all get the full timeout
-	restarted   bool      // the walk has started over, because only nodes to avoid were left
-	askedRoster bool      // the roster has named the owner once
-	FromRoster  bool      // the candidates are from the roster: it may not know all nodes between them
-	from        lead      // the node whose successor list covers ID; zero for an own node
+	leads       []lead    // a stack of nodes to ask; the best is last
+	avoid       []ring.ID // nodes that were dead or late, or that know no usable next hop
+	Dead        []ring.ID // the avoided nodes that have failed, and were not merely late
+	patient     bool      // every RPC waits the full timeout, instead of skipping a late node
+	restarted   bool      // the lookup has used its one restart; see restartPatiently
+	askedRoster bool      // the routing table has already been used to name the owner
+	FromRoster  bool      // the current candidates come from the routing table, which may lack nodes
+	from        lead // the last node that has named candidates in response to an RPC; zero if none has
 	Hops        []kv.Hop
-	entry       ring.Ref // the process to start over at; zero for the own nodes
+	entry       ring.Ref // the server at which the lookup starts; zero for the local nodes
 }
 
-// LookFor returns a lookup of the owner of id that has not begun.
+// LookFor returns a new lookup for the owner of id, which starts at the local nodes. The caller drives it with Approach
+// and Hop. Package serve does so to send an operation to the candidates directly, which saves the RPC that would
+// confirm the owner.
 func (o *Overlay) LookFor(id ring.ID) Walk { return Walk{overlay: o, ID: id} }
 
-// start makes the walk begin at the process via, or at the own nodes if via is zero.
+// start makes the lookup begin at the server entry, or at the local nodes if entry is zero.
 func (w *Walk) start(entry ring.Ref) {
 	w.entry = entry
 	if !entry.IsZero() {

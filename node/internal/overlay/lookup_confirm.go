@@ -7,13 +7,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// maxBack bounds how many nodes a lookup asks, each the predecessor of the last, that a successor list did not know.
+// maxBack limits how many predecessor pointers a lookup follows backward from a presumed owner. If a successor list is
+// that far out of date, routing again is faster.
 const maxBack = 8
 
-// confirm asks the candidates in order, and any predecessor that they have between the identifier and themselves,
-// until a node owns the identifier: its arc contains it, or its predecessor is known to be dead, and it is the next
-// after the last live node before the identifier. It gives up after maxBack such predecessors, because there are
-// shorter ways, and on a guess whose predecessor is dead, because a live node may stand before that one.
+// confirm asks the candidates for their views, in order, until one of them turns out to own w.ID. It returns false if
+// none does, and the lookup then continues.
+//
+// A candidate owns w.ID in either of two cases. Normally, w.ID is in the candidate's key range. Or the candidate's
+// predecessor is dead, and the candidate is the first live node after w.ID. If instead the predecessor is alive, then
+// it has joined recently, and confirm asks that predecessor next.
 func (w *Walk) confirm(ctx context.Context, candidates []ring.Ref) (ring.View, bool) {
 	var preds []ring.ID // candidates that came from a predecessor pointer
 	stepsBack := 0
@@ -72,9 +75,10 @@ func (w *Walk) candidateVia(c ring.Ref, preds []ring.ID) ring.Via {
 	return ring.ViaSuccessor
 }
 
-// firstLiveAfter returns the first node behind the identifier that is not known to be dead, by the successor list of the last
-// live node before the identifier. The candidates may be from the list of a node farther away, which does not know
-// the newcomers between them yet.
+// firstLiveAfter returns the first node at or after w.ID that is not known to be dead.
+//
+// It reads the result from the successor list of the last live node before w.ID, because that list learns of new nodes
+// first. The candidates may have come from a more distant node, whose list still lacks a new node.
 func (w *Walk) firstLiveAfter(ctx context.Context) (ring.Ref, bool) {
 	var before ring.View
 	from := w.from
@@ -118,7 +122,7 @@ func splitSuccessors(v ring.View, id ring.ID) (preceding, following []ring.Ref) 
 	return v.Succs[:i], v.Succs[i:]
 }
 
-// readView reads the view of the node to into v. That is a hop, unless it is an own node.
+// readView fetches the view of a node into v. This counts as a hop, unless the node is local.
 func (w *Walk) readView(ctx context.Context, to lead, v *ring.View) error {
 	if to.Addr == w.overlay.Address {
 		own, err := w.overlay.Neighbors(to.ID)

@@ -7,10 +7,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// localStep answers a Route from the own node that knows the shortest way to id: the one whose successor list covers
-// id and names the closest node behind it, or, if no list covers id, the one that names the closest node before it.
-// A newcomer gets into the lists of the nodes before it one by one, a stabilization later each; so the predecessor
-// of an own node may be a closer owner than the lists name.
+// localStep performs one routing step toward id for the whole server. It returns the best step that any local node
+// offers; see closer.
+//
+// A new node enters the successor lists of the nodes before it one list at a time, so it may be a local node's
+// predecessor before any local list contains it. If such a predecessor follows id more closely than the owner that the
+// lists name, it becomes the first candidate.
 func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
 	var best ring.Step
 	for _, n := range o.Nodes {
@@ -38,7 +40,8 @@ func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
 	return best
 }
 
-// closer reports whether step a leads closer to id than step b.
+// closer reports whether step a is better than step b for a lookup of id. A step that names the owner beats one that
+// does not. Of two owners, the first one after id is better. Of two next hops, the last one before id is better.
 func closer(id ring.ID, a, b ring.Step) bool {
 	switch {
 	case a.Covered != b.Covered:
@@ -50,7 +53,7 @@ func closer(id ring.ID, a, b ring.Step) bool {
 	}
 }
 
-// neighborVia returns the source of a node in a covered result of localStep.
+// neighborVia returns where localStep found a candidate for the owner: in a successor list or in a predecessor pointer.
 func (o *Overlay) neighborVia(r ring.Ref) ring.Via {
 	if slices.ContainsFunc(o.Nodes, func(n *Node) bool { return slices.Contains(n.Snap.Load().View.Succs, r) }) {
 		return ring.ViaSuccessor
@@ -58,14 +61,14 @@ func (o *Overlay) neighborVia(r ring.Ref) ring.Via {
 	return ring.ViaPredecessor
 }
 
-// lastBefore returns the last of the own nodes before an identifier.
+// lastBefore returns the local node that most closely precedes id.
 func (o *Overlay) lastBefore(id ring.ID) ring.Ref {
 	i, _ := slices.BinarySearchFunc(o.Nodes, id, func(n *Node, id ring.ID) int { return n.Self.ID.Compare(id) })
 	return o.Nodes[(i+len(o.Nodes)-1)%len(o.Nodes)].Self
 }
 
-// Hint returns the node of another process that owns id as far as the own nodes know; zero if none of their
-// successor lists covers id.
+// Hint returns the first node of another server among the candidates for the owner of id. It uses only local state, and
+// returns zero if no local node knows the owner.
 func (o *Overlay) Hint(id ring.ID) ring.Ref {
 	if step := o.localStep(id, nil); step.Covered {
 		for _, r := range step.Nodes {

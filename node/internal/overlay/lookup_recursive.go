@@ -13,13 +13,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// errTooManyForwards is the error of a process that is forwarding maxForwards queries: alive, but there are other ways.
+// errTooManyForwards refuses a query. It does not mark this server as dead, so the sender simply tries another next
+// hop.
 var errTooManyForwards = errors.New("too many concurrent lookups")
 
-// maxForwards bounds the queries that a process forwards at a time.
+// maxForwards limits the number of queries that a server forwards at the same time.
 const maxForwards = 1024
 
-// Forward is Process.Forward.
+// Forward handles a recursive query for a local node. It returns at once, and forwards the query in the background.
 func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 	n, _, err := o.hosted(node)
 	if err != nil {
@@ -50,9 +51,9 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 // to the first next hop that accepts it. If a local node owns the identifier, or if no next hop is left, forward
 // responds to the originator instead.
 func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
-	here := len(q.Hops) - 1 // the hop that brought the query to n
+	here := len(q.Hops) - 1 // the hop that brought the query to n; -1 at the originator
 	q.Hops = append(make([]kv.Hop, 0, len(q.Hops)+1), q.Hops...)
-	named := q.Last // the sender named n as the owner; onward sets q.Last for the next node
+	named := q.Last // the sender presumes that n is the owner; nextRecursiveHop overwrites q.Last
 	for range o.Config.MaxAttempts {
 		owner, next := o.nextRecursiveHop(n, named, &q)
 		if here >= 0 {
@@ -75,9 +76,11 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 	o.answer(ctx, kv.Arrival{Number: q.Number, Hops: q.Hops}, q.Asker)
 }
 
-// nextRecursiveHop returns the node next to which a query goes on from n. If next is zero, owner is the view of the owner, or
-// zero if there is no way on. onward notes in q.Last whether next is the owner, as far as this process knows. If the
-// sender has named n as the owner, but n is not, the query goes on to n's predecessor, as in Walk.confirm.
+// nextRecursiveHop decides where a query goes from n. It returns either the next hop or the owner's view. If both are
+// zero, no route is left. It sets q.Last if the next hop is the presumed owner.
+//
+// The argument named says that the sender presumed n to be the owner. If n is not the owner, the query goes back to n's
+// predecessor, as in Walk.confirm.
 func (o *Overlay) nextRecursiveHop(n *Node, named bool, q *kv.Query) (owner ring.View, next lead) {
 	avoid := q.Avoid()
 	if named {
@@ -85,8 +88,10 @@ func (o *Overlay) nextRecursiveHop(n *Node, named bool, q *kv.Query) (owner ring
 		switch {
 		case v.Arc().Contains(q.ID):
 			return v, lead{}
+		// The predecessor has failed, or the query has gone back too far. The originator's iterative lookup handles both
+		// cases.
 		case slices.Contains(avoid, v.Pred.ID) || q.Back() > maxBack:
-			return ring.View{}, lead{} // n may own it by now, or there are shorter ways: the asker goes on iteratively
+			return ring.View{}, lead{}
 		}
 		return ring.View{}, lead{v.Pred, ring.ViaPredecessor}
 	}
@@ -110,7 +115,8 @@ func (o *Overlay) nextRecursiveHop(n *Node, named bool, q *kv.Query) (owner ring
 	return ring.View{}, lead{}
 }
 
-// answer tells the asker, the process that has sent the query. If that gets no answer, it looks the owner up itself.
+// answer sends the result of a query to its originator. A failure needs no handling, because the originator then times
+// out and runs an iterative lookup.
 func (o *Overlay) answer(ctx context.Context, a kv.Arrival, asker string) {
 	if asker == o.Address {
 		_ = o.Arrived(a)
@@ -121,7 +127,8 @@ func (o *Overlay) answer(ctx context.Context, a kv.Arrival, asker string) {
 	})
 }
 
-// Arrived is Process.Arrived.
+// Arrived handles the response to a recursive query of this server. It ignores a response that no lookup is waiting
+// for.
 func (o *Overlay) Arrived(a kv.Arrival) error {
 	if len(a.Hops) > o.Config.MaxHops {
 		return fmt.Errorf("%w: a forwarded lookup must have between 1 and %d hops, but has %d", kv.ErrInvalid, o.Config.MaxHops, len(a.Hops))
@@ -132,11 +139,11 @@ func (o *Overlay) Arrived(a kv.Arrival) error {
 	return nil
 }
 
-// queries is where RoundTrips has how long the answers to queries take, in the place of an address: no peer has it.
+// queries is the key under which RoundTrips tracks the latency of whole recursive lookups. No peer has this address.
 const queries = ""
 
-// queryTimeout returns how long to wait for the answer to a query, by how long earlier answers took. The limit is
-// 2*RingTimeout, because a query takes as many messages as a few round trips.
+// queryTimeout returns how long to wait for the response to a query, based on the latency of earlier queries. The limit
+// is twice RingTimeout, because a query crosses several servers.
 func (o *Overlay) queryTimeout() time.Duration {
 	most := 2 * o.Config.RingTimeout
 	if e := o.RoundTrips.Of(queries); e != 0 {
@@ -145,13 +152,13 @@ func (o *Overlay) queryTimeout() time.Duration {
 	return most
 }
 
-// query looks the owner of id up recursively, and returns its view and the hops. The view is zero if the query was
-// lost on its way, or found no owner; then the hops are those that are known.
+// query runs a recursive lookup of id, and returns the owner's view and the hops. The view is zero if the query was
+// lost or found no owner. In that case, the hops are incomplete or missing.
 func (o *Overlay) query(ctx context.Context, id ring.ID) (owner ring.View, hops []kv.Hop) {
 	waiting, cancel := o.Runtime.WithTimeout(ctx, o.queryTimeout())
 	defer cancel()
 	q := kv.Query{Number: o.Runtime.Uint64(), ID: id, Asker: o.Address}
-	defer func() { _ = o.Contacts.arrived(q.Number) }() // forget the query: nobody waits for it any more
+	defer func() { _ = o.Contacts.arrived(q.Number) }() // unregister the query
 	began := o.Runtime.Now()
 	var a kv.Arrival
 	err := o.Runtime.Await(waiting, func(wake func()) {
@@ -165,7 +172,7 @@ func (o *Overlay) query(ctx context.Context, id ring.ID) (owner ring.View, hops 
 		o.RoundTrips.Observe(queries, o.Runtime.Now().Sub(began))
 	}
 	if err != nil {
-		return ring.View{}, nil // a late answer may be writing a at this moment
+		return ring.View{}, nil // do not read a, because a late response may be writing it
 	}
 	if !a.Owner.Arc().Contains(id) {
 		a.Owner = ring.View{}
@@ -173,7 +180,7 @@ func (o *Overlay) query(ctx context.Context, id ring.ID) (owner ring.View, hops 
 	return a.Owner, a.Hops
 }
 
-// recentQueries returns the memory of forwarded queries, which it makes when the first one comes.
+// recentQueries returns the table of recently forwarded queries, which it allocates on first use.
 func (o *Overlay) recentQueries() *recentQueries {
 	if m := o.forwarded.Load(); m != nil {
 		return m
@@ -182,13 +189,13 @@ func (o *Overlay) recentQueries() *recentQueries {
 	return o.forwarded.Load()
 }
 
-// recentQueries remembers the queries that went through this process lately, each until another takes its place. If a node
-// seems not to take a query, the sender sends it to another node as well, so that there may be two copies. Where
-// they meet, one ends. So a process forwards a query at most once for each of its nodes, whatever the number of
-// copies.
+// recentQueries is a small hash table of the queries that this server has forwarded. A new entry overwrites an old one.
+//
+// If a node is slow to accept a query, the sender also sends the query to another node, so two copies may be in flight.
+// Each copy could be duplicated again at every hop. A node therefore drops a query that it has already seen.
 type recentQueries [64]atomic.Uint64
 
-// testAndSet reports whether a query has been at a node already, and remembers that it was there.
+// testAndSet records that a query has visited a node, and reports whether that visit was already recorded.
 func (m *recentQueries) testAndSet(number uint64, node ring.ID) bool {
 	number ^= binary.BigEndian.Uint64(node[:])
 	return m[number%uint64(len(m))].Swap(number) == number

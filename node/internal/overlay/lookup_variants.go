@@ -8,7 +8,8 @@ import (
 
 // This file contains the variants of routing that only the simulator uses: Config.PlainLookups and ring.Rules.
 
-// unconfirmedOwner returns the owner that the last node before the identifier names, without asking that owner [ToN, Fig. 5].
+// unconfirmedOwner returns the owner that the last node before the identifier names. Like find_successor in [ToN] Fig.
+// 5, it does not contact that owner.
 func (w *Walk) unconfirmedOwner(ctx context.Context) (ring.View, error) {
 	candidates, err := w.Approach(ctx)
 	if err != nil {
@@ -21,8 +22,8 @@ func (w *Walk) unconfirmedOwner(ctx context.Context) (ring.View, error) {
 	return ring.View{Self: candidates[0], Pred: before}, nil
 }
 
-// resolve is guess if Config.PlainLookups is set, and otherwise find. Joins always use find, because they need the
-// owner's own view.
+// resolve runs the kind of lookup that Config.PlainLookups selects. Joins always call findSuccessor instead, because
+// they need the owner's own view.
 func (w *Walk) resolve(ctx context.Context) (ring.View, error) {
 	if w.overlay.Config.PlainLookups {
 		return w.unconfirmedOwner(ctx)
@@ -30,7 +31,7 @@ func (w *Walk) resolve(ctx context.Context) (ring.View, error) {
 	return w.findSuccessor(ctx)
 }
 
-// route returns the way to id by the node's state, without the nodes that avoid matches.
+// route returns n's next step toward id. It leaves out the nodes for which avoid returns true.
 func (n *Node) route(id ring.ID, avoid func(ring.ID) bool) ring.Step {
 	step := n.usualRoute(id, avoid)
 	if rules := n.overlay.Rules; rules != nil && rules.NextHop != nil && !step.Covered {
@@ -39,7 +40,7 @@ func (n *Node) route(id ring.ID, avoid func(ring.ID) bool) ring.Step {
 	return step
 }
 
-// fingerOwner looks up the node that fills the finger interval that begins at start.
+// fingerOwner looks up the first candidate for the finger interval that begins at start.
 func (n *Node) fingerOwner(ctx context.Context, start ring.ID) (ring.View, error) {
 	target := start
 	if rules := n.overlay.Rules; rules != nil && rules.Finger != nil {

@@ -6,16 +6,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// nearby has the nodes around the own ones, by which many operations that come together find their owners. It is made
-// anew when an own node sees other neighbors. Processes through which no such operations go have none.
+// ownerTable merges the neighbors of all local nodes into one sorted list, so that a batch of operations can find each
+// key's owner with one binary search and no lock. The table is built on first use, and rebuilt after the snapshot of a
+// local node has changed.
 type ownerTable struct {
-	seen  []*Snapshot // of the own nodes
-	nodes []ring.Ref  // by identifier
-	known []bool      // whether nobody is known to be missing between a node and the one before it
+	seen  []*Snapshot // the snapshots of the local nodes from which the table was built
+	nodes []ring.Ref  // sorted by identifier
+	known []bool      // known[i]: a local successor list covers the key range that ends at nodes[i]
 }
 
-// OwnerNearby returns the first node from id on if the successor list of an own node covers id; else zero. That is
-// where the key at id belongs, unless the ring has just changed.
+// OwnerNearby returns the first node at or after id, if a local successor list covers id. Otherwise it returns zero.
+// The result is the owner of id, unless the ring has just changed.
 func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
 	t := o.owners.Load()
 	if t == nil || !t.current(o.Nodes) {
@@ -30,6 +31,7 @@ func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
 	return ring.Ref{}
 }
 
+// current reports whether the table was built from the latest snapshots of the local nodes.
 func (t *ownerTable) current(own []*Node) bool {
 	for i, n := range own {
 		if n.Snap.Load() != t.seen[i] {
@@ -48,7 +50,7 @@ func newOwnerTable(own []*Node) *ownerTable {
 		if s.Serving {
 			t.nodes = append(t.nodes, s.View.Succs...)
 		}
-		if pred := s.View.Pred; !pred.IsZero() { // a newcomer may be the predecessor of an own node, and in no list yet
+		if pred := s.View.Pred; !pred.IsZero() { // a new node may be a predecessor before any local list contains it
 			t.nodes = append(t.nodes, pred)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/chordkv/chord/ring/peertable"
 )
 
-// Proximity [ToN, section V-F; Gummadi et al., SIGCOMM 2003]: the ring leaves open which node of an interval is the
-// finger, and which of the nodes before an identifier is the next hop. With Config.FingerCandidates of more than 1,
-// round trips decide. A wrong round trip in the table makes a lookup slower, never wrong.
+// Proximity routing [ToN, section V-F; Gummadi et al., SIGCOMM 2003]. Any node in a finger interval can be the finger,
+// and any node before the identifier can be the next hop. If Config.FingerCandidates is greater than 1, round-trip
+// times decide both choices. A wrong round-trip time can make a lookup slower, but cannot change its result.
 
-// usesProximity reports whether round trips decide on fingers and hops.
+// usesProximity reports whether round-trip times influence the choice of fingers and next hops.
 func (o *Overlay) usesProximity() bool { return o.Config.FingerCandidates > 1 }
 
-// toll is the ring.Toll of a node by the round trip to it, 0 if that is unknown.
+// toll implements ring.Toll. It returns the round-trip time to a node, or 0 if that time is unknown.
 func (o *Overlay) toll(to ring.Ref) float64 {
 	known := o.RoundTrips.Of(to.Addr)
 	if known == 0 {
@@ -28,11 +28,11 @@ func (o *Overlay) toll(to ring.Ref) float64 {
 	return float64(max(known.Mean(), peertable.TripUnit))
 }
 
-// maxMeasured bounds to how many strangers a step of fix_fingers measures the round trip. A newcomer knows those to
-// most of its candidates after a few passes, and a node in a ring at rest knows all.
+// maxMeasured limits the number of unknown round-trip times that one step of fix_fingers measures. A new node has
+// measured most of its candidates after a few passes, and in a stable ring nothing is left to measure.
 const maxMeasured = 4
 
-// measureUnknown measures the round trips to the first maxMeasured of the nodes to which none is known.
+// measureUnknown measures the round-trip times to the first maxMeasured nodes for which none is known.
 func (n *Node) measureUnknown(ctx context.Context, nodes []ring.Ref) {
 	measured := 0
 	for _, r := range nodes {
@@ -50,14 +50,14 @@ func (n *Node) measureUnknown(ctx context.Context, nodes []ring.Ref) {
 	}
 }
 
-// measure measures the round trip to a node by calling Changed. That has the smallest answer of all calls, and has no
-// effect unless n is, or should be, the successor of that node.
+// measure measures the round-trip time to a node. It uses the Changed RPC, which has the smallest response, and has no
+// effect unless n is or should be that node's successor.
 func (n *Node) measure(ctx context.Context, to ring.Ref) error {
 	return n.overlay.CallSoon(ctx, to, func(ctx context.Context) error { return n.overlay.Peers.Changed(ctx, to, n.Self) })
 }
 
-// chooseFinger returns the candidate for a finger with the shortest known round trip. The first candidate has just
-// answered. The others are from its successor list, so they may be dead, and one is chosen only if it answers, too.
+// chooseFinger returns the candidate with the shortest known round-trip time. The first candidate has just responded to
+// the lookup. The others come from its successor list and may be dead, so they are chosen only if they respond too.
 func (n *Node) chooseFinger(ctx context.Context, candidates []ring.Ref) ring.Ref {
 	n.measureUnknown(ctx, candidates)
 	for range maxMeasured {
@@ -73,9 +73,9 @@ func (n *Node) chooseFinger(ctx context.Context, candidates []ring.Ref) ring.Ref
 	return candidates[0]
 }
 
-// fastest returns the candidate with the shortest known round trip, the first if none is known. One that is a finger
-// already is kept unless another takes less than three quarters of its time. Own nodes are left out: lookups consult
-// what they know anyway.
+// fastest returns the candidate with the shortest known round-trip time, or the first candidate if no time is known. To
+// keep the table stable, a current finger wins unless another candidate is at least 25% faster. Local nodes are
+// skipped, because every routing step at the start of a lookup already uses their state.
 func (n *Node) fastest(candidates []ring.Ref) ring.Ref {
 	best, shortest := candidates[0], time.Duration(0)
 	present := n.Fingers()
@@ -95,7 +95,8 @@ func (n *Node) fastest(candidates []ring.Ref) ring.Ref {
 	return best
 }
 
-// Acquaint is Process.Acquaint.
+// Acquaint gives the local nodes the fingers and round-trip times that they would eventually learn in a ring of the
+// given members. Simulations use it to skip the warm-up.
 func (o *Overlay) Acquaint(members kv.Membership, roundTrip func(to ring.Ref) time.Duration) {
 	nearest := func(candidates []ring.Ref) ring.Ref {
 		return slices.MinFunc(candidates, func(a, b ring.Ref) int { return int(roundTrip(a) - roundTrip(b)) })
@@ -113,8 +114,8 @@ func (o *Overlay) Acquaint(members kv.Membership, roundTrip func(to ring.Ref) ti
 	}
 }
 
-// Nearest returns replicas in the order of their round trips, as far as these differ by a quarter and by a
-// millisecond. Where no round trip is known, coordinates tell it; replicas of which nothing is known come last.
+// Nearest returns the replicas sorted by Distance. Replicas at the same distance keep their order. It does not modify
+// its argument.
 func (o *Overlay) Nearest(replicas []ring.Ref) []ring.Ref {
 	byDistance := func(a, b ring.Ref) int { return o.Distance(a) - o.Distance(b) }
 	if slices.IsSortedFunc(replicas, byDistance) {
@@ -125,8 +126,11 @@ func (o *Overlay) Nearest(replicas []ring.Ref) []ring.Ref {
 	return replicas
 }
 
-// Distance returns how far a peer is, in steps: of a millisecond up to 8 ms, and then of an eighth to a quarter of
-// the round trip.
+// Distance returns the round-trip time to a peer on a coarse scale, so that jitter does not reorder peers. Below 8 ms,
+// one unit is a millisecond. Above that, one unit is between an eighth and a quarter of the time.
+//
+// If the time has not been measured, Distance estimates it from network coordinates. If that fails too, it returns
+// math.MaxInt.
 func (o *Overlay) Distance(r ring.Ref) int {
 	d := o.RoundTrips.Of(r.Addr).Mean()
 	if d == 0 {

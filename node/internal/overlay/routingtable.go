@@ -6,25 +6,27 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Roster is the nodes of other processes that are said to be alive, by identifier. If it has the whole ring, as
-// gossip makes it, a lookup asks the owner at once [Gupta, Liskov, Rodrigues, NSDI 2004]; if it has a part, its
-// nodes are more fingers. It may be as wrong as any hearsay: a lookup ends only at a node that says itself that it
-// is the owner.
+// Roster is the routing table: the nodes of the other servers that gossip reports as alive, sorted by identifier. If
+// the table is complete, a lookup asks the owner directly [Gupta, Liskov, Rodrigues, NSDI 2004]. If it is incomplete,
+// its nodes serve as additional fingers. Errors in the table only cost hops, because a lookup ends only when the owner
+// has confirmed the result.
 type Roster struct {
-	nodes   []ring.Ref
-	outside int // nodes without room, less those dead since; wrong if a node, or its death, is reported twice
+	nodes []ring.Ref
+	// outside counts the live nodes for which the table had no room. The count is wrong if gossip reports such a node,
+	// or its failure, twice.
+	outside int
 }
 
-// rosterAnswer is how many nodes the roster names at a time: the one that is wanted, and some to fall back on.
+// rosterAnswer is the number of nodes that the table returns: the best one and a few fallbacks.
 const rosterAnswer = 4
 
-// find returns the index of the node with an identifier, or the one where it would be.
+// find returns the index of the node with the given identifier, or the index at which it would be inserted.
 func (r *Roster) find(id ring.ID) (at int, found bool) {
 	return slices.BinarySearchFunc(r.nodes, id, func(n ring.Ref, id ring.ID) int { return n.ID.Compare(id) })
 }
 
-// add takes in the nodes of a process while the roster has fewer than room. One that it has already may have another
-// address.
+// add inserts a server's nodes while the table is below its capacity. For a node that is already in the table, it
+// updates the address.
 func (r *Roster) add(nodes []ring.Ref, capacity int) {
 	for _, n := range nodes {
 		at, found := r.find(n.ID)
@@ -39,7 +41,7 @@ func (r *Roster) add(nodes []ring.Ref, capacity int) {
 	}
 }
 
-// drop removes nodes that are said to be dead, unless they are said to be at another address by now.
+// drop removes nodes that gossip reports as dead. It keeps a node that has since been reported at another address.
 func (r *Roster) drop(nodes []ring.Ref) {
 	for _, n := range nodes {
 		switch at, found := r.find(n.ID); {
@@ -51,10 +53,11 @@ func (r *Roster) drop(nodes []ring.Ref) {
 	}
 }
 
-// Owners returns the node that owns id and some that follow it; none if the roster is known to lack a node.
+// Owners returns the presumed owner of id and a few of its successors. It returns nil if the table is known to be
+// incomplete.
 func (r *Roster) Owners(id ring.ID) []ring.Ref { return r.Following(id, rosterAnswer) }
 
-// Following is Owners for n nodes.
+// Following is like Owners, but returns up to n nodes.
 func (r *Roster) Following(id ring.ID, n int) []ring.Ref {
 	if r.outside > 0 {
 		return nil
@@ -75,7 +78,8 @@ func (r *Roster) preceding(id ring.ID) []ring.Ref {
 	return r.from(at-1, -1, rosterAnswer)
 }
 
-// from returns n nodes from the index at on: clockwise if direction is 1, counterclockwise if it is -1.
+// from returns up to n consecutive nodes, starting at the index at. It goes clockwise if direction is 1, and
+// counterclockwise if it is -1.
 func (r *Roster) from(at, direction, n int) []ring.Ref {
 	size := len(r.nodes)
 	nodes := make([]ring.Ref, min(size, n))

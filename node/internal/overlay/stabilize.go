@@ -9,16 +9,18 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Maintenance of the ring: stabilize and rectify as in [Zave] section IV (see package ring), fix_fingers as in [ToN]
-// section IV-E.
+// This file implements Stabilize and Rectify from section IV of [Zave].
 //
-// Deviation: [Zave] notifies the successor at the end of every stabilization. A successor that already has this node
-// as predecessor would do nothing, so it is not called; a stable ring costs one call per node and interval. Rounds
-// become rarer while nothing changes: a process that uses a dead node finds out sooner, hearsay tells of other
-// deaths, and a node stabilizes at once when a newcomer calls it, or when its successor tells it of one.
+// Deviation: [Zave] notifies the successor at the end of every stabilization. If the successor already has this node as
+// its predecessor, the notification would have no effect, so it is not sent. A stable ring thus costs one RPC per node
+// and round.
+//
+// Deviation: rounds become less frequent while nothing changes. Repairs do not have to wait for the next round, because
+// a node stabilizes at once when an RPC to its successor fails, when gossip reports the successor as dead, and when the
+// successor or a closer node reports a change.
 
-// StabilizeAfter makes the node's next round of stabilization happen after d at the latest, and others after it.
-// While nothing changes, each wait is twice as long as the one before, up to Config.StabilizeQuiet.
+// StabilizeAfter schedules periodic stabilization, with the next round after d at the latest. While the node's
+// neighbors stay the same, the interval doubles after each round, up to Config.StabilizeQuiet.
 func (n *Node) StabilizeAfter(d time.Duration) {
 	n.overlay.After(&n.nextRound, d, func(ctx context.Context) {
 		n.stabilize(ctx)
@@ -29,8 +31,8 @@ func (n *Node) StabilizeAfter(d time.Duration) {
 	})
 }
 
-// resetBackoff makes rounds of stabilization frequent again: a change at one node concerns others, and may be the first of
-// many. If rounds have become rarer, the next one comes early.
+// resetBackoff returns to the shortest stabilization interval, because one change in the ring is often followed by
+// others. If the interval had grown, the next round is brought forward.
 func (n *Node) resetBackoff() {
 	quietRounds := n.rounds.Swap(0)
 	if quietRounds > 1 && n.overlay.Config.StabilizeQuiet > n.overlay.Config.StabilizeInterval {
@@ -45,27 +47,31 @@ const (
 	runningAgain
 )
 
-// stabilizeSoon runs a round of stabilization on a task of its own.
+// stabilizeSoon starts a round of stabilization in the background.
 func (n *Node) stabilizeSoon() {
 	if n.Stabilizing.Load() != runningAgain {
 		n.overlay.Runtime.Go(func() { n.stabilize(n.overlay.Context) })
 	}
 }
 
-// stabilize runs a round of stabilization, and another if one was asked for meanwhile. If another task is running
-// one, it only asks that task for another.
+// stabilize runs a round of stabilization. If another task is already running one, stabilize only asks that task to run
+// one more round, and returns at once.
+//
+// Overlapping rounds could apply their responses out of order, so that an old response replaces a closer successor or
+// drops a live one. The compare-and-set in ring.State prevents this too, so the simulator shows the fault only if both
+// safeguards are removed (mutant rounds-overlap, with adopt-any or drop-any).
 func (n *Node) stabilize(ctx context.Context) {
 	if mutant.RoundsOverlap.On() {
 		n.stabilizeOnce(ctx)
 		return
 	}
-	// Bound: one of the three conditions holds, unless another task has changed the state in between.
+	// Bound: the loop repeats only if another task has changed the state between these atomic operations.
 	for !n.Stabilizing.CompareAndSwap(idle, running) {
 		if n.Stabilizing.CompareAndSwap(running, runningAgain) || n.Stabilizing.Load() == runningAgain {
 			return
 		}
 	}
-	// Bound: a round is run again only if another task has asked for it.
+	// Bound: the loop repeats only if another task has requested a round in the meantime.
 	for {
 		n.Stabilizing.Store(running)
 		n.stabilizeOnce(ctx)
@@ -106,14 +112,20 @@ func (n *Node) stabilizeOnce(ctx context.Context) {
 			return
 		}
 	}
-	// A node that has lost its whole list follows predecessors backward around the ring, which can take many rounds.
-	// Each of them finds a closer successor, so they end. A flapping successor could keep them going without a pause.
+	// The round has reached its limit of RPCs. That happens when a node has lost its whole list and follows predecessors
+	// backward around the ring. The next round can start at once, because each round finds a closer successor, so the
+	// rounds end. A flapping successor is the exception, because it could keep the rounds going without a pause.
 	if !n.overlay.Config.PlainMaintenance && !flapping {
 		n.stabilizeSoon()
 	}
 }
 
-// adoptCloser adopts the predecessor of n's first successor, with the view succ, if it lies between and answers.
+// adoptCloser is StabilizeFromPredecessor in [Zave]. The argument succ is the view of n's first successor. If that
+// successor's predecessor lies between the two nodes and responds, it becomes n's first successor. adoptCloser reports
+// whether that happened.
+//
+// [ToN] adopts the closer node without contacting it. If that node were dead, n would adopt and drop it again and again
+// without notifying its live successor, and the ring would not converge (mutant adopt-unasked).
 func (n *Node) adoptCloser(ctx context.Context, succ ring.View) bool {
 	if !ring.Between(n.Self.ID, succ.Pred.ID, succ.Self.ID) {
 		return false
@@ -153,7 +165,7 @@ func (n *Node) notify(ctx context.Context, succ ring.View) {
 // Deviation: [Zave] adopts a closer node without contacting it. Here the node must first respond under the identifier
 // that it claims, so that a forged notification changes nothing.
 func (n *Node) rectify(ctx context.Context) {
-	// Bound: at most one candidate waits, and only another notify makes a new one.
+	// Bound: at most one candidate is waiting, and only another notification adds a new one.
 	for {
 		candidate, ok := n.takeCandidate()
 		if !ok {

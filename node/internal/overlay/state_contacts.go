@@ -11,20 +11,20 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// contacts is what a process knows of other processes, and of its own position among them.
+// contacts holds what a server knows about other servers, and its own network coordinate.
 type contacts struct {
 	RosterSize atomic.Int32  // len(roster.nodes), which the data path reads without mu
-	coordinate atomic.Uint64 // the coordinate of position, for the same reason
+	coordinate atomic.Uint64 // position.Coordinate(), also read without mu
 
 	mu       sync.Mutex
-	known    []string                    // addresses of processes, the latest seen last; replaced, never changed in place
-	pending  [2][]ring.Ref               // nodes whose addresses known still lacks: few processes ever read them
-	awaited  map[uint64]func(kv.Arrival) // what takes the answers to this process's queries, by their numbers
+	known    []string                    // server addresses, the most recently seen last; copy-on-write
+	pending  [2][]ring.Ref               // lists not yet merged into known; see Remember
+	awaited  map[uint64]func(kv.Arrival) // response callbacks of recursive queries, by query number
 	roster   Roster
-	position vivaldi.Position // zero until the first round trip to a process with a coordinate
+	position vivaldi.Position // zero until the first round trip to a server with a coordinate
 }
 
-// move adjusts the process's position by a round trip to a process that has told its coordinate.
+// move updates this server's network coordinate with a round-trip time to a server at the coordinate to.
 func (c *contacts) move(rtt time.Duration, to kv.Coordinate, direction uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,7 +35,7 @@ func (c *contacts) move(rtt time.Duration, to kv.Coordinate, direction uint64) {
 	c.coordinate.Store(uint64(c.position.Coordinate()))
 }
 
-// recall adds addresses that an earlier run knew.
+// recall adds addresses that the server knew before a restart.
 func (c *contacts) recall(addrs []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +47,10 @@ func (c *contacts) recall(addrs []string) {
 	}
 }
 
-// Remember remembers the addresses of refs, which are in the ring, except own. Nobody may change refs from then on.
+// Remember records the addresses of the given ring members, except own, which is this server's address. It keeps the
+// slice, so the caller must not modify it afterward.
+//
+// The addresses are merged into known lazily, because most servers in a large simulation never read them.
 func (c *contacts) Remember(refs []ring.Ref, own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +64,7 @@ func (c *contacts) Remember(refs []ring.Ref, own string) {
 	c.pending = [2][]ring.Ref{refs}
 }
 
-// merged returns known with met added to it; the caller holds mu.
+// merged returns known with the pending addresses added. The caller must hold mu.
 func (c *contacts) merged(own string) (known []string) {
 	known = c.known
 	for _, refs := range c.pending {
@@ -70,14 +73,14 @@ func (c *contacts) merged(own string) (known []string) {
 	return known
 }
 
-// rememberAddr remembers the address of a process that may not be in the ring.
+// rememberAddr records the address of a server that may not be in the ring.
 func (c *contacts) rememberAddr(addr, own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known = withAddrs(c.known, []ring.Ref{{Addr: addr}}, own)
 }
 
-// addToRoster adds the nodes of a process that is said to be alive to the roster.
+// addToRoster adds the nodes of a server that gossip reports as alive to the routing table.
 func (c *contacts) addToRoster(nodes []ring.Ref, capacity int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +88,7 @@ func (c *contacts) addToRoster(nodes []ring.Ref, capacity int) {
 	c.RosterSize.Store(int32(len(c.roster.nodes)))
 }
 
-// removeFromRoster removes the nodes of a process that is said to be dead from the roster.
+// removeFromRoster removes the nodes of a server that gossip reports as dead from the routing table.
 func (c *contacts) removeFromRoster(nodes []ring.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +96,8 @@ func (c *contacts) removeFromRoster(nodes []ring.Ref) {
 	c.RosterSize.Store(int32(len(c.roster.nodes)))
 }
 
-// Consult asks the roster a question about an identifier.
+// Consult calls question, such as (*Roster).Owners, on the routing table under the lock. It returns nil if the table is
+// empty.
 func (c *contacts) Consult(question func(*Roster, ring.ID) []ring.Ref, id ring.ID) []ring.Ref {
 	if c.RosterSize.Load() == 0 {
 		return nil
@@ -103,13 +107,13 @@ func (c *contacts) Consult(question func(*Roster, ring.ID) []ring.Ref, id ring.I
 	return question(&c.roster, id)
 }
 
-// addresses returns the remembered addresses, which the caller must not change.
+// addresses returns the remembered addresses, which the caller must not modify.
 func (c *contacts) addresses(own string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil {
-		// Keep nothing: most of a million processes in one program share the lists in met, and each would get a list of
-		// addresses of its own.
+		// Do not store the result. In a simulation of a million servers, the pending lists share memory, whereas each
+		// stored result would need memory of its own.
 		return c.merged(own)
 	}
 	c.known = c.merged(own)
@@ -117,7 +121,7 @@ func (c *contacts) addresses(own string) []string {
 	return c.known
 }
 
-// await notes a query of this process, and the function that takes its answer.
+// await registers the callback for the response to one of this server's recursive queries.
 func (c *contacts) await(number uint64, deliver func(kv.Arrival)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,8 +131,7 @@ func (c *contacts) await(number uint64, deliver func(kv.Arrival)) {
 	c.awaited[number] = deliver
 }
 
-// arrived forgets a query and returns the function that takes its answer; nil if there is no such query, or if it
-// was answered before.
+// arrived unregisters a query and returns its callback. It returns nil if the query is unknown or already answered.
 func (c *contacts) arrived(number uint64) (deliver func(kv.Arrival)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
