@@ -47,7 +47,7 @@ func successorIn(members []Ref) func(ID) Ref {
 	}
 }
 
-// canFill are where the finger intervals of a base begin, for a node at self: at self + d*base^k.
+// starts returns the starts of the finger intervals of the node self, which are self + d*base^k.
 func starts(self ID, base int) (list []ID) {
 	for power := big.NewInt(1); power.BitLen() <= Bits; power = new(big.Int).Mul(power, big.NewInt(int64(base))) {
 		for d := 1; d < base; d++ {
@@ -60,8 +60,8 @@ func starts(self ID, base int) (list []ID) {
 	return list
 }
 
-// fingerTable is [ToN] section IV-C: the successors of self + 2^k for all k, or of another base, without repetition,
-// self and those in the list.
+// fingerTable computes the table of [ToN] section IV-D: the successors of self + 2^k for all k, or the equivalent for
+// another base. It leaves out duplicates, self and the nodes in the successor list.
 func fingerTable(s *State, base int, owner func(ID) Ref) (table []Ref) {
 	for _, start := range starts(s.self.ID, base) {
 		f := owner(start)
@@ -72,8 +72,8 @@ func fingerTable(s *State, base int, owner func(ID) Ref) (table []Ref) {
 	return table
 }
 
-// TestFingers: a pass leaves exactly the distinct fingers beyond the list, whatever was there before, and takes one
-// lookup each and at most one to find out that it has come round.
+// TestFingers checks that a pass leaves exactly the distinct fingers beyond the successor list, whatever the table held
+// before. The pass needs one lookup per finger, and at most one more to detect its end.
 func TestFingers(t *testing.T) {
 	for _, base := range []int{2, 4, 8, MaxFingerBase} {
 		t.Run(fmt.Sprint("base=", base), func(t *testing.T) {
@@ -111,7 +111,7 @@ func testFingers(t *testing.T, base int) {
 				fixFingers(&s, owner)
 				wantFingers(t, &s, want, "from the right table")
 
-				// The whole ring was another, but for self.
+				// The fingers come from an entirely different ring.
 				i, _ := slices.BinarySearchFunc(before, self.ID, func(m Ref, id ID) int { return m.ID.Compare(id) })
 				stale := NewState(self, r)
 				stale.SpaceFingers(base)
@@ -122,7 +122,7 @@ func testFingers(t *testing.T, base int) {
 				fixFingers(stale, owner)
 				wantFingers(t, stale, want, "from the table of another ring")
 
-				// Somebody answers anything; afterwards the truth.
+				// The first pass gets arbitrary responses, and the next one correct responses.
 				hostile := *right
 				hostile.fingers = nil
 				fixFingers(&hostile, func(ID) Ref { return randomMembers(rng, 1)[0] })

@@ -18,8 +18,7 @@ type world struct {
 
 // rules are a version of the protocol.
 type rules interface {
-	// join makes j the state that its node has after it entered the ring before m; it reports false if m is not the node
-	// before it.
+	// join sets j to the state of a node that has just joined after m. It reports false if m is not the node before j.
 	join(w *world, j *State, m View) bool
 	// stabilize runs at t and returns the node that t then notifies.
 	stabilize(w *world, t *State) Ref
@@ -88,7 +87,7 @@ func (w *world) views() []View {
 	return views
 }
 
-// join makes j a member behind the member m; it reports false if m is not the node before it.
+// join adds j to the ring after the member m. It reports false if m is not the node before j.
 func (w *world) join(j Ref, m int) bool {
 	i := int(j.ID[0])
 	if w.live[i] || !w.live[m] {

@@ -7,7 +7,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The slots are what a Redis 7.0.15 says to CLUSTER KEYSLOT. The places must never change: records lie there.
+// The expected slots are the results of CLUSTER KEYSLOT in Redis 7.0.15. The positions must never change, because
+// records are stored by position.
 func TestPlaces(t *testing.T) {
 	for _, test := range []struct {
 		key, tag string

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// TestGroup: the first n distinct processes clockwise, each by the first of its nodes.
+// TestGroup checks that a replica set is the first n distinct servers clockwise, each represented by its first node.
 func TestGroup(t *testing.T) {
 	at := func(i byte, addr string) ring.Ref { return ring.Ref{ID: ring.ID{i}, Addr: addr} }
 	a1, a2, b3, a4, c5, b6, d7 := at(1, "a"), at(2, "a"), at(3, "b"), at(4, "a"), at(5, "c"), at(6, "b"), at(7, "d")
@@ -35,7 +35,7 @@ func TestGroup(t *testing.T) {
 	}
 }
 
-// TestGroupOverZones: the nearest process of every zone, then the second nearest of each, and so on.
+// TestGroupOverZones checks that Group picks the nearest server of every zone, then the second nearest, and so on.
 func TestGroupOverZones(t *testing.T) {
 	north, south, west := ring.ZoneOf("north"), ring.ZoneOf("south"), ring.ZoneOf("west")
 	at := func(i byte, addr string, z ring.Zone) ring.Ref { return ring.Ref{ID: ring.ID{i}, Zone: z, Addr: addr} }
@@ -51,8 +51,8 @@ func TestGroupOverZones(t *testing.T) {
 	}
 }
 
-// TestCandidatesRememberTheGroup: of any ring, all that were in a group before one process came or went, the owner or
-// another, are among the candidates afterwards.
+// TestCandidatesRememberTheGroup checks that after one server has joined or left, the candidates include all remaining
+// servers of the previous replica set.
 func TestCandidatesRememberTheGroup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	view := func(nodes []ring.Ref) ring.View { return ring.View{Self: nodes[0], Succs: nodes[1:]} }

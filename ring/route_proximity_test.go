@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Where all tolls are the same, or nobody knows any, the way is that of greedy routing.
+// If all tolls are equal or unknown, the route is the same as with greedy routing.
 func TestRouteNearWithoutDifferences(t *testing.T) {
 	rng := rand.New(rand.NewPCG(21, 22))
 	for range 200 {
@@ -36,8 +36,8 @@ func scatter(rng *rand.Rand, members []Ref) (tolls func(from ID) Toll) {
 	}
 }
 
-// Whatever the tolls are, each step names nodes that come closer, none that is to be avoided, and the way over the
-// first of each ends at the owner.
+// For any tolls, each step names only nodes that are closer to the identifier and are not avoided. Following the first
+// node of each step leads to the owner.
 func TestRouteNearEnds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(23, 24))
 	for _, base := range []int{2, 16} {
@@ -76,7 +76,7 @@ func TestRouteNearEnds(t *testing.T) {
 	}
 }
 
-// Lookups that choose their way by toll cost less than greedy ones, and make few calls more.
+// Lookups that route by toll cost less than greedy lookups, and send only slightly more RPCs.
 func TestRouteNearIsCheaper(t *testing.T) {
 	rng := rand.New(rand.NewPCG(25, 26))
 	members := randomMembers(rng, 2000)

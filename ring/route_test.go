@@ -18,9 +18,9 @@ func ringOf(members []Ref, r int) map[ID]*State {
 	return nodes
 }
 
-// walk looks x up from a node as an asker does who keeps what failed to himself: it goes to the first node of each
-// step, and back to what the steps before offered when there is nothing. It returns the owner and the number of calls
-// to other nodes, that to the owner included; ok is false if there is no way.
+// walk runs an iterative lookup of x. It goes to the first node of each step, and backtracks to earlier steps if a step
+// is empty. It returns the owner and the number of RPCs to other nodes, including the RPC to the owner. ok is false if
+// there is no route.
 func walk(nodes map[ID]*State, from *State, x ID, dead map[ID]bool) (owner Ref, calls int, ok bool) {
 	avoided := make(map[ID]bool)
 	path := []*State{from}
@@ -131,8 +131,8 @@ func TestPathLength(t *testing.T) {
 	}
 }
 
-// TestRouteFailures: with 30 % of the nodes dead and nothing repaired, a walk that avoids the dead that it meets ends
-// at the first live successor, as long as no list is dead as a whole ([ToN] Theorem IV.6).
+// TestRouteFailures kills 30% of the nodes and repairs nothing. A lookup that avoids the dead nodes must still end at
+// the first live successor, provided that every successor list has a live entry ([ToN] Theorem IV.6).
 func TestRouteFailures(t *testing.T) {
 	rng := rand.New(rand.NewPCG(19, 20))
 	for range 5 {
@@ -161,7 +161,7 @@ func TestRouteFailures(t *testing.T) {
 	}
 }
 
-// TestRouteSmall: rings in the making, where a list is empty or does not reach round.
+// TestRouteSmall covers rings that are still forming, in which a successor list is empty or incomplete.
 func TestRouteSmall(t *testing.T) {
 	alone := NewState(point(5), 2)
 	wantRoute(t, alone, 7, nil, true, "[5]")

@@ -26,7 +26,7 @@ func TestEstimateFollows(t *testing.T) {
 	}
 }
 
-// A peer that has become slower is believed within some calls.
+// The estimate adapts within a few samples when a peer becomes slower.
 func TestEstimateAdapts(t *testing.T) {
 	var trips RoundTrips
 	for range 100 {
@@ -73,7 +73,7 @@ func TestRoundTripsAreBounded(t *testing.T) {
 	}
 }
 
-// A glimpse of a peer counts as any other answer, but drives nobody out of a full table.
+// Glimpse updates an estimate as Observe does, but never evicts a peer from a full table.
 func TestGlimpse(t *testing.T) {
 	var trips RoundTrips
 	trips.Glimpse("a", 10*time.Millisecond)
@@ -106,8 +106,8 @@ func BenchmarkObserveRoundTrip(b *testing.B) {
 	}
 }
 
-// TestPeerHash: addresses that differ in a digit, as those of processes on one machine and of simulated hosts do, do
-// not share an estimate.
+// TestPeerHash checks that addresses that differ in one digit do not share an estimate. Servers on one machine and
+// simulated servers have such addresses.
 func TestPeerHash(t *testing.T) {
 	for _, form := range []string{"n%d", "127.0.0.1:%d", "10.0.0.%d:7400"} {
 		seen := make(map[uint64]string)

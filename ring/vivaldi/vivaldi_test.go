@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A coordinate crosses the wire in 40 bits with what it can say.
+// A position survives packing into 40 bits, up to the resolution.
 func TestCoordinateIsPacked(t *testing.T) {
 	for _, p := range []Position{
 		{Error: 1},
@@ -28,8 +28,8 @@ func TestCoordinateIsPacked(t *testing.T) {
 	}
 }
 
-// Whatever others claim, a position stays finite and within bounds, and one claim moves it by half a round trip at most
-// when the other seems too far, by a quarter of what is missing when it seems too near.
+// A position stays finite and within bounds, whatever coordinates the peers report. One sample moves it by at most half
+// a round trip if the prediction was too long, and by at most a quarter of the error if it was too short.
 func TestCoordinateWithstandsClaims(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	p := Newcomer
@@ -52,7 +52,7 @@ func TestCoordinateWithstandsClaims(t *testing.T) {
 	}
 }
 
-// Two processes at the same place come apart, in whatever direction.
+// Two servers with the same position move apart, for any value of direction.
 func TestCoordinatesComeApart(t *testing.T) {
 	a, b := Newcomer, Newcomer
 	for i := range uint64(100) {

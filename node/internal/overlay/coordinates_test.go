@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// What a process says of itself counts more than what others say of it, of whom the most exact does; nothing drives it
-// out of a full table but another such.
+// A coordinate that a server reports about itself replaces a relayed one. Of two relayed coordinates, the more accurate
+// one is kept. Only a self-reported coordinate can evict an entry from a full table.
 func TestSightings(t *testing.T) {
 	var seen coordinates
 	at := func(x, err float64) kv.Coordinate { return vivaldi.Position{X: x, Error: err}.Coordinate() }

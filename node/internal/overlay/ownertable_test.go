@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Where the successor lists of own nodes reach, every key is found at the first node behind it; elsewhere nobody is
-// named. It is the same when the neighbors have changed.
+// Where a local successor list covers a key, the owner is the first node at or after the key. Elsewhere the result is
+// zero. This also holds after the neighbors have changed.
 func TestOwnerNearby(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var o Overlay

@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// distant is the peers of a process by how far away they are; those of which that is not given refuse calls. It counts
-// calls by address.
+// distant implements Peers with a fixed round-trip time for each address. Calls to any other address fail. It counts
+// the calls to each address.
 type distant struct {
 	kv.Peers
 	trips map[string]time.Duration
@@ -32,8 +32,8 @@ func (d *distant) Changed(_ context.Context, to, _ ring.Ref) error {
 	return nil
 }
 
-// amongDistant runs f in virtual time with a node that knows nobody yet, and candidates for a finger at the given
-// distances in ms from it; 0: one that is dead.
+// amongDistant runs f in virtual time, with a new node and candidates for one finger. The candidates have the given
+// round-trip times in milliseconds, where 0 means that the candidate is dead.
 func amongDistant(t *testing.T, trips []time.Duration, f func(n *Node, peers *distant, candidates []ring.Ref)) {
 	t.Helper()
 	raced.Bubble(t, func(t *testing.T) {
@@ -60,7 +60,7 @@ func amongDistant(t *testing.T, trips []time.Duration, f func(n *Node, peers *di
 	})
 }
 
-// passes makes so many passes over one interval, and returns the finger that it has then.
+// passes refreshes one finger interval the given number of times, and returns the resulting finger.
 func passes(n *Node, times int, candidates []ring.Ref) (finger ring.Ref) {
 	for range times {
 		finger = n.chooseFinger(n.overlay.Context, slices.Clone(candidates))
@@ -69,8 +69,8 @@ func passes(n *Node, times int, candidates []ring.Ref) (finger ring.Ref) {
 	return finger
 }
 
-// A few passes find the nearest candidate by calling strangers a few at a time; after that a pass makes one call, to
-// the finger.
+// Each pass measures a few more candidates, until the nearest one is found. After that, a pass sends one RPC, to the
+// finger.
 func TestFingerOfTheNearest(t *testing.T) {
 	amongDistant(t, []time.Duration{80, 70, 90, 60, 50, 40, 30, 20, 20, 10, 60}, func(n *Node, peers *distant, candidates []ring.Ref) {
 		total := func() (sum int) {
@@ -94,8 +94,8 @@ func TestFingerOfTheNearest(t *testing.T) {
 	})
 }
 
-// The dead are no fingers, not even if they were the nearest: the next one is taken, the first of the candidates if
-// nobody else answers.
+// A dead node is never chosen, even if it was the nearest. The next nearest is chosen instead, or the first candidate
+// if no other responds.
 func TestFingerThatIsDead(t *testing.T) {
 	amongDistant(t, []time.Duration{80, 0, 20, 0, 10}, func(n *Node, peers *distant, candidates []ring.Ref) {
 		if got, want := passes(n, 2, candidates), candidates[4]; got != want {
@@ -112,7 +112,7 @@ func TestFingerThatIsDead(t *testing.T) {
 	})
 }
 
-// A finger stays until another answers in less than three quarters of its time; a node of the own process never is one.
+// A finger is kept until another candidate is at least 25% faster. A local node is never chosen.
 func TestFingerThatStays(t *testing.T) {
 	amongDistant(t, []time.Duration{100, 100}, func(n *Node, peers *distant, candidates []ring.Ref) {
 		o := n.overlay

@@ -66,7 +66,7 @@ func (r *Roster) Following(id ring.ID, n int) []ring.Ref {
 	return r.from(at, 1, n)
 }
 
-// after returns some nodes after id, the closest first. Unlike Owners, it also answers if the roster is incomplete.
+// after returns a few nodes after id, the closest first. Unlike Owners, it also works if the table is incomplete.
 func (r *Roster) after(id ring.ID) []ring.Ref {
 	at, _ := r.find(id.Next())
 	return r.from(at, 1, rosterAnswer)

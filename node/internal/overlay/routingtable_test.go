@@ -48,8 +48,8 @@ func TestRoster(t *testing.T) {
 	}
 }
 
-// TestRosterAnswers: owners and those that precede are named in order, also round the end of the ring, by identifiers
-// between nodes and by their own.
+// TestRosterAnswers checks the order of the owners and of the preceding nodes. It covers identifiers between nodes,
+// identifiers of nodes, and wrapping around the ring.
 func TestRosterAnswers(t *testing.T) {
 	var r Roster
 	if len(r.Owners(ring.ID{1})) > 0 || len(r.preceding(ring.ID{1})) > 0 {
