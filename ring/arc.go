@@ -6,7 +6,7 @@ import (
 )
 
 // Arc is a key range: the half-open interval (After, Through], clockwise on the ring. Each node owns the arc that
-// canFill just after its predecessor and ends at the node's own identifier. An arc with equal ends is the whole ring, so
+// starts just after its predecessor and ends at the node's own identifier. An arc with equal ends is the whole ring, so
 // there is no empty arc.
 type Arc struct {
 	After, Through ID
