@@ -48,8 +48,8 @@
 //
 // # Additions to Zave's protocol
 //
-//   - An operation of [Zave] reads a peer and updates a node in one atomic step. Here the peer's [View] may be stale, so
-//     each operation of [State] is a compare-and-set.
+//   - An operation of [Zave] reads a peer and updates a node in one atomic step. Here the peer's [View] may be stale,
+//     so each operation of [State] is a compare-and-set.
 //   - Successor lists are not padded after a failure, and rings may have fewer than r+1 nodes; see [State]. The proof
 //     does not cover such small rings.
 //   - A restarted node may rejoin while its predecessor still lists it; see [State.Join].

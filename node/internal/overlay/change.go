@@ -35,8 +35,8 @@ func (n *Node) change(op func(st *ring.State) bool) (done bool) {
 
 // announce makes the nodes that copy n's successor list stabilize, after n's view has changed.
 //
-// Deviation: in [ToN], a node tells its old predecessor only about a new predecessor. Here it reports every change. A new
-// node therefore enters all r successor lists that it belongs to after r consecutive RPCs, instead of after r
+// Deviation: in [ToN], a node tells its old predecessor only about a new predecessor. Here it reports every change. A
+// new node therefore enters all r successor lists that it belongs to after r consecutive RPCs, instead of after r
 // stabilization intervals. The RPC has no effect if the predecessor is dead or already has a closer successor.
 func (n *Node) announce(before, after ring.View, unsettled bool) {
 	if before.Pred != n.Self {

@@ -82,7 +82,7 @@ type Walk struct {
 	restarted   bool      // the lookup has used its one restart; see restartPatiently
 	askedRoster bool      // the routing table has already been used to name the owner
 	FromRoster  bool      // the current candidates come from the routing table, which may lack nodes
-	from        lead // the last node that has named candidates in response to an RPC; zero if none has
+	from        lead      // the last node that has named candidates in response to an RPC; zero if none has
 	Hops        []kv.Hop
 	entry       ring.Ref // the server at which the lookup starts; zero for the local nodes
 }

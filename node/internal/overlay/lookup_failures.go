@@ -27,8 +27,8 @@ func (w *Walk) askRoute(ctx context.Context, node lead) (ring.Step, error) {
 	return step, err
 }
 
-// Hop runs call, which must make one RPC to the given node, and records it as a hop of the lookup. If the RPC fails, the
-// rest of the lookup avoids that node.
+// Hop runs call, which must make one RPC to the given node, and records it as a hop of the lookup. If the RPC fails,
+// the rest of the lookup avoids that node.
 func (w *Walk) Hop(ctx context.Context, to ring.Ref, call func() (covered bool, err error)) error {
 	return w.hop(ctx, lead{Ref: to}, call)
 }
@@ -49,9 +49,9 @@ func (w *Walk) hop(ctx context.Context, to lead, call func() (covered bool, err 
 	return err
 }
 
-// avoidFailed excludes a node that was late or dead from the rest of the lookup. The list of excluded nodes is sent with
-// every routing request. Without it, the preceding node would keep naming the same dead nodes, and the lookup would fail
-// although a live route exists (mutant avoid-none).
+// avoidFailed excludes a node that was late or dead from the rest of the lookup. The list of excluded nodes is sent
+// with every routing request. Without it, the preceding node would keep naming the same dead nodes, and the lookup
+// would fail although a live route exists (mutant avoid-none).
 func (w *Walk) avoidFailed(node lead, err error) {
 	if mutant.AvoidNone.On() {
 		return
