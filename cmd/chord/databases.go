@@ -14,8 +14,8 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // This file is --db. Commands work with stored keys, which contain the database's prefix, and remove the prefix only
@@ -33,8 +33,8 @@ func (a *app) addDatabaseFlag(cmd *cobra.Command) {
 }
 
 func checkDatabaseNumber(db int) error {
-	if db < 0 || db >= door.AllDatabases {
-		return cli.Usagef("--db must be between 0 and %d, but is %d", door.AllDatabases-1, db)
+	if db < 0 || db >= keyspace.AllDatabases {
+		return cli.Usagef("--db must be between 0 and %d, but is %d", keyspace.AllDatabases-1, db)
 	}
 	return nil
 }
@@ -44,13 +44,13 @@ func (a *app) storedKey(key []byte) []byte { return format.StoredKey(a.globals.d
 
 // shownKey is the inverse of storedKey.
 func (a *app) shownKey(stored []byte) []byte {
-	return bytes.TrimPrefix(stored, []byte(door.DatabasePrefix(a.globals.db)))
+	return bytes.TrimPrefix(stored, []byte(keyspace.DatabasePrefix(a.globals.db)))
 }
 
 // withDatabaseName rewrites the quoted stored key in the name of an operation as format.QuoteKey shows it.
 func withDatabaseName(op string) string {
 	verb, rest, _ := strings.Cut(op, `"`)
-	if key, err := strconv.Unquote(`"` + rest); err == nil && door.DatabaseOf([]byte(key)) > 0 {
+	if key, err := strconv.Unquote(`"` + rest); err == nil && keyspace.DatabaseOf([]byte(key)) > 0 {
 		return verb + format.QuoteKey([]byte(key))
 	}
 	return op
@@ -61,7 +61,7 @@ func (a *app) listed(stored []byte) bool { return a.globals.db > 0 || !chunk.Int
 
 // checkDatabase returns an error if the ring cannot have the selected database.
 func (a *app) checkDatabase(ctx context.Context, c client) error {
-	if !door.SingleShard(a.globals.db) {
+	if !keyspace.SingleShard(a.globals.db) {
 		return nil
 	}
 	return a.checkSingleShard(ctx, c)
@@ -82,8 +82,8 @@ func (r relocation) apply(p *format.Pair) error {
 	case r == relocation{}, len(key) == 0: // a prefix would hide that the key is invalid
 	case db < 0 || p.Manifest:
 		return errChunkedInDatabase
-	case r.SingleShard && !door.SingleShard(db):
-		p.Key = format.StoredKey(door.Databases+db, key)
+	case r.SingleShard && !keyspace.SingleShard(db):
+		p.Key = format.StoredKey(keyspace.Databases+db, key)
 	case r.SingleShard:
 		return fmt.Errorf("the key %s is already in a single-shard database, where --single-shard could overwrite it", format.QuoteKey(p.Key))
 	case db > 0:
@@ -98,7 +98,7 @@ func (r relocation) apply(p *format.Pair) error {
 type keysByDatabase map[int]int64
 
 func (k keysByDatabase) add(stored []byte) {
-	if db := door.DatabaseOf(stored); db >= 0 {
+	if db := keyspace.DatabaseOf(stored); db >= 0 {
 		k[db]++
 	}
 }
@@ -115,8 +115,8 @@ func (k keysByDatabase) worthShowing(name format.Name) keysByDatabase {
 func (a *app) printDatabases(k keysByDatabase) {
 	for _, db := range slices.Sorted(maps.Keys(k)) {
 		where := ""
-		if door.SingleShard(db) {
-			where = fmt.Sprintf(" (single-shard; database %d on the --resp-single port)", db-door.Databases)
+		if keyspace.SingleShard(db) {
+			where = fmt.Sprintf(" (single-shard; database %d on the --resp-single port)", db-keyspace.Databases)
 		}
 		a.Printf("  database %d: %s%s\n", db, cli.Plural(k[db], "key"), where)
 	}

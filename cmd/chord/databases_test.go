@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 func TestDatabaseFlag(t *testing.T) {
@@ -14,7 +14,7 @@ func TestDatabaseFlag(t *testing.T) {
 	w.must(t, "put", "k", "three", "--db", "3")
 	w.must(t, "mput", "k=1", "--db", "31")
 	w.must(t, "incr", "k", "--db", "31")
-	if got := string(w.ring.records[door.DatabasePrefix(31)+"k"].Value); got != "2" {
+	if got := string(w.ring.records[keyspace.DatabasePrefix(31)+"k"].Value); got != "2" {
 		t.Errorf("database 31 holds %q", got)
 	}
 	for command, want := range map[string]string{

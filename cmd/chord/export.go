@@ -18,12 +18,12 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 type exportFlags struct {
@@ -263,8 +263,7 @@ func (x *exporter) run(ctx context.Context, c client) error {
 	opts := rpc.ScanOptions{
 		Level: x.level, Progress: func(done float64) { x.part.Store(math.Float64bits(done)) },
 		Only: func(key []byte) bool {
-			_, page := collection.OfPage(key)
-			return !page && x.selects(key) // the line of the collection has what is in its pages
+			return keyspace.KindOf(key) != keyspace.Page && x.selects(key) // a collection's line includes its pages
 		},
 	}
 	return c.Scan(ctx, ring.FullArc(), node.Cursor{Key: x.state.LastKey}, opts, func(r node.Record) error {
@@ -289,7 +288,7 @@ func (x *exporter) run(ctx context.Context, c client) error {
 
 // selects reports whether a key belongs in the export. The blocks of chunked values belong to database 0.
 func (x *exporter) selects(key []byte) bool {
-	return x.state.Database == nil || max(door.DatabaseOf(key), 0) == *x.state.Database
+	return x.state.Database == nil || max(keyspace.DatabaseOf(key), 0) == *x.state.Database
 }
 
 // startPart is the part of the ring that an earlier run has done.
@@ -305,7 +304,7 @@ func (x *exporter) pass(r *node.Record) { x.state.LastKey = append(x.state.LastK
 
 // leavesOut passes over what the format cannot say, and reports whether it has.
 func (x *exporter) leavesOut(r *node.Record) bool {
-	if x.state.Format != format.TSV || !r.Manifest && r.Form == node.Plain && door.DatabaseOf(r.Key) >= 0 {
+	if x.state.Format != format.TSV || !r.Manifest && r.Form == node.Plain && keyspace.KindOf(r.Key) == keyspace.User {
 		return false
 	}
 	switch {

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // awkward are byte strings that line-based formats tend to mangle.
@@ -27,7 +27,7 @@ var awkward = []string{
 func fillAwkward(t *testing.T, f *fakeRing) {
 	t.Helper()
 	for i, s := range awkward {
-		op := node.Op{Kind: node.OpPut, Key: []byte(fmt.Sprintf("%s%d-%s", door.DatabasePrefix(i%door.Databases), i, s)), Value: []byte(s)}
+		op := node.Op{Kind: node.OpPut, Key: []byte(fmt.Sprintf("%s%d-%s", keyspace.DatabasePrefix(i%keyspace.Databases), i, s)), Value: []byte(s)}
 		if _, err := f.Do(t.Context(), op); err != nil {
 			t.Fatal(err)
 		}

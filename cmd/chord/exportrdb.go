@@ -17,12 +17,12 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/rdbexport"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // This file is "chord export" for the RDB format, which Redis and Valkey load.
@@ -64,13 +64,13 @@ func (a *app) exportRDB(ctx context.Context, path string, f exportFlags) error {
 		return err
 	}
 	defer c.Close()
-	x := &rdbExport{level: a.globals.level, databases: door.Databases, reportOthers: !f.databasesChosen}
+	x := &rdbExport{level: a.globals.level, databases: keyspace.Databases, reportOthers: !f.databasesChosen}
 	x.values = rdbexport.Exporter{Ring: c, MaxValue: hello.MaxValueBytes, Listpacks: listpackVariants[f.listpacks]}
 	defer x.values.Close()
 	if a.globals.dbNamed {
 		x.first, x.databases = a.globals.db, 1
 	} else if f.singleShard {
-		x.first = door.Databases
+		x.first = keyspace.Databases
 	}
 
 	bar, start, summary := a.startProgress("export", "keys", x.gauge), time.Now(), a.Stdout
@@ -141,7 +141,7 @@ func (x *rdbExport) write(ctx context.Context, c client, w io.Writer) (err error
 	opts := rpc.ScanOptions{
 		Level: x.level, Progress: func(done float64) { x.part.Store(math.Float64bits(done)) },
 		Only: func(key []byte) bool {
-			db := door.DatabaseOf(key) // negative for pages, blocks and other internal keys
+			db := keyspace.DatabaseOf(key) // negative for pages, blocks and other internal keys
 			return x.covers(db) || x.reportOthers && db >= 0
 		},
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // Package tools/doors loads exported snapshots into Redis and Valkey.
@@ -24,12 +24,12 @@ func TestExportRDBRoundTrip(t *testing.T) {
 
 func TestExportRDBDatabases(t *testing.T) {
 	from := newWorld()
-	for _, key := range []string{"zero", door.DatabasePrefix(3) + "three", door.DatabasePrefix(19) + "single", door.Reserved + "internal"} {
+	for _, key := range []string{"zero", keyspace.DatabasePrefix(3) + "three", keyspace.DatabasePrefix(19) + "single", keyspace.Reserved + "internal"} {
 		if _, err := from.ring.Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("v")}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ordinary := []string{"zero", door.DatabasePrefix(3) + "three"}
+	ordinary := []string{"zero", keyspace.DatabasePrefix(3) + "three"}
 	for _, test := range []struct {
 		flag string
 		exit int
@@ -37,7 +37,7 @@ func TestExportRDBDatabases(t *testing.T) {
 	}{
 		{"--force", cli.ExitOther, ordinary},
 		{"--single-shard=false", cli.ExitOK, ordinary},
-		{"--single-shard", cli.ExitOK, []string{door.DatabasePrefix(3) + "single"}},
+		{"--single-shard", cli.ExitOK, []string{keyspace.DatabasePrefix(3) + "single"}},
 		{"--db=3", cli.ExitOK, []string{"three"}},
 	} {
 		path := filepath.Join(t.TempDir(), "dump.rdb")

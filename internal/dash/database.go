@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // databaseOf returns the Redis database that a request names, which is 0 by default.
@@ -14,8 +14,8 @@ func databaseOf(r *http.Request) (int, error) {
 		return 0, nil
 	}
 	db, err := strconv.Atoi(text)
-	if err != nil || db < 0 || db >= door.AllDatabases {
-		return 0, invalid(`the parameter "db" must be between 0 and %d, but is %q`, door.AllDatabases-1, text)
+	if err != nil || db < 0 || db >= keyspace.AllDatabases {
+		return 0, invalid(`the parameter "db" must be between 0 and %d, but is %q`, keyspace.AllDatabases-1, text)
 	}
 	return db, nil
 }
@@ -33,5 +33,5 @@ func keyOf(r *http.Request) (named namedKey, stored []byte, err error) {
 		return namedKey{}, nil, err
 	}
 	name, err := unbase64("key", r.PathValue("key"))
-	return namedKey{base64Of(name), db}, append([]byte(door.DatabasePrefix(db)), name...), err
+	return namedKey{base64Of(name), db}, append([]byte(keyspace.DatabasePrefix(db)), name...), err
 }

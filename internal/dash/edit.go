@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // serveEdit changes or deletes a key, provided that it still has the version that the caller read.
@@ -50,7 +50,7 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	d.o.Log.Info().Stringer("op", op.Kind).Int("db", named.Database).Bytes("key", key[len(door.DatabasePrefix(named.Database)):]).Stringer("version", result.Version).Msg("key changed from the dashboard")
+	d.o.Log.Info().Stringer("op", op.Kind).Int("db", named.Database).Bytes("key", key[len(keyspace.DatabasePrefix(named.Database)):]).Stringer("version", result.Version).Msg("key changed from the dashboard")
 	return writeJSON(w, struct {
 		namedKey
 		Version string `json:"version"`

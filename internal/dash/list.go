@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // listed is a key of GET keys.
@@ -77,7 +77,11 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 
 // list looks for keys until it has enough, or has taken long enough.
 func list(ctx context.Context, client *rpc.Client, db int, prefix, after []byte, limit int) (listAnswer, error) {
-	arc, nameAt := door.DatabaseArc(db), len(door.DatabasePrefix(db))
+	arc := ring.FullArc()
+	if keyspace.SingleShard(db) {
+		arc, _ = ring.BySlot.TagArc([]byte(keyspace.DatabasePrefix(db)))
+	}
+	nameAt := len(keyspace.DatabasePrefix(db))
 	looking, enough := context.WithTimeout(ctx, listTime)
 	defer enough()
 	var found []node.Op
@@ -87,7 +91,7 @@ func list(ctx context.Context, client *rpc.Client, db int, prefix, after []byte,
 		case looking.Err() != nil: // which the scan notices only if it has to ask on
 			more = true
 			return false
-		case door.DatabaseOf(key) == db && bytes.HasPrefix(key[nameAt:], prefix):
+		case keyspace.DatabaseOf(key) == db && bytes.HasPrefix(key[nameAt:], prefix):
 			found = append(found, node.Op{Kind: node.OpGet, Key: slices.Clone(key), Level: node.LevelQuorum, Bare: true})
 		}
 		last = slices.Clone(key)

@@ -6,11 +6,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 const (
@@ -49,9 +49,9 @@ func linked(r *node.Record) bool {
 		return false
 	}
 	_, head := r.Pages()
-	_, page := collection.OfPage(r.Key)
+	kind := keyspace.KindOf(r.Key)
 	tagged := len(ring.Tag(r.Key)) < len(r.Key)
-	return head || tagged && (page || node.IsJournal(r.Key) || door.DatabaseOf(r.Key) >= 0)
+	return head || tagged && (kind == keyspace.User || kind == keyspace.Page || kind == keyspace.Journal)
 }
 
 // recallBackup tells the Joiner what the store, which is a copy, knows about the ring that it was copied from.

@@ -14,7 +14,7 @@ var ours = []struct {
 }{
 	{"", []string{"ring", "node", "rpc", "internal/host", "internal/shardtable"}}, // the root package, which other programs import
 	{"ring", nil},
-	{"node/kv", []string{"ring", "internal/live"}}, // the packages below node, lowest first
+	{"node/kv", []string{"ring", "internal/live", "internal/keyspace"}}, // the packages below node, lowest first
 	{"node/internal/mutant", nil},
 	{"node/internal/env", []string{"ring", "node/kv"}},
 	{"node/internal/hlc", []string{"node/kv", "node/internal/mutant"}},
@@ -30,23 +30,24 @@ var ours = []struct {
 		"node/internal/reconcile", "node/internal/owner", "node/internal/serve", "internal/errlike", "internal/scramble",
 	}},
 	{"proto", nil},
-	{"rpc/internal/wire", []string{"ring", "node", "proto", "rpc", "internal/errlike"}},
+	{"rpc/internal/wire", []string{"ring", "node", "proto", "rpc", "internal/errlike", "internal/keyspace"}},
 	{"rpc/internal/metrics", []string{"node", "rpc/internal/wire"}},
 	{"rpc/internal/self", []string{"ring", "node", "proto", "rpc/internal/wire"}},
 	{"rpc/internal/rawio", nil},
 	{"rpc/internal/tunnel", []string{"proto", "rpc"}},
 	{"rpc/internal/frames", []string{"rpc/internal/wire"}},
 	{"rpc/internal/link", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/rawio"}},
-	{"rpc/internal/client", []string{"rpc/internal/peers", "rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/errlike", "internal/retry"}},
+	{"rpc/internal/client", []string{"rpc/internal/peers", "rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/errlike", "internal/retry", "internal/keyspace"}},
 	{"rpc/internal/peers", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/reach"}},
-	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio"}},
+	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio", "internal/keyspace"}},
 	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach"}},
+	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace"}},
 	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/activity", []string{"ring"}},
 	{"internal/errlike", nil},
 	{"internal/retry", []string{"node/kv", "internal/errlike"}},
+	{"internal/keyspace", nil},
 	{"internal/live", nil},
 	{"internal/scramble", []string{"ring"}},
 	{"internal/outfile", nil},
@@ -57,19 +58,19 @@ var ours = []struct {
 	{"internal/redisfloat", nil},
 	{"internal/rdb", nil},
 	{"internal/reach", []string{"ring"}},
-	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat"}},
+	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat", "internal/keyspace"}},
 	{"internal/typed", nil},
 	{"internal/yamlfile", []string{"internal/typed"}},
 	{"internal/survey", []string{"proto"}},
 	{"internal/doctor", []string{"internal/shell"}},
 	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
 	{"internal/journal", []string{"ring", "node"}},
-	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat"}},
+	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat", "internal/keyspace"}},
 	{"internal/evict", []string{"ring", "node", "rpc", "internal/redis", "internal/typed"}},
-	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach"}},
+	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace"}},
 	{"internal/kube", []string{"proto", "internal/host"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace"}},
+	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace"}},
 }
 
 // pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,
@@ -120,10 +121,11 @@ func folder(pkg string) string {
 	return pkg
 }
 
-// checkForeign checks an import from outside this module. The core may import only the standard library, and package
-// ring only a part of it.
+// checkForeign checks an import from outside this module. The core and internal/keyspace may import only the standard
+// library, and package ring only a part of it.
 func (p *pass) checkForeign(spec *ast.ImportSpec, path string) {
-	if !core(p.name) || strings.HasPrefix(path, p.module+"/") {
+	restricted := core(p.name) || p.name == "internal/keyspace"
+	if !restricted || strings.HasPrefix(path, p.module+"/") {
 		return
 	}
 	if first, _, _ := strings.Cut(path, "/"); strings.Contains(first, ".") {

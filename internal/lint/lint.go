@@ -40,6 +40,8 @@ var rules = []rule{
 	{core, doneChannel},        // 10
 	{sized, size},
 	{outsideRetry, retryRule},
+	{outsideKeyspace, reservedPrefixes},
+	{outsideFrontends, frontendImports},
 	{library, printing},
 	{library, documentation},
 }

@@ -1,5 +1,7 @@
 package kv
 
+import "github.com/chordkv/chord/internal/keyspace"
+
 // Receipts holds the replies to programs that were committed with a record and may still be retried. It is stored and
 // replicated as part of the record, and later writes of the key inherit it, as they inherit the History. Stores and
 // transports treat it as opaque bytes. It is empty unless the record has a History.
@@ -9,4 +11,4 @@ type Receipts string
 const MaxReceiptsBytes = 256 << 10
 
 // ReplyPrefix begins the keys in which an owner stores replies that are too large for Receipts.
-const ReplyPrefix = "\x00chord.reply\x00"
+const ReplyPrefix = keyspace.ReplyPrefix

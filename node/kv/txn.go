@@ -7,13 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/ring"
 )
 
 // An OpTxn applies operations on keys with the same {tag} atomically. No reader sees a partial result.
 
 // journals is the key prefix of journals, which hold a transaction's writes until all of them are applied.
-const journals = "\x00chord.journal\x00"
+const journals = keyspace.JournalPrefix
 
 // Txn returns a transaction: one operation that applies all the given operations atomically. All keys must have the
 // same {tag}.

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/rpc/internal/database"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // Reserved is the prefix of the keys that store the list of revoked tokens. Only servers may write these keys.
-const Reserved = ringKeys + "access."
+const Reserved = keyspace.AccessPrefix
 
 // ID identifies the grant's holder by role and name, such as "client:web". [Revocation.Name] has the same format.
 func (g *Grant) ID() string {
@@ -67,8 +67,8 @@ func (g *Grant) deniedKey(key []byte, want Reach) error {
 		return g.denied(want)
 	}
 	name := strconv.Itoa(db)
-	if db >= database.Ordinary {
-		name += fmt.Sprintf(" (database %d of --resp-single)", db-database.Ordinary)
+	if db >= keyspace.Databases {
+		name += fmt.Sprintf(" (database %d of --resp-single)", db-keyspace.Databases)
 	}
 	text := fmt.Sprintf("%s, but this request is for database %s; create a token with --db %d", g.permits(want, allowed), name, db)
 	return &Refusal{text, ErrDenied}

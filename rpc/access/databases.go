@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/rpc/internal/database"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // checkDatabases validates Grant.Databases.
@@ -17,8 +17,8 @@ func (g *Grant) checkDatabases() error {
 		return errors.New("only a client token can be limited to databases")
 	}
 	for i, db := range g.Databases {
-		if db < 0 || db >= database.All {
-			return fmt.Errorf("a database must be a number from 0 to %d, but is %d", database.All-1, db)
+		if db < 0 || db >= keyspace.AllDatabases {
+			return fmt.Errorf("a database must be a number from 0 to %d, but is %d", keyspace.AllDatabases-1, db)
 		}
 		if slices.Contains(g.Databases[:i], db) {
 			return fmt.Errorf("database %d is listed twice", db)
@@ -48,10 +48,8 @@ func parseDatabases(text string) (list []int, err error) {
 
 // databaseOf returns the database of a stored key. It reports false for a key that Chord uses internally.
 func databaseOf(key []byte) (db int, ok bool) {
-	for db := 1; db < database.All; db++ {
-		if bytes.HasPrefix(key, []byte(database.Prefix(db))) {
-			return db, true
-		}
+	if db := keyspace.DatabaseOf(key); db > 0 {
+		return db, true
 	}
 	return 0, !internal(string(key))
 }
@@ -63,7 +61,7 @@ func (g *Grant) covers(key []byte, want Reach) bool {
 	}
 	for _, db := range g.Databases {
 		// Database 0 has no prefix, so it must not extend to the reserved keys, which include the other databases.
-		if name, ok := bytes.CutPrefix(key, []byte(database.Prefix(db))); ok && (db != 0 || !internal(string(key))) {
+		if name, ok := bytes.CutPrefix(key, []byte(keyspace.DatabasePrefix(db))); ok && (db != 0 || !internal(string(key))) {
 			return g.coversName(name, want)
 		}
 	}
@@ -85,7 +83,7 @@ func (g *Grant) AllowList(db int) error {
 	case len(g.Databases) == 0:
 		return g.deniedListing()
 	case g.All >= ReadAll:
-		return g.deniedKey([]byte(database.Prefix(db)+"*"), ReadAll)
+		return g.deniedKey([]byte(keyspace.DatabasePrefix(db)+"*"), ReadAll)
 	}
 	return &Refusal{fmt.Sprintf("%s; to list keys, create a token with --read-all --db %d", g.permits(ReadAll, g.Databases), db), ErrDenied}
 }

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/rpc/internal/database"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 func TestDatabaseGrants(t *testing.T) {
-	in := func(db int, name string) string { return database.Prefix(db) + name }
+	in := func(db int, name string) string { return keyspace.DatabasePrefix(db) + name }
 	keys := []string{"", "\x00", "app/x", "x", in(1, ""), in(1, "app/x"), in(1, "x"), in(10, "x"), in(16, "app/x"), in(16, "x"), in(17, "x"), "\x00chord.page\x00"}
 	for text, want := range map[string]string{ // one letter for each key: read, write or neither
 		"client:a write-all":                   "wwwwwwwwwwww",
@@ -63,7 +63,7 @@ func TestDatabaseGrants(t *testing.T) {
 // A refusal must not consist of a permission that seems to cover the request.
 func TestRefusalsNameTheReason(t *testing.T) {
 	write := func(db int, name string) func(*Grant) error {
-		return func(g *Grant) error { return g.AllowWrite([]byte(database.Prefix(db) + name)) }
+		return func(g *Grant) error { return g.AllowWrite([]byte(keyspace.DatabasePrefix(db) + name)) }
 	}
 	list := func(db int) func(*Grant) error { return func(g *Grant) error { return g.AllowList(db) } }
 	scan := func(g *Grant) error { return g.AllowRead(nil) }

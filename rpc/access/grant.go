@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // Role is the kind of principal that holds a token or certificate.
@@ -79,7 +81,7 @@ func (g *Grant) Check() error {
 	case slices.Contains(g.Read, "") || slices.Contains(g.Write, ""):
 		return errors.New("an empty prefix matches every key: grant access to all keys explicitly instead")
 	case slices.ContainsFunc(g.Read, internal) || slices.ContainsFunc(g.Write, internal):
-		return fmt.Errorf("keys that begin with %q are reserved, and cannot be granted by prefix", ringKeys)
+		return fmt.Errorf("keys that begin with %q are reserved, and cannot be granted by prefix", keyspace.Reserved)
 	}
 	return nil
 }
@@ -91,12 +93,9 @@ func checkName(name string) error {
 	return nil
 }
 
-// ringKeys begins the keys in which the ring keeps large values, and things about itself.
-const ringKeys = "\x00chord."
-
 // internal reports whether the ring's own keys are among those with a prefix.
 func internal(prefix string) bool {
-	return strings.HasPrefix(prefix, ringKeys) || strings.HasPrefix(ringKeys, prefix)
+	return strings.HasPrefix(prefix, keyspace.Reserved) || strings.HasPrefix(keyspace.Reserved, prefix)
 }
 
 // unfit reports whether a character may not be in a name.

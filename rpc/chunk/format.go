@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
-	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // BlockBytes is the size of a block in bytes. The last block of a value may be shorter. If the ring's value size limit
@@ -23,9 +23,8 @@ const BlockBytes = 256 << 10
 //	blockPrefix | hash of the user's key (20) | upload (16) | SHA-256 of the block (32)
 //	uploadPrefix | hash of the user's key (20)
 const (
-	prefix       = "\x00chord."
-	blockPrefix  = wire.BlockPrefix
-	uploadPrefix = wire.UploadPrefix
+	blockPrefix  = keyspace.BlockPrefix
+	uploadPrefix = keyspace.UploadPrefix
 
 	hashBytes = sha256.Size
 	idBytes   = len(ring.ID{})
@@ -33,7 +32,7 @@ const (
 )
 
 // Internal reports whether key has the prefix that Chord reserves for blocks, pages and other internal data.
-func Internal(key []byte) bool { return strings.HasPrefix(string(key), prefix) }
+func Internal(key []byte) bool { return keyspace.IsReserved(key) }
 
 type hash [hashBytes]byte
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -12,7 +13,7 @@ import (
 
 // Reserved is the prefix of the keys that Chord uses internally. For example, the blocks of large values are stored
 // under this prefix, and so are the keys of Redis databases 1 to 31.
-const Reserved = "\x00chord."
+const Reserved = keyspace.Reserved
 
 // clearTimeout limits the deletion of one page of keys. It is also how long a flush may delay a shutdown.
 const clearTimeout = 30 * time.Second

@@ -1,8 +1,7 @@
 package collection
 
 import (
-	"bytes"
-
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 )
 
@@ -14,8 +13,7 @@ type ID [node.PagedID]byte
 
 // OfPage returns the ID of the collection that owns the page stored at key. It reports false if key is not a page key.
 func OfPage(key []byte) (id ID, ok bool) {
-	const behind = 1 + 2*len(id) // the tag
-	if !bytes.HasPrefix(key, []byte(pagePrefix)) || len(key) < len(pagePrefix)+1+behind {
+	if keyspace.KindOf(key) != keyspace.Page {
 		return id, false
 	}
 	return ID(key[len(key)-2*len(id):]), true

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -92,9 +93,9 @@ func (p *pages) newID() uint64 {
 	return id
 }
 
-// pagePrefix begins the keys of pages. Behind it come the tag of the user's key, so that the pages are where the head
-// is, the collection, and the page.
-const pagePrefix = "\x00chord.page\x00"
+// pagePrefix begins the keys of pages. It is followed by the tag of the user's key, which puts the pages in the same
+// key range as the head, and then by the IDs of the collection and the page.
+const pagePrefix = keyspace.PagePrefix
 
 // maxTag is the length of the longest tag that is copied into the keys of pages.
 const maxTag = 512

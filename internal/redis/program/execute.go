@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"
@@ -117,7 +118,7 @@ func (b *batch) prepare(encoded []byte) error {
 // checkWatched fails if a watched key was changed before the batch, or by an earlier program of the batch.
 func (b *batch) checkWatched() error {
 	for _, w := range b.current.Watch {
-		if err := checkKey("", w.Key); err != nil && !bytes.HasPrefix(w.Key, []byte(databasePrefix)) {
+		if err := checkKey("", w.Key); err != nil && !bytes.HasPrefix(w.Key, []byte(keyspace.DatabasesPrefix)) {
 			return &failure{ErrDenied, "a watched key is empty or reserved"}
 		}
 		if err := b.allowRead(w.Key); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -49,25 +50,20 @@ const (
 	ErrReservedKey redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
 )
 
-const (
-	reserved       = "\x00chord."
-	databasePrefix = reserved + "db\x00" // followed by the number of the database and a zero byte, or by its tag
-)
-
 // validPrefix reports whether prefix is that of a database.
 func validPrefix(prefix string) bool {
-	return prefix == "" || len(prefix) > len(databasePrefix) && strings.HasPrefix(prefix, databasePrefix)
+	return prefix == "" || len(prefix) > len(keyspace.DatabasesPrefix) && strings.HasPrefix(prefix, keyspace.DatabasesPrefix)
 }
 
 // singleShard reports whether the prefix of a database contains a hash tag, which all of its keys then share.
-func singleShard(prefix string) bool { return strings.HasPrefix(prefix, databasePrefix+"{") }
+func singleShard(prefix string) bool { return strings.HasPrefix(prefix, keyspace.DatabasesPrefix+"{") }
 
 // checkKey rejects a key that a client may not name in the database with that prefix.
 func checkKey(prefix string, key []byte) error {
 	switch {
 	case len(key) == 0:
 		return ErrEmptyKey
-	case prefix == "" && bytes.HasPrefix(key, []byte(reserved)):
+	case prefix == "" && keyspace.IsReserved(key):
 		return ErrReservedKey
 	}
 	return nil

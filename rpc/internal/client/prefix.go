@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -203,7 +204,7 @@ func (w *prefixWatch) drainBacklog(ctx context.Context) {
 	for len(w.backlog) > 0 && len(w.reading) < prefixReads {
 		e := w.backlog[0]
 		w.backlog = w.backlog[1:]
-		if !bytes.HasPrefix(e.Key, w.prefix) || node.IsJournal(e.Key) || wire.IsReplyKey(e.Key) {
+		if !bytes.HasPrefix(e.Key, w.prefix) || keyspace.KindOf(e.Key).Hidden() {
 			continue
 		}
 

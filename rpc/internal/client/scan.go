@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -244,7 +245,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		}
 		i := next
 		next++
-		if !s.opts.Only(keys[i].key) || node.IsJournal(keys[i].key) || wire.IsReplyKey(keys[i].key) {
+		if !s.opts.Only(keys[i].key) || keyspace.KindOf(keys[i].key).Hidden() {
 			return
 		}
 		answers[i] = make(chan answer, 1)

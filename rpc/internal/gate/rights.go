@@ -7,6 +7,7 @@ import (
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	reflectionv1alpha "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
@@ -139,7 +140,7 @@ func IsClient(by *access.Grant) bool { return by == &Anybody || by.Role != acces
 // exists.
 func Allow(by *access.Grant, op *node.Op) error {
 	switch {
-	case by.Role != access.Process && wire.IsReplyKey(op.Key):
+	case by.Role != access.Process && keyspace.KindOf(op.Key) == keyspace.Reply:
 		return &access.Refusal{Text: by.Who() + " may not use this key: it is reserved for servers", Err: access.ErrDenied}
 	case op.Kind == node.OpGet:
 		return by.AllowRead(op.Key)

@@ -3,14 +3,8 @@ package wire
 import (
 	"bytes"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/ring"
-)
-
-// The blocks and the upload record of a large value are stored under keys that consist of one of these prefixes, the
-// hash of the value's key and, for a block, further bytes. Package chunk defines the rest of the format.
-const (
-	BlockPrefix  = "\x00chord.block\x00"
-	UploadPrefix = "\x00chord.upload\x00"
 )
 
 // PartOfLargeValue reports whether key is that of a block or of the upload record of the large value stored under
@@ -20,9 +14,9 @@ func PartOfLargeValue(key, valueKey []byte) bool {
 		return false
 	}
 	id := ring.Hash(valueKey)
-	if rest, ok := bytes.CutPrefix(key, []byte(BlockPrefix)); ok {
+	if rest, ok := bytes.CutPrefix(key, []byte(keyspace.BlockPrefix)); ok {
 		return bytes.HasPrefix(rest, id[:])
 	}
-	rest, ok := bytes.CutPrefix(key, []byte(UploadPrefix))
+	rest, ok := bytes.CutPrefix(key, []byte(keyspace.UploadPrefix))
 	return ok && bytes.Equal(rest, id[:])
 }

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"bytes"
 	"errors"
 	"io"
 
@@ -85,9 +84,6 @@ const (
 	// PartBytes is the size of the parts in which ProgramService carries a program or a reply.
 	PartBytes = 128 << 10
 )
-
-// IsReplyKey reports whether key begins with node.ReplyPrefix.
-func IsReplyKey(key []byte) bool { return bytes.HasPrefix(key, []byte(node.ReplyPrefix)) }
 
 // LargeProgram reports whether op is a program that must be sent with ProgramService.Run.
 func LargeProgram(op *node.Op) bool {

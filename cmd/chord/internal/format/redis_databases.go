@@ -1,12 +1,11 @@
 package format
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
 
-	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // StoredKey returns the key under which the ring stores a key of a Redis database.
@@ -14,13 +13,13 @@ func StoredKey(db int, key []byte) []byte {
 	if db == 0 {
 		return key
 	}
-	return append([]byte(door.DatabasePrefix(db)), key...)
+	return append([]byte(keyspace.DatabasePrefix(db)), key...)
 }
 
 // SplitKey is the inverse of [StoredKey]. For an internal key, such as a block of a chunked value, db is -1.
 func SplitKey(stored []byte) (db int, key []byte) {
-	if db = door.DatabaseOf(stored); db > 0 {
-		return db, stored[len(door.DatabasePrefix(db)):]
+	if db = keyspace.DatabaseOf(stored); db > 0 {
+		return db, stored[len(keyspace.DatabasePrefix(db)):]
 	}
 	return db, stored
 }
@@ -28,9 +27,9 @@ func SplitKey(stored []byte) (db int, key []byte) {
 // redisStoredKey is StoredKey for a key that comes from a Redis server.
 func redisStoredKey(db int, key []byte) ([]byte, error) {
 	switch {
-	case db >= door.Databases:
-		return key, fmt.Errorf("the key is in database %d, but only databases 0 to %d can be imported from Redis", db, door.Databases-1)
-	case db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
+	case db >= keyspace.Databases:
+		return key, fmt.Errorf("the key is in database %d, but only databases 0 to %d can be imported from Redis", db, keyspace.Databases-1)
+	case db == 0 && keyspace.IsReserved(key):
 		return key, errors.New(`keys that begin with "\x00chord." are reserved for internal use`)
 	case len(key) == 0:
 		return key, nil

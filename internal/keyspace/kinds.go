@@ -1,0 +1,68 @@
+package keyspace
+
+// The prefixes of stored keys. The package comment describes the rest of each key.
+const (
+	// Reserved begins every other prefix. Redis clients cannot name a key in database 0 that begins with it.
+	Reserved = "\x00chord."
+
+	// DatabasesPrefix begins the prefix of every database except 0.
+	DatabasesPrefix = Reserved + "db\x00"
+	PagePrefix      = Reserved + "page\x00"
+	BlockPrefix     = Reserved + "block\x00"
+	UploadPrefix    = Reserved + "upload\x00"
+	JournalPrefix   = Reserved + "journal\x00"
+	ReplyPrefix     = Reserved + "reply\x00"
+	AccessPrefix    = Reserved + "access."
+)
+
+// minPageKey is the length of a page's key if its tag is empty.
+const minPageKey = len(PagePrefix) + len("{}") + 8 + 8
+
+// Kind is what a stored key is used for.
+type Kind uint8
+
+// The kinds of stored keys, as listed in the package comment.
+const (
+	User Kind = iota
+	Page
+	Block
+	Upload
+	Journal
+	Reply
+	Access
+	Unknown // begins with Reserved, but is of none of the other kinds
+)
+
+// KindOf classifies a stored key.
+func KindOf(key []byte) Kind {
+	switch {
+	case !IsReserved(key):
+		return User
+	case hasPrefix(key, PagePrefix) && len(key) >= minPageKey:
+		return Page
+	case hasPrefix(key, BlockPrefix):
+		return Block
+	case hasPrefix(key, UploadPrefix):
+		return Upload
+	case hasPrefix(key, JournalPrefix):
+		return Journal
+	case hasPrefix(key, ReplyPrefix):
+		return Reply
+	case hasPrefix(key, AccessPrefix):
+		return Access
+	case DatabaseOf(key) > 0:
+		return User
+	}
+	return Unknown
+}
+
+// Hidden reports whether scans and prefix watches omit the keys of this kind. Those keys hold the state of requests in
+// progress, which only the owner reads and writes.
+func (k Kind) Hidden() bool { return k == Journal || k == Reply }
+
+// IsReserved reports whether key begins with [Reserved]. That includes the users' keys in every database except 0.
+func IsReserved(key []byte) bool { return hasPrefix(key, Reserved) }
+
+func hasPrefix(key []byte, prefix string) bool {
+	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
+}

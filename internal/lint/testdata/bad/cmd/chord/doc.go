@@ -1,0 +1,9 @@
+// Command chord must not import the frontends through another package either.
+package main
+
+import (
+	_ "example.com/bad/internal/dash" // want "cmd/chord must not depend on rpc/door; use internal/keyspace"
+	_ "example.com/bad/internal/keyspace"
+)
+
+func main() {}
