@@ -41,25 +41,16 @@ func TestOperateNamedServer(t *testing.T) {
 	waitHealthy(t, here, "--admin", here[0].admin) // is not drained
 }
 
-// TestOperateOlder: a process that takes such commands at its admin listener alone is reached there, if the address
-// that it tells leads to it. If not, nothing is done.
+// A server that accepts such commands only on its admin port is refused, unless the user names that port.
 func TestOperateOlder(t *testing.T) {
-	here := startRing(t, 2)
-	wrong, right := startRingWith(t, 2, variant{ring: 1, older: true, tells: here[0].admin}), startRingWith(t, 2, variant{ring: 3, older: true})
-	nowhere := startRingWith(t, 1, variant{ring: 2, older: true, tells: "127.0.0.1:1"})
+	older := startRingWith(t, 2, variant{older: true})
 	for command := range operations {
-		_, errs := runReal(t, cli.ExitUnavailable, wrong[:1], strings.Fields(command)...)
-		wantContains(t, errs, wrong[0].addr, "older version", "a different server from here", "nothing was done", "--admin")
+		_, errs := runReal(t, cli.ExitPrecondition, older[:1], strings.Fields(command)...)
+		wantContains(t, errs, older[0].addr, "older version", "nothing was done", "--admin")
 	}
-	_, errs := runReal(t, cli.ExitUnavailable, wrong[:1], "status")
-	wantContains(t, errs, "a different server from here")
-	_, errs = runReal(t, cli.ExitUnavailable, nowhere, "status")
-	wantContains(t, errs, "older version", "admin address 127.0.0.1:1 is unreachable", "--admin")
-	waitHealthy(t, here[:1]) // is not drained
-	runReal(t, cli.ExitOK, wrong[:1], "backup", "/mnt/monday", "--admin", right[1].admin)
-	runReal(t, cli.ExitOK, right[:1], "leave", "--yes")
-	if got, want := []string{here[0].did(), wrong[0].did(), right[1].did(), right[0].did()}, []string{"", "", "backup /mnt/monday", "leave"}; !slices.Equal(got, want) {
-		t.Errorf("the processes have done %q, want %q", got, want)
+	runReal(t, cli.ExitOK, older[:1], "backup", "/mnt/monday", "--admin", older[1].admin)
+	if got, want := []string{older[0].did(), older[1].did()}, []string{"", "backup /mnt/monday"}; !slices.Equal(got, want) {
+		t.Errorf("the servers have done %q, want %q", got, want)
 	}
 }
 

@@ -222,7 +222,7 @@ func (m *batch) addInput(ctx context.Context, formatName format.Name, l limits) 
 	if err != nil {
 		return err
 	}
-	in.relocation, in.admit = relocation{Into: m.a.globals.db}, m.a.admission(ctx, m.c)
+	in.relocation, in.admit = relocation{Into: m.a.globals.db}, admission(ctx, m.c)
 	o := l.readOptions(func(text string) { m.a.Note("%s", text) })
 	o.KeysOnly = m.op.Kind != node.OpPut
 	entries, err := in.open(formatName, o)

@@ -64,7 +64,11 @@ func (a *app) checkDatabase(ctx context.Context, c client) error {
 	if !keyspace.SingleShard(a.globals.db) {
 		return nil
 	}
-	return a.checkSingleShard(ctx, c)
+	hello, err := c.Hello(ctx)
+	if err != nil {
+		return err
+	}
+	return checkSingleShard(hello)
 }
 
 // relocation says in which databases an input's keys are stored. The zero value keeps them where they are.

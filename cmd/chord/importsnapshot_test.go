@@ -231,10 +231,16 @@ func TestImportIntoSingleShardDatabases(t *testing.T) {
 func TestNewFeaturesAreRefusedBeforeAnyWrite(t *testing.T) {
 	path := saved(t, "dump.rdb", realSnapshot(t, "redis-7.0"))
 	exported := saved(t, "dump.tsv", format.TSV.AppendLine([]byte("k\tv\n"), format.Pair{Key: format.StoredKey(16, []byte("k"))}))
-	old := func(w *world) {
-		w.ring.hello.Programs, w.ring.hello.RingUpgraded, w.ring.members = false, false, testMembers()
+	set := binary.BigEndian.AppendUint32([]byte("\x02\x03set\x80"), 6000)
+	for i := range 6000 {
+		set = fmt.Appendf(set, "\x40\x64%0100d", i)
 	}
-	tooOld := " cannot be used until every server is upgraded; the server " + testMembers()[0].Node.Addr + " is too old"
+	largeSet := saved(t, "set.rdb", snapshotWith("\x00\x01a\x01v"+string(set)))
+	largeList := saved(t, "list.jsonl", format.JSON.AppendLine([]byte(`{"key":"a","value":"v"}`+"\n"), format.Pair{
+		Key: []byte("list"), Form: node.List, Value: collection.Append(nil, [][]byte{bytes.Repeat([]byte("x"), 40<<10)}),
+	}))
+	old := func(w *world) { w.ring.hello.Programs, w.ring.hello.RingUpgraded = false, false }
+	tooOld := " cannot be used until every server is upgraded; the server " + newFakeRing().hello.Addr + " is too old"
 	hashed := func(w *world) { w.ring.hello.Placement = ring.BySHA256 }
 	for _, test := range []struct {
 		ring func(*world)
@@ -243,6 +249,8 @@ func TestNewFeaturesAreRefusedBeforeAnyWrite(t *testing.T) {
 	}{
 		{old, []string{"import", path, "--skip-bad"}, "streams" + tooOld},
 		{old, []string{"import", path, "--single-shard"}, "single-shard databases" + tooOld},
+		{old, []string{"import", largeSet}, "large collections" + tooOld},
+		{old, []string{"import", largeList}, "large collections" + tooOld},
 		{old, []string{"import", exported}, "single-shard databases" + tooOld},
 		{old, []string{"put", "k", "v", "--db", "16"}, "single-shard databases" + tooOld},
 		{hashed, []string{"import", path, "--single-shard"}, "SHA-256"},

@@ -26,9 +26,9 @@ type input struct {
 
 	ctx        context.Context // ends reading; may be nil
 	relocation relocation
-	admit      func(format.Pair) error // fails if the ring must not receive a pair; may be nil
-	limits     limits                  // beyond which a snapshot's keys are left out
-	survey     *format.Survey          // of a snapshot, once it is verified
+	admit      func(format.Entry) error // fails if the ring must not receive an entry; may be nil
+	limits     limits                   // beyond which a snapshot's keys are left out
+	survey     *format.Survey           // of a snapshot, once it is verified
 }
 
 func (a *app) openInput(path string) (*input, error) {
@@ -136,7 +136,7 @@ func (e *inputEntries) adapt(entry *format.Entry) error {
 	if entry.Err != nil || entry.Skip || e.in.admit == nil {
 		return nil
 	}
-	return e.in.admit(entry.Pair)
+	return e.in.admit(*entry)
 }
 
 // explain makes a mistake in the file out of everything that stops its reading, but for what the system reports.

@@ -36,6 +36,18 @@ func put(t *testing.T, f *fakeRing, op node.Op) {
 	}
 }
 
+// The pages of a key without a usable hash tag get a substitute tag, unless the server is too old to read them.
+func TestSpreadUsesSubstituteTag(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		f := newRing(128 << 10)
+		f.hello.Programs = upgraded
+		op := spread(t, f, "no}tag", 10_000)
+		if scattered := collection.Scattered(&node.Record{Key: op.Key, Form: op.Form, Value: op.Value}); scattered == upgraded {
+			t.Errorf("upgraded: %t, scattered: %t", upgraded, scattered)
+		}
+	}
+}
+
 // Collect deletes the pages of collections whose heads are gone, or never came, and no others.
 func TestCollectPages(t *testing.T) {
 	f := newRing(128 << 10)
