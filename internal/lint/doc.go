@@ -3,4 +3,6 @@
 //
 // The checks run as a test of this package. A second test runs them on the module in testdata/bad, which violates every
 // rule and has a comment with the expected finding on each offending line.
+//
+// The package also lists the names that the module exports. A third test compares that list with api.txt.
 package lint

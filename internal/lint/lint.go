@@ -104,59 +104,72 @@ func (p *pass) used(id *ast.Ident) (pkg, name string, ok bool) {
 	return obj.Pkg().Path(), obj.Name(), true
 }
 
-// Check applies all rules to the module in dir, with and without the build tag "invariants". It returns the findings
-// sorted and without duplicates. Only the text checks apply to test files.
-func Check(dir string) ([]Finding, error) {
+// Module is the type-checked packages of a module, without their tests.
+type Module struct {
+	dir  string
+	fset *token.FileSet
+	pkgs []*packages.Package
+}
+
+// Load type-checks the module in dir.
+func Load(dir string) (*Module, error) { return load(dir, "", "./...") }
+
+// load type-checks the packages that match the patterns, as built with the given tags.
+func load(dir, tags string, patterns ...string) (*Module, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
-	findings, err := checkText(dir)
+	m := &Module{dir: dir, fset: token.NewFileSet()}
+	m.pkgs, err = packages.Load(&packages.Config{
+		Mode:       packages.LoadSyntax | packages.NeedModule,
+		Dir:        dir,
+		Fset:       m.fset,
+		BuildFlags: []string{"-tags=" + tags},
+	}, patterns...)
+	if err != nil {
+		return nil, fmt.Errorf("load the packages of %s: %w", dir, err)
+	}
+	return m, nil
+}
+
+// Check applies all rules to the module, with and without the build tag "invariants". It returns the findings sorted
+// and without duplicates. Only the text checks apply to test files.
+func (m *Module) Check() ([]Finding, error) {
+	findings, err := checkText(m.dir)
 	if err != nil {
 		return nil, err
 	}
 	// Only ring and node have files with the tag. Loading the other packages with it would compile them a second time.
-	for tags, patterns := range map[string][]string{"": {"./..."}, "invariants": {"./ring/...", "./node/..."}} {
-		typed, err := checkTyped(dir, tags, patterns)
-		if err != nil {
-			return nil, err
-		}
-		findings = append(findings, typed...)
+	tagged, err := load(m.dir, "invariants", "./ring/...", "./node/...")
+	if err != nil {
+		return nil, err
 	}
+	findings = slices.Concat(findings, m.applyRules(), tagged.applyRules())
 	slices.SortFunc(findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Text, b.Text))
 	})
 	return slices.Compact(findings), nil
 }
 
-// checkTyped type-checks the packages of the module as built with the given tags and applies the rules to them.
-func checkTyped(dir, tags string, patterns []string) ([]Finding, error) {
-	fset := token.NewFileSet()
-	pkgs, err := packages.Load(&packages.Config{
-		Mode:       packages.LoadSyntax | packages.NeedModule,
-		Dir:        dir,
-		Fset:       fset,
-		BuildFlags: []string{"-tags=" + tags},
-	}, patterns...)
-	if err != nil {
-		return nil, fmt.Errorf("load the packages of %s: %w", dir, err)
-	}
+// applyRules applies the rules that need syntax trees and types.
+func (m *Module) applyRules() []Finding {
 	var findings []Finding
 	graph := &callGraph{}
-	for _, pkg := range pkgs {
+	for _, pkg := range m.pkgs {
 		if len(pkg.Errors) == 0 && nodeCore(below(pkg)) {
 			graph.add(pkg)
 		}
 	}
-	for _, pkg := range pkgs {
+	for _, pkg := range m.pkgs {
 		if len(pkg.Errors) > 0 {
 			findings = append(findings, Finding{pkg.PkgPath, 0, fmt.Sprintf("cannot be checked: %v", pkg.Errors[0])})
 			continue
 		}
 		p := &pass{Package: pkg, module: pkg.Module.Path, name: below(pkg), graph: graph}
 		p.report = func(pos token.Pos, format string, args ...any) {
-			at := fset.Position(pos)
-			findings = append(findings, Finding{relative(dir, at.Filename), at.Line, fmt.Sprintf(format, args...)})
+			at := m.fset.Position(pos)
+			findings = append(findings, Finding{relative(m.dir, at.Filename), at.Line, fmt.Sprintf(format, args...)})
 		}
 		for _, f := range pkg.Syntax {
 			if !ast.IsGenerated(f) {
@@ -169,7 +182,7 @@ func checkTyped(dir, tags string, patterns []string) ([]Finding, error) {
 			}
 		}
 	}
-	return findings, nil
+	return findings
 }
 
 // below returns a package's path within its module.

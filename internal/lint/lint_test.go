@@ -10,13 +10,46 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/chordkv/chord/internal/lint"
 )
 
+// loadChord type-checks this module once for all tests.
+var loadChord = sync.OnceValues(func() (*lint.Module, error) { return lint.Load("../..") })
+
+func load(t *testing.T, dir string) *lint.Module {
+	t.Helper()
+	module, err := lint.Load(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return module
+}
+
+// writeFiles returns a temporary directory with the given files.
+func writeFiles(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		file := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
 func TestHouseRules(t *testing.T) {
-	findings, err := lint.Check("../..")
+	module, err := loadChord()
+	if err != nil {
+		t.Fatal(err)
+	}
+	findings, err := module.Check()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +62,7 @@ func TestHouseRules(t *testing.T) {
 // comments exactly, so the test fails if a check stops working.
 func TestEachRuleReports(t *testing.T) {
 	const dir = "testdata/bad"
-	findings, err := lint.Check(dir)
+	findings, err := load(t, dir).Check()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,8 +85,7 @@ func TestEachRuleReports(t *testing.T) {
 
 // TestText generates its input, so that the repository itself contains no markers of unfinished work.
 func TestText(t *testing.T) {
-	dir := t.TempDir()
-	for name, text := range map[string]string{
+	dir := writeFiles(t, map[string]string{
 		"go.mod":            "module example.com/left\n\ngo 1.26.0\n",
 		"ring/doc.go":       "// Package ring is fine.\npackage ring\n",
 		"node/doc.go":       "// Package node is fine.\npackage node\n",
@@ -61,16 +93,8 @@ func TestText(t *testing.T) {
 		"README.md":         "Fine.\n\nTO" + "DO: finish.\n",
 		"run.sh":            "# " + strings.Repeat("wide ", 24) + "\n: " + strings.Repeat("wide ", 24) + "\n",
 		".hidden.md":        "mktemp -d /tmp/chord.XX" + "XXXX\n",
-	} {
-		file := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got, err := lint.Check(dir)
+	})
+	got, err := load(t, dir).Check()
 	if err != nil {
 		t.Fatal(err)
 	}
