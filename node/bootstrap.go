@@ -173,10 +173,10 @@ func (a *Assembly) foundedWith(h *Hello) (base []Candidate) {
 
 // addrs returns the addresses to ask, without the own one: the seeds, missing members of an old ring, and some of
 // the known processes, or all if there are more than expected.
-func (a *Assembly) addrs(chance rand.Source, seeds []string) []string {
+func (a *Assembly) addrs(random rand.Source, seeds []string) []string {
 	known := a.list()
 	if len(known) <= a.expect || !a.old.IsZero() {
-		rand.New(chance).Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
+		rand.New(random).Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 		known = known[:min(len(known), assembleSample)]
 	}
 	addrs := slices.Concat(seeds, a.missing())

@@ -129,7 +129,7 @@ func (p *Process) begin() {
 		}
 		p.env.Every(p.env.Config.SweepInterval, p.owner.Sweep)
 		if _, tells := p.replica.Store.(Strainer); tells {
-			p.relieveAfter(p.env.Config.RingTimeout / 4)
+			p.checkStoreAfter(p.env.Config.RingTimeout / 4)
 		}
 	}
 	p.ring.ScheduleHeal()

@@ -107,7 +107,7 @@ const (
 // also be a [ChosenError].
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
-		return j.refound(ctx)
+		return j.recreateRing(ctx)
 	}
 	if j.Sources && j.Expect <= 1 {
 		return j.join(ctx) // it begins a ring alone only if no other process is named: see mayBegin
@@ -152,7 +152,7 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 	j.Around.Announce(a)
 	// Bound: the end of ctx, and for each turn a process that had a ring and has gone.
 	for {
-		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloToElders, j.seeds, p.env.Events.Gathering)
+		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloForBootstrap, j.seeds, p.env.Events.Gathering)
 		if err == nil {
 			return j.foundRing(ClusterID{}, a.started(nil))
 		}
@@ -172,9 +172,9 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 	}
 }
 
-// helloToElders is Surroundings.Hello. If the process that answers has a ring that is to come back, it reports that
+// helloForBootstrap is Surroundings.Hello. If the process that answers has a ring that is to come back, it reports that
 // this one waits for that ring, and does not begin a new one.
-func (j *Joiner) helloToElders(ctx context.Context, addr string) (Hello, error) {
+func (j *Joiner) helloForBootstrap(ctx context.Context, addr string) (Hello, error) {
 	h, err := j.Around.Hello(ctx, addr)
 	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
 		tell([]string{addr}, errlike.New(ErrNotReady, "%s holds data of an existing ring; this server will join once that ring is running again", addr))
@@ -267,10 +267,10 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 			if j.choosing() {
 				return j.chooseAsJoiner(ctx, s.members)
 			}
-			if err := j.belong(s.members); err != nil {
+			if err := j.adoptCluster(s.members); err != nil {
 				return err
 			}
-			if err = p.Join(ctx, s.entrances(p.env.Runtime)); err == nil {
+			if err = p.Join(ctx, s.shuffledAddrs(p.env.Runtime)); err == nil {
 				return nil
 			}
 		case j.mayBegin(l, s), j.mayResume(s, patience.Err() != nil):
@@ -298,7 +298,7 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 
 // belong makes the process one of the cluster of the members that it has found. It fails if they are of several
 // clusters, or if their ring places keys by another rule than the one that the process was in.
-func (j *Joiner) belong(members []Hello) error {
+func (j *Joiner) adoptCluster(members []Hello) error {
 	p := j.Process
 	cluster := members[0].Cluster
 	addrs := make([]string, len(members))
@@ -326,12 +326,12 @@ func (j *Joiner) belong(members []Hello) error {
 
 // entrances returns the addresses of the members that were found, in random order, so that many processes that join
 // do not all come through one.
-func (s survey) entrances(chance rand.Source) []string {
+func (s survey) shuffledAddrs(random rand.Source) []string {
 	addrs := make([]string, len(s.members))
 	for i, m := range s.members {
 		addrs[i] = m.Addr
 	}
-	rand.New(chance).Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	rand.New(random).Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	return addrs
 }
 

@@ -17,13 +17,13 @@ const (
 )
 
 // reunion is the Joiner by which a member looks for members that the ring has lost, and what the last look has shown.
-type reunion struct {
+type peerWatcher struct {
 	Joiner
 	noting atomic.Bool // the note of a change is due
 
 	// Addresses at the last look: known to the process, named by Around.Look, and named but not known. Most looks find
 	// the same lists.
-	known, named, strangers []string
+	known, named, unknownAddrs []string
 }
 
 // Remember starts a background task that keeps the server connected to its ring. The task periodically saves the
@@ -33,8 +33,8 @@ type reunion struct {
 // save, a server that crashes shortly after creating a ring could restart with no saved peers. It would then assume
 // that it is the ring's only server.
 func (j *Joiner) Remember() {
-	r := &reunion{Joiner: *j}
-	j.Process.reunion.Store(r)
+	r := &peerWatcher{Joiner: *j}
+	j.Process.peerWatcher.Store(r)
 	j.Process.env.Every(0, func(ctx context.Context) time.Duration {
 		r.Note()
 		r.meet(ctx)
@@ -57,7 +57,7 @@ func (j *Joiner) notePeers() {
 
 // noteSoon has the known processes noted after rememberDelay, because the neighbors have changed.
 func (p *Process) noteSoon() {
-	r := p.reunion.Load()
+	r := p.peerWatcher.Load()
 	if r == nil || !r.noting.CompareAndSwap(false, true) {
 		return
 	}
@@ -72,7 +72,7 @@ func (p *Process) noteSoon() {
 // meet merges the own ring with another of the same cluster, which came to be by a partition, or because processes
 // found no other when they started. It introduces the process to a member at one of the addresses that are named or
 // noted, and that the process does not know.
-func (r *reunion) meet(ctx context.Context) {
+func (r *peerWatcher) meet(ctx context.Context) {
 	p := r.Process
 	if !p.env.Ready() || p.env.Config.PlainMaintenance {
 		return
@@ -80,13 +80,13 @@ func (r *reunion) meet(ctx context.Context) {
 	named, known := r.Around.Look(ctx).Addrs, p.ring.Known()
 	if !sameList(named, r.named) || !sameList(known, r.known) {
 		r.named, r.known = named, known
-		r.strangers = slices.DeleteFunc(slices.Clone(named), func(addr string) bool { return slices.Contains(known, addr) })
+		r.unknownAddrs = slices.DeleteFunc(slices.Clone(named), func(addr string) bool { return slices.Contains(known, addr) })
 	}
-	if len(r.strangers) == 0 {
+	if len(r.unknownAddrs) == 0 {
 		return
 	}
-	stranger := r.strangers[p.env.Runtime.Uint64()%uint64(len(r.strangers))]
-	s, err := r.survey(ctx, []string{stranger})
+	unknownAddr := r.unknownAddrs[p.env.Runtime.Uint64()%uint64(len(r.unknownAddrs))]
+	s, err := r.survey(ctx, []string{unknownAddr})
 	if err != nil && p.env.Events.WrongCluster != nil {
 		p.env.Events.WrongCluster(err)
 	}

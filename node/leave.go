@@ -39,7 +39,7 @@ func (p *Process) Withdraw(ctx context.Context) error {
 		return fmt.Errorf("leave: %w", ErrNotReady)
 	}
 	if p.replica != nil && !p.ring.Solitary() {
-		err := p.waitForHeirs(ctx, 2*p.env.Config.SuspectTime, func() (waits []Promise, hope bool) {
+		err := p.waitForHandover(ctx, 2*p.env.Config.SuspectTime, func() (waits []Promise, possible bool) {
 			return slices.DeleteFunc(p.neededFor(), func(d Promise) bool { return p.replaceable(ctx, d) }), false
 		})
 		if err != nil {
@@ -70,7 +70,7 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	if alone || p.replica == nil || mutant.LeaveBare.On() {
 		return nil
 	}
-	return p.waitForHeirs(ctx, patience, func() (waits []Promise, hope bool) {
+	return p.waitForHandover(ctx, patience, func() (waits []Promise, possible bool) {
 		waits = p.neededFor()
 		return waits, slices.ContainsFunc(waits, func(d Promise) bool { return p.replaceable(ctx, d) })
 	})
@@ -93,23 +93,23 @@ func (p *Process) stepOut(ctx context.Context) bool {
 	return true
 }
 
-// waitForHeirs waits until look returns no promises any more for which this process is needed. It gives up when for
+// waitForHandover waits until look returns no promises any more for which this process is needed. It gives up when for
 // longer than patience look has had no hope that others take them over.
-func (p *Process) waitForHeirs(ctx context.Context, patience time.Duration, look func() (waits []Promise, hope bool)) error {
-	hopeful := p.env.Steady()
+func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, look func() (waits []Promise, possible bool)) error {
+	lastPossible := p.env.Steady()
 	// Bound: the end of ctx, or as long as look has hope.
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, p.env.Config.RingTimeout/2) {
 		now := p.env.Steady() // before the look, which takes long where messages are lost, and says nothing of that time
-		waits, hope := look()
+		waits, possible := look()
 		if len(waits) == 0 {
 			return nil
 		}
-		if hope {
-			hopeful = now
+		if possible {
+			lastPossible = now
 		}
-		if err := p.env.Runtime.Sleep(ctx, wait); err != nil || now.Sub(hopeful) > patience {
+		if err := p.env.Runtime.Sleep(ctx, wait); err != nil || now.Sub(lastPossible) > patience {
 			err = cmp.Or(err, ErrUnreachable)
-			missed := p.missedFor(waits)
+			missed := p.unreachableReplicas(waits)
 			if len(missed) == 0 {
 				return errlike.New(ErrConsistency, "leave: other servers have not yet taken over this server's data (key ranges left: %d): %w", len(waits), err)
 			}
@@ -131,8 +131,8 @@ func (p *Process) replaceable(ctx context.Context, d Promise) bool {
 	})
 }
 
-// missedFor returns the addresses of the members that are to keep records of the promises, and do not answer.
-func (p *Process) missedFor(promises []Promise) (addrs []string) {
+// unreachableReplicas returns the addresses of the members that are to keep records of the promises, and do not answer.
+func (p *Process) unreachableReplicas(promises []Promise) (addrs []string) {
 	for _, d := range promises {
 		for _, m := range d.Group {
 			if slices.Contains(addrs, m.Addr) {

@@ -22,7 +22,7 @@ import (
 //
 // StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {
-	p.relief.active.Store(false) // or relieve would take the places back when the store is well
+	p.healthState.active.Store(false) // or relieve would take the places back when the store is well
 	return p.stepAside(ctx)
 }
 

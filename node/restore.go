@@ -52,8 +52,8 @@ type Legacy struct {
 	Merged func([]ring.Arc)
 }
 
-// legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
-const legacyQuiet = time.Second
+// recreateQuiet is how long no other process must have turned up before the known ones found a ring anew.
+const recreateQuiet = time.Second
 
 // ErrLeftOut means that the other servers have started the ring without this server. Joiner.Enter returns it in two
 // cases. In the first case, this server has data from an old ring, and the other servers have re-created that ring
@@ -62,7 +62,7 @@ const legacyQuiet = time.Second
 var ErrLeftOut = errors.New("the ring was re-created without this server")
 
 // refound makes the process a member of the ring of which it has records, and no promises.
-func (j *Joiner) refound(ctx context.Context) error {
+func (j *Joiner) recreateRing(ctx context.Context) error {
 	p, old := j.Process, j.Legacy
 	if old.Founders != nil {
 		if old.Cluster.IsZero() {
@@ -71,7 +71,7 @@ func (j *Joiner) refound(ctx context.Context) error {
 		j.Around.Announce(FoundedWith(old.Founders, old.Cluster))
 		return j.foundRing(old.Cluster, old.Founders)
 	}
-	h := refounding{j: j, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, j.Expect), quiet: p.env.Runtime.Now()}
+	h := recreation{j: j, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, j.Expect), quiet: p.env.Runtime.Now()}
 	h.a.old, h.a.Placement = old.Cluster, p.env.Placement()
 	h.a.followed, h.a.confirmed = old.Followed, old.Confirmed
 	h.a.want(old.Peers)
@@ -99,7 +99,7 @@ func (j *Joiner) refound(ctx context.Context) error {
 }
 
 // refounding is a process that waits to found a ring anew.
-type refounding struct {
+type recreation struct {
 	j     *Joiner
 	a     *Assembly
 	heard [2]int    // numbers of known and of missing processes in the round before
@@ -108,7 +108,7 @@ type refounding struct {
 
 // evaluate prepares the process to found the ring with the known processes if enough are there, or else tells what it
 // waits for.
-func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
+func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 	p, list, missing := h.j.Process, h.a.list(), h.a.missing()
 	if len(answers) > 0 && p.env.Events.Greeted != nil {
 		p.env.Events.Greeted(answers)
@@ -146,7 +146,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 		why = fmt.Errorf("the ring will be re-created without the missing servers and their data unless those servers return within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
 	case len(missing) > 0 && !enough:
 		why = fmt.Errorf("the ring cannot be re-created from its data until all its servers are running. Start the missing servers, and list them in --join if their addresses have changed. If they are permanently lost, restart the others with --bootstrap-expect set to the number of servers that remain. Missing servers: %w", errors.Join(errs...))
-	case len(answers) > 0 && rest < legacyQuiet:
+	case len(answers) > 0 && rest < recreateQuiet:
 	case !ready:
 		why = h.prepare(ctx, list)
 	case len(waits) > 0:
@@ -163,7 +163,7 @@ var errNoPart = errors.New("the server at this address holds no data of this rin
 
 // prepare fetches, from all processes in the list, newer versions of the records that this one keeps in their ideal
 // ring. Then this process agrees to the list.
-func (h *refounding) prepare(ctx context.Context, list []Candidate) error {
+func (h *recreation) prepare(ctx context.Context, list []Candidate) error {
 	p := h.j.Process
 	members, err := NewMembership(membersOf(list))
 	if err != nil {

@@ -30,7 +30,7 @@ type backup struct {
 }
 
 // backupsOf asks each server in list which owners it followed in the old ring.
-func (h *refounding) backupsOf(ctx context.Context, list []Candidate) ([]backup, error) {
+func (h *recreation) backupsOf(ctx context.Context, list []Candidate) ([]backup, error) {
 	p := h.j.Process
 	backups := make([]backup, len(list))
 	for i, c := range list {
@@ -115,7 +115,7 @@ func sourcesAt(at ring.ID, backups []backup, replicas int) (sources []int, owner
 //
 // The other servers do the same concurrently, and restore may run again after a crash. Both are safe, because a source
 // receives linked records only from other sources, and nobody takes linked records from a server that is not a source.
-func (h *refounding) restore(ctx context.Context, arc ring.Arc, backups []backup) (owner bool, err error) {
+func (h *recreation) restore(ctx context.Context, arc ring.Arc, backups []backup) (owner bool, err error) {
 	p, linked := h.j.Process, h.j.Legacy.Linked
 	self := slices.IndexFunc(backups, func(b backup) bool { return b.Process.Process == p.env.Identity.Process })
 	sources, owner := sourcesAt(arc.Through, backups, p.env.Config.Replicas)

@@ -14,23 +14,23 @@ import (
 // so one full disk does not fill the next. When its store is well again, the process takes its places back.
 
 // relief is what a process knows of its store, and whether it has stepped aside because of that.
-type relief struct {
+type healthState struct {
 	next   env.Alarm   // when to look at the store next
 	busy   atomic.Bool // a task runs relieve
 	active atomic.Bool // the process has stepped aside because of its store
 	well   time.Time   // since when the store is well again
 }
 
-// wellFor is how long the store has to be well before the process takes its places back, or it would come and go.
-const wellFor = 10 * time.Second
+// healthyFor is how long the store has to be well before the process takes its places back, or it would come and go.
+const healthyFor = 10 * time.Second
 
-// relieveAfter has the process look at its store after d at the latest. A store that is no Strainer is looked at
+// checkStoreAfter has the process look at its store after d at the latest. A store that is no Strainer is looked at
 // only after it has refused a write.
-func (p *Process) relieveAfter(d time.Duration) { p.env.After(&p.relief.next, d, p.relieve) }
+func (p *Process) checkStoreAfter(d time.Duration) { p.env.After(&p.healthState.next, d, p.checkStore) }
 
 // relieve steps aside or takes the places back, as the state of the store asks for.
-func (p *Process) relieve(ctx context.Context) {
-	r := &p.relief
+func (p *Process) checkStore(ctx context.Context) {
+	r := &p.healthState
 	if !r.busy.CompareAndSwap(false, true) {
 		return
 	}
@@ -42,31 +42,31 @@ func (p *Process) relieve(ctx context.Context) {
 			r.well = now
 		}
 		// A process that is left alone serves as well as it can: others may be waiting for it to let them in.
-		if (strain == nil && now.Sub(r.well) >= wellFor || p.ring.Solitary()) && r.active.CompareAndSwap(true, false) {
-			p.reportRelief(nil)
+		if (strain == nil && now.Sub(r.well) >= healthyFor || p.ring.Solitary()) && r.active.CompareAndSwap(true, false) {
+			p.reportHealth(nil)
 			_ = p.takeBack(ctx) // later stabilization finds the places that are left
 		}
-	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load() && p.othersAreWell(ctx):
+	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load() && p.othersAreHealthy(ctx):
 		r.well = time.Time{}
 		r.active.Store(true)
-		p.reportRelief(strain)
+		p.reportHealth(strain)
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, p.env.Config.ReplicaTimeout)
 		defer cancel()
 		_ = p.stepAside(waiting) // other nodes get elected for the rest later
 	}
 	if _, tells := p.replica.Store.(Strainer); tells || strain != nil || r.active.Load() {
-		p.relieveAfter(p.env.Config.RingTimeout / 4)
+		p.checkStoreAfter(p.env.Config.RingTimeout / 4)
 	}
 }
 
-func (p *Process) reportRelief(why error) {
+func (p *Process) reportHealth(why error) {
 	if p.env.Events.Relieved != nil {
 		p.env.Events.Relieved(why)
 	}
 }
 
-// othersAreWell reports whether in each own range most members answer, and have stores that are well.
-func (p *Process) othersAreWell(ctx context.Context) bool {
+// othersAreHealthy reports whether in each own range most members answer, and have stores that are well.
+func (p *Process) othersAreHealthy(ctx context.Context) bool {
 	var members []Member
 	for _, e := range p.owner.Ranges.All() {
 		for _, m := range e.Group[1:] {

@@ -14,13 +14,13 @@ import (
 
 // survey is how processes have answered that may know the ring.
 type survey struct {
-	members  []Hello // members of the ring, or of any ring if this process belongs to none yet
-	waiting  []Hello // processes of the own cluster that look for the ring, too
-	founders int     // processes that wait to start a ring as large as this one wants, or to found its ring anew
-	self     int     // addresses that lead to this process itself
-	silent   int     // processes that did not answer, or not as they should
-	deaf     int     // processes that are there, and do not understand this one: ErrEncryption
-	errs     []error
+	members     []Hello // members of the ring, or of any ring if this process belongs to none yet
+	waiting     []Hello // processes of the own cluster that look for the ring, too
+	founders    int     // processes that wait to start a ring as large as this one wants, or to found its ring anew
+	self        int     // addresses that lead to this process itself
+	silent      int     // processes that did not answer, or not as they should
+	tlsMismatch int     // processes that are there, and do not understand this one: ErrEncryption
+	errs        []error
 
 	turns int // how many times resumeTurn has passed since the surveys first found a waiting process
 }
@@ -64,7 +64,7 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 		case errors.Is(err, ErrEncryption) && !known:
 			return survey{}, err
 		case errors.Is(err, ErrEncryption):
-			s.deaf++
+			s.tlsMismatch++
 			s.errs = append(s.errs, err)
 		case err != nil:
 			s.silent++
@@ -118,7 +118,7 @@ func (j *Joiner) mayBegin(l Lookout, s survey) bool {
 // time to answer. Processes that are there, and only do not understand this one, may be a ring.
 func (j *Joiner) mayResume(s survey, waited bool) bool {
 	own, known := j.Around.Cluster()
-	if !known || own.IsZero() || s.deaf > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {
+	if !known || own.IsZero() || s.tlsMismatch > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {
 		return false
 	}
 	ahead := 0

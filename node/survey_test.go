@@ -21,18 +21,18 @@ func TestMayResume(t *testing.T) {
 	own, lower, higher := [16]byte{5}, [16]byte{4}, [16]byte{6}
 	seeds := []string{"127.0.0.1:1"}
 	for _, test := range []struct {
-		name     string
-		cluster  kv.ClusterID
-		seeds    []string
-		waiting  [][16]byte
-		founders int
-		silent   int
-		deaf     int
-		turns    int
-		waited   bool
-		want     bool
+		name        string
+		cluster     kv.ClusterID
+		seeds       []string
+		waiting     [][16]byte
+		founders    int
+		silent      int
+		tlsMismatch int
+		turns       int
+		waited      bool
+		want        bool
 	}{
-		{name: "some wait, one does not understand", cluster: kv.ClusterID{1}, waiting: [][16]byte{higher}, deaf: 1, waited: true},
+		{name: "some wait, one does not understand", cluster: kv.ClusterID{1}, waiting: [][16]byte{higher}, tlsMismatch: 1, waited: true},
 		{name: "never was a member", waiting: [][16]byte{higher}, waited: true},
 		{name: "peers silent, at first", cluster: kv.ClusterID{1}, silent: 1},
 		{name: "peers silent", cluster: kv.ClusterID{1}, silent: 1, waited: true, want: true},
@@ -46,7 +46,7 @@ func TestMayResume(t *testing.T) {
 		{name: "some wait, some are silent", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, silent: 1, waited: true, want: true},
 	} {
 		w := Joiner{Process: &Process{env: env.Env{Identity: kv.Identity{Process: own}}}, Around: belonging{cluster: test.cluster}, Seeds: test.seeds}
-		s := survey{silent: test.silent, founders: test.founders, deaf: test.deaf, turns: test.turns}
+		s := survey{silent: test.silent, founders: test.founders, tlsMismatch: test.tlsMismatch, turns: test.turns}
 		for _, id := range test.waiting {
 			s.waiting = append(s.waiting, kv.Hello{Process: kv.Identity{Process: id}})
 		}

@@ -41,7 +41,7 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 		err = replaceFile(filepath.Join(to, clockName), encodeClock(upTo))
 	}
 	if err == nil {
-		err = noteFiles(to)
+		err = writeFileList(to)
 	}
 	if err == nil { // last, so that it marks a complete backup and its format covers all the records
 		d.mu.Lock()

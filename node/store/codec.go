@@ -164,7 +164,7 @@ type head struct {
 }
 
 // leased reports whether the record is to expire.
-func (h head) leased() bool { return h.expires != 0 && !h.tombstone }
+func (h head) expiring() bool { return h.expires != 0 && !h.tombstone }
 
 func headOf(r *kv.Record) head { return head{r.Version, r.Tombstone, r.Expires} }
 

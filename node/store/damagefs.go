@@ -66,15 +66,15 @@ func (t *table) ReadAt(b []byte, offset int64) (n int, err error) {
 	if err != nil || t.fs.count.Load() == 0 || n <= maxFooter {
 		return n, err
 	}
-	if _, damaged := t.fs.damaged.Load(t.name); damaged && !soundBlock(b[:n]) {
+	if _, damaged := t.fs.damaged.Load(t.name); damaged && !validBlock(b[:n]) {
 		return 0, fmt.Errorf("%w: the block at offset %d (%d bytes) of %s is corrupt", pebble.ErrCorruption, offset, n, t.name)
 	}
 	return n, nil
 }
 
-// soundBlock reports whether a block of a table agrees with the checksum at its end, the masked CRC-32C of LevelDB's
+// validBlock reports whether a block of a table agrees with the checksum at its end, the masked CRC-32C of LevelDB's
 // format.
-func soundBlock(b []byte) bool {
+func validBlock(b []byte) bool {
 	end := len(b) - 4
 	c := crc32.Checksum(b[:end], castagnoli)
 	return (c>>15|c<<17)+0xa282ead8 == binary.LittleEndian.Uint32(b[end:])

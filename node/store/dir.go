@@ -26,7 +26,7 @@ import (
 //	lock         locked as long as a process uses the directory; holds its process number
 //	records/     the Pebble store
 //	founders.json  with whom the process founds its ring, or has: see SetFounders
-//	files.json   in a backup: what else there is, see noteFiles
+//	files.json   in a backup: what else there is, see writeFileList
 //	records-stale-...  stores of rings that were founded anew without the process: see SetAside
 const (
 	identityName = "chord.json"

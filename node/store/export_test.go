@@ -116,8 +116,8 @@ func Seal(diskKey, raw []byte) {
 	}
 }
 
-// SoundBlock is soundBlock.
-func SoundBlock(b []byte) bool { return soundBlock(b) }
+// SoundBlock is validBlock.
+func SoundBlock(b []byte) bool { return validBlock(b) }
 
 // SyncPause is the time from one sync of the log to the next.
 func (p *Pebble) SyncPause() time.Duration { return p.syncPause() }

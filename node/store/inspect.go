@@ -79,7 +79,7 @@ func inspect(ctx context.Context, path string, read *atomic.Int64) (r Inspection
 	if err != nil {
 		return r, err
 	}
-	lock, err := keepUnused(path)
+	lock, err := lockForReading(path)
 	if err != nil {
 		return r, err
 	}
@@ -96,8 +96,8 @@ func inspect(ctx context.Context, path string, read *atomic.Int64) (r Inspection
 			return r, nil // it never had any
 		}
 	}
-	missing, listed, err := lacking(path)
-	if err = cmp.Or(err, notWhole(missing)); err != nil {
+	missing, listed, err := checkFileList(path)
+	if err = cmp.Or(err, incompleteError(missing)); err != nil {
 		return r, err
 	}
 	r.Listed = listed

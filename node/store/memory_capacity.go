@@ -51,7 +51,7 @@ func (r *Capacity) below(eighths int64) error {
 // admit returns a kv.ErrStoreFull if records that were decided already are not to be stored now.
 func (m *Memory) admit(records []kv.Record) error {
 	err := m.capacity.below(forCopies)
-	if err != nil && modest(m, records) {
+	if err != nil && addNoData(m, records) {
 		err = m.capacity.below(forDeletes)
 	}
 	return err
@@ -59,7 +59,7 @@ func (m *Memory) admit(records []kv.Record) error {
 
 // modest reports whether records need hardly any room: deletes, and what a store has already. A replica that is full
 // must be able to say that it has a record, or it could not be read.
-func modest(s kv.Store, records []kv.Record) bool {
+func addNoData(s kv.Store, records []kv.Record) bool {
 	return !slices.ContainsFunc(records, func(r kv.Record) bool {
 		if r.Tombstone {
 			return false
@@ -83,7 +83,7 @@ func (it *item) weight() int64 {
 	}
 	n := int64(unsafe.Sizeof(*it)) + int64(it.keyBytes) + int64(it.bodyBytes)
 	n += n/16 + treeBytes
-	if h := it.head(); h.tombstone || h.leased() {
+	if h := it.head(); h.tombstone || h.expiring() {
 		n += timeBytes
 	}
 	return n

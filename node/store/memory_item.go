@@ -67,7 +67,7 @@ func leafLess(a, b leaf) bool {
 	case a.item == nil || b.item == nil:
 		return a.item != b.item && a.item == nil
 	}
-	return !bytes.Equal(a.key(), b.key()) && b.behind(place{a.place, a.key()})
+	return !bytes.Equal(a.key(), b.key()) && b.after(place{a.place, a.key()})
 }
 
 // before reports whether the item lies before a place.
@@ -80,7 +80,7 @@ func (l leaf) before(at place) bool {
 }
 
 // behind reports whether the item lies behind a place.
-func (l leaf) behind(at place) bool {
+func (l leaf) after(at place) bool {
 	if prefix := prefixOf(at.id); l.prefix != prefix {
 		return l.prefix > prefix
 	}

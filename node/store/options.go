@@ -154,7 +154,7 @@ func (p *Pebble) listener() *pebble.EventListener {
 			p.damage.note(info.Path)
 			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("found a corrupt SSTable")
 			if start := info.Bounds.Start; len(start) > 0 && start[0] == metaSpace {
-				p.tree.askSalvage(ownDamage) // maybe it is there, where no scrub comes by
+				p.tree.askSalvage(metaDamage) // maybe it is there, where no scrub comes by
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {

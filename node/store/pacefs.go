@@ -22,11 +22,11 @@ type paceFS struct {
 	busy      func() bool // reports whether a write waits for the disk
 	sublevels func() int  // of level 0; not called before busy has reported true
 
-	start  time.Time
-	began  atomic.Int64 // when the log did, in nanoseconds since start
-	filled atomic.Int64 // how long the one before took, in nanoseconds
-	looked atomic.Int64 // when sublevels was called, in nanoseconds since start
-	behind atomic.Int64 // sublevels above two
+	start   time.Time
+	began   atomic.Int64 // when the log did, in nanoseconds since start
+	filled  atomic.Int64 // how long the one before took, in nanoseconds
+	looked  atomic.Int64 // when sublevels was called, in nanoseconds since start
+	backlog atomic.Int64 // sublevels above two
 }
 
 const (
@@ -78,9 +78,9 @@ func (f *paceFS) pause(bytes int, flush bool) time.Duration {
 	}
 	if now := int64(time.Since(f.start)); now-f.looked.Load() > int64(time.Second) {
 		f.looked.Store(now)
-		f.behind.Store(int64(max(f.sublevels()-2, 0)))
+		f.backlog.Store(int64(max(f.sublevels()-2, 0)))
 	}
-	return filling >> f.behind.Load()
+	return filling >> f.backlog.Load()
 }
 
 // pacedFile is a table that is written.

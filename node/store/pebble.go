@@ -60,7 +60,7 @@ type unsynced struct {
 type counts struct {
 	deleted      atomic.Int64 // tombstones
 	deletedBytes atomic.Int64 // estimated size of the tombstones
-	leased       atomic.Int64 // records that expire
+	expiring     atomic.Int64 // records that expire
 	corrupt      atomic.Int64
 	treeErrors   atomic.Int64
 	slowWrites   atomic.Int64
@@ -89,7 +89,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)
 	}
 	p := &Pebble{opts: opts, dir: dir}
-	p.tree.spoilt = make(chan damage, 16) // Pebble may meet some while it opens
+	p.tree.toSalvage = make(chan damage, 16) // Pebble may meet some while it opens
 	p.syncs.slowed = make(chan struct{}, 1)
 	p.corruptLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: time.Second})
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
@@ -127,7 +127,7 @@ func (p *Pebble) open() error {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
-	p.helpers.Go(func() { p.tend(ctx) })
+	p.helpers.Go(func() { p.maintainTree(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
 	p.helpers.Go(func() { p.reclaimAlways(ctx) })
 	if p.opts.ScrubInterval > 0 {
@@ -229,7 +229,7 @@ func storeError(what string, err error) error {
 // Stats implements kv.Store.
 func (p *Pebble) Stats() kv.StoreStats {
 	return kv.StoreStats{
-		Records: p.tree.root.count.Load(), Tombstones: max(p.deleted.Load(), 0), Expiring: max(p.leased.Load(), 0),
+		Records: p.tree.root.count.Load(), Tombstones: max(p.deleted.Load(), 0), Expiring: max(p.expiring.Load(), 0),
 		DiskBytes: int64(p.db.Metrics().DiskSpaceUsage()), FreeBytes: p.space.freeBytes(),
 		TombstoneBytes: max(p.deletedBytes.Load(), 0),
 	}

@@ -22,7 +22,7 @@ func (p *Pebble) Expire(before int64, limit int) ([][]byte, error) {
 }
 
 func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
-	if p.leased.Load() <= 0 || before <= 0 {
+	if p.expiring.Load() <= 0 || before <= 0 {
 		return nil, p.usable()
 	}
 	if err := errors.Join(p.usable(), p.space.admitDrop()); err != nil {
@@ -42,7 +42,7 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 			}
 		}
 	}
-	return keys, errors.Join(err, p.settleAll(changes))
+	return keys, errors.Join(err, p.awaitSyncAll(changes))
 }
 
 // leases returns entries of the index with a time below before, the oldest first.

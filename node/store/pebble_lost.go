@@ -76,7 +76,7 @@ func (p *Pebble) openLost() error {
 
 // lose puts on record that records of these identifiers may be missing: durably, unless the disk is full. Whoever reads
 // there after a crash meets the damage again.
-func (p *Pebble) lose(s span) error {
+func (p *Pebble) recordLost(s span) error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
 	spans := slices.Clone(p.lost.all())
@@ -111,13 +111,13 @@ func (p *Pebble) lose(s span) error {
 const maxLost = 64
 
 // missed puts on record that what cannot be read will be left out of answers.
-func (p *Pebble) missed(d damage) {
+func (p *Pebble) recordDamage(d damage) {
 	p.lost.met.Add(1)
-	s, ok := stretch{[]byte(d.from), []byte(d.behind)}.span()
+	s, ok := keySpan{[]byte(d.from), []byte(d.after)}.span()
 	if !ok || p.lost.covers(s) {
 		return
 	}
-	if err := p.lose(s); err != nil {
+	if err := p.recordLost(s); err != nil {
 		p.corruptLog.Error().Err(err).Msg("cannot save the list of key ranges that await repair")
 	}
 }
@@ -174,4 +174,4 @@ func (p *Pebble) absent(id ring.ID) error {
 	return fmt.Errorf("%w: the key may have been in a corrupt block that was removed", kv.ErrCorrupt)
 }
 
-var errSpoilt = errors.New("the data next to the corrupt block is also corrupt")
+var errCorruptEdge = errors.New("the data next to the corrupt block is also corrupt")

@@ -54,12 +54,12 @@ func (p *Pebble) openPromises() error {
 	_, copied := p.fs.Stat(p.copiedPath())
 	switch {
 	case err != nil:
-		p.tree.askSalvage(ownDamage)
+		p.tree.askSalvage(metaDamage)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the stored election state is corrupt, so the server rejoins the ring as a new replica")
 		return p.SetBirth(0)
 	case copied == nil:
 		p.opts.Log.Info().Str("dir", p.dir).Msg("the data directory was copied or restored from a backup, so the server rejoins the ring as a new replica")
-		return errors.Join(p.disown(), p.fs.Remove(p.copiedPath()), syncFS(p.fs, p.dir))
+		return errors.Join(p.clearBirth(), p.fs.Remove(p.copiedPath()), syncFS(p.fs, p.dir))
 	case !errors.Is(copied, fs.ErrNotExist):
 		return copied
 	}
@@ -67,7 +67,7 @@ func (p *Pebble) openPromises() error {
 }
 
 // disown makes the promises those of somebody else.
-func (p *Pebble) disown() error {
+func (p *Pebble) clearBirth() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
 		return storeError("reset the election state of a data directory that was copied or restored", err)
 	}
@@ -218,7 +218,7 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	}
 	c, err := p.changePromises(gone, promises)
 	if err == nil {
-		err = p.settle(c)
+		err = p.awaitSync(c)
 	}
 	if err != nil {
 		return storeError(fmt.Sprintf("save %d promises", len(promises)), err)

@@ -142,7 +142,7 @@ func (r *newReader) finish() error {
 
 // damageAt is the damage of one record.
 func damageAt(diskKey []byte) damage {
-	return damage{from: string(diskKey), behind: string(diskKey) + "\x00"}
+	return damage{from: string(diskKey), after: string(diskKey) + "\x00"}
 }
 
 // isCorrupt reports a record, or a block of a table, that fails its checksum.
@@ -164,7 +164,7 @@ func (p *Pebble) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, erro
 	if limit <= 0 {
 		return nil, nil
 	}
-	parts, at := stretches(arc, from)
+	parts, at := spansAfter(arc, from)
 	for i, part := range parts {
 		if i > 0 {
 			at = place{id: part.first}
@@ -314,14 +314,14 @@ func (p *Pebble) walk(
 		p.sawCorrupt(from, err)
 		at := placeIn(from)
 		ok = skipCorrupt(it, at, last, max(p.gap(), log2(ring.Distance(start, at))-bits.Len(uint(seen))))
-		_, behind := diskBounds(place{}, last)
+		_, after := diskBounds(place{}, last)
 		if ok {
-			behind = it.Key()
+			after = it.Key()
 		}
 		if seen > 0 {
 			from = append(from, 0) // that one could be read
 		}
-		corrupt(damage{string(from), string(behind), true})
+		corrupt(damage{string(from), string(after), true})
 		if !ok {
 			return nil
 		}

@@ -15,20 +15,20 @@ import (
 // anew where something is corrupt.
 
 // tend splits leaves and makes checkpoints as they become due.
-func (p *Pebble) tend(ctx context.Context) {
+func (p *Pebble) maintainTree(ctx context.Context) {
 	for ctx.Err() == nil {
 		var err error
 		select {
 		case <-ctx.Done():
-		case next := <-p.tree.again:
+		case next := <-p.tree.toRecount:
 			p.tree.answered(next)
-			err = p.thin(ctx, next.prefix)
-			if len(p.tree.again) == 0 && p.tree.missed.Swap(false) {
+			err = p.splitCrowded(ctx, next.prefix)
+			if len(p.tree.toRecount) == 0 && p.tree.overflowed.Swap(false) {
 				for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) { // maybe nobody writes there any more
-					err = errors.Join(err, p.thin(ctx, prefix))
+					err = errors.Join(err, p.splitCrowded(ctx, prefix))
 				}
 			}
-		case d := <-p.tree.spoilt:
+		case d := <-p.tree.toSalvage:
 			err = p.salvage(d)
 		case <-p.tree.due:
 			if !p.space.full.Load() && p.tree.number.Load()-p.tree.saved.Load() >= p.tree.journalLimit() {
@@ -43,7 +43,7 @@ func (p *Pebble) tend(ctx context.Context) {
 
 // thin counts the leaf of a prefix anew if that is due, and splits it, and the leaves that come of it, until none is
 // crowded.
-func (p *Pebble) thin(ctx context.Context, prefix uint64) error {
+func (p *Pebble) splitCrowded(ctx context.Context, prefix uint64) error {
 	// Bound: a leaf is split no deeper than maxDepth.
 	for open := []uint64{prefix}; len(open) > 0 && ctx.Err() == nil; {
 		prefix, open = open[len(open)-1], open[:len(open)-1]
@@ -100,7 +100,7 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 		return true
 	}, func(d damage) {
 		unsound = append(unsound, d)
-		p.missed(d)
+		p.recordDamage(d)
 		if d.block {
 			t.askSalvage(d)
 		}
@@ -164,10 +164,10 @@ func (t *treeState) ask(leaf due) {
 		return
 	}
 	select {
-	case t.again <- leaf:
+	case t.toRecount <- leaf:
 		t.asked[leaf.at] = true
 	default:
-		t.missed.Store(true)
+		t.overflowed.Store(true)
 	}
 }
 
@@ -201,10 +201,10 @@ func (t *treeState) isUnsure(at site) bool {
 }
 
 // knows reports whether what lies at the beginning of a damage is known to be corrupt; if not, it is from now on.
-func (t *treeState) knows(at site, d damage) bool {
+func (t *treeState) markCorrupt(at site, d damage) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if slices.ContainsFunc(t.unsure[at], func(k damage) bool { return k.from <= d.from && d.from < k.behind }) {
+	if slices.ContainsFunc(t.unsure[at], func(k damage) bool { return k.from <= d.from && d.from < k.after }) {
 		return true
 	}
 	t.unsure[at] = append(t.unsure[at], d)
@@ -215,13 +215,13 @@ func (t *treeState) knows(at site, d damage) bool {
 // exclude takes what turned out to be corrupt out of the tree, as far as it lies in the leaf where it begins. It is in
 // there no more when exclude returns.
 func (p *Pebble) exclude(d damage) {
-	p.missed(d)
+	p.recordDamage(d)
 	if d.block {
 		p.tree.askSalvage(d)
 	}
 	prefix := prefixOf(ring.ID([]byte(d.from[1:keyOverhead])))
 	_, at := p.tree.root.leaf(site{}, prefix)
-	if p.tree.knows(at, d) {
+	if p.tree.markCorrupt(at, d) {
 		return
 	}
 	if _, err := p.recount(prefix); err != nil {

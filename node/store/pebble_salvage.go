@@ -23,16 +23,16 @@ import (
 // What can be read among its keys is collected into a table that takes the place of all that was there, in one step.
 // Before, the stretch goes on record as lost.
 
-// salvageRest is how long damage that could not be cut out is left alone.
-const salvageRest = 10 * time.Minute
+// salvageBackoff is how long damage that could not be cut out is left alone.
+const salvageBackoff = 10 * time.Minute
 
-// ownDamage is a block, if there is one, somewhere in what the store keeps for itself, before the records.
-var ownDamage = damage{from: string([]byte{recordSpace}), block: true}
+// metaDamage is a block, if there is one, somewhere in what the store keeps for itself, before the records.
+var metaDamage = damage{from: string([]byte{recordSpace}), block: true}
 
 // askSalvage has a block that cannot be read cut out, unless enough of them wait already: then it is found again.
 func (t *treeState) askSalvage(d damage) {
 	select {
-	case t.spoilt <- d:
+	case t.toSalvage <- d:
 	default:
 	}
 }
@@ -45,7 +45,7 @@ func (p *Pebble) salvage(d damage) error {
 	}
 	found, kept, err := p.cutOut(d)
 	if err != nil {
-		p.salvageAfter = time.Now().Add(salvageRest)
+		p.salvageAfter = time.Now().Add(salvageBackoff)
 		return fmt.Errorf("cannot remove a corrupt block: %w", err)
 	}
 	if found == nil {
@@ -75,10 +75,10 @@ func (p *Pebble) salvage(d damage) error {
 }
 
 // stretch is a range of disk keys, without end.
-type stretch struct{ start, end []byte }
+type keySpan struct{ start, end []byte }
 
 // span returns the identifiers of the records that a stretch may hold, if it may hold any.
-func (s stretch) span() (ids span, ok bool) {
+func (s keySpan) span() (ids span, ok bool) {
 	return span{idOf(s.start), idOf(s.end)}, s.end[0] > metaSpace && !bytes.Equal(s.end, []byte{recordSpace})
 }
 
@@ -95,7 +95,7 @@ func idOf(diskKey []byte) (id ring.ID) {
 
 // cutOut replaces what lies around a block that cannot be read by what can be read of it. It returns nil if the block
 // is there no more.
-func (p *Pebble) cutOut(d damage) (found *stretch, kept int, err error) {
+func (p *Pebble) cutOut(d damage) (found *keySpan, kept int, err error) {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte{metaSpace}, UpperBound: []byte{recordSpace + 1}})
 	if err != nil {
 		return nil, 0, err
@@ -106,12 +106,12 @@ func (p *Pebble) cutOut(d damage) (found *stretch, kept int, err error) {
 		return nil, 0, err
 	}
 	if ids, ok := found.span(); ok {
-		if err := p.lose(ids); err != nil {
+		if err := p.recordLost(ids); err != nil {
 			return nil, 0, err
 		}
 	}
 	if found.start[0] == metaSpace {
-		if err := p.distrustOwn(); err != nil {
+		if err := p.invalidateMeta(); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -146,10 +146,10 @@ func (p *Pebble) cutOut(d damage) (found *stretch, kept int, err error) {
 	return found, kept, err
 }
 
-// distrustOwn comes before the loss of something that the store keeps for itself, and is as durable: the next start
+// invalidateMeta comes before the loss of something that the store keeps for itself, and is as durable: the next start
 // makes the index anew, and the tree too, unless there is a checkpoint by then. What is on record as lost cannot be
 // made anew, nor can promises, so they are written again.
-func (p *Pebble) distrustOwn() error {
+func (p *Pebble) invalidateMeta() error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
 	p.promises.mu.Lock()
@@ -176,12 +176,12 @@ type edges struct {
 // around returns where a block lies that an iterator met right behind the key before from. It begins with a key that
 // can be read, if there is one. Each attempt to read the block takes 100 ms, so those to get around it go ever farther.
 // If they get behind the next damaged block as well, what lies between the two is lost with them.
-func (e edges) around(from []byte) *stretch {
+func (e edges) around(from []byte) *keySpan {
 	start := e.before(from)
 	if start == nil {
 		return nil
 	}
-	ok := e.seekBehind(idOf(from))
+	ok := e.seekAfter(idOf(from))
 	if !ok {
 		ok = e.it.Last()
 	}
@@ -195,7 +195,7 @@ func (e edges) around(from []byte) *stretch {
 	if e.it.Error() == nil {
 		return nil
 	}
-	return &stretch{start, end}
+	return &keySpan{start, end}
 }
 
 // before returns the last key that can be read before the block, or what lies before all keys; nil if there is no such
@@ -223,8 +223,8 @@ func (e edges) before(from []byte) (start []byte) {
 	}
 }
 
-// seekBehind moves the iterator behind the block; it reports false if there is nothing.
-func (e edges) seekBehind(at ring.ID) bool {
+// seekAfter moves the iterator behind the block; it reports false if there is nothing.
+func (e edges) seekAfter(at ring.ID) bool {
 	if at.IsZero() && e.it.SeekGE([]byte{recordSpace}) {
 		return true
 	}
@@ -281,10 +281,10 @@ func (p *Pebble) keysOf(table *pebble.SSTableInfo, start, end []byte, keys [][]b
 	}
 	defer func() { _ = it.Close() }() // what it has met was said before
 	if bytes.Compare(table.Smallest.UserKey, start) < 0 && it.SeekLT(start, 0) == nil && it.Error() != nil {
-		return nil, errSpoilt
+		return nil, errCorruptEdge
 	}
 	if bytes.Compare(table.Largest.UserKey, end) >= 0 && it.SeekGE(end, 0) == nil && it.Error() != nil {
-		return nil, errSpoilt
+		return nil, errCorruptEdge
 	}
 	for kv := it.SeekGE(start, 0); kv != nil && bytes.Compare(kv.K.UserKey, end) < 0; kv = it.Next() {
 		keys = append(keys, bytes.Clone(kv.K.UserKey))

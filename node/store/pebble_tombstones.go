@@ -40,7 +40,7 @@ func (h head) entryKey(diskKey []byte) []byte {
 	switch {
 	case h.tombstone:
 		return appendIndexKey(nil, tombstoneSpace, h.version.Time, diskKey)
-	case h.leased():
+	case h.expiring():
 		return appendIndexKey(nil, expirySpace, uint64(h.expires), diskKey)
 	}
 	return nil
@@ -73,14 +73,14 @@ func (c *change) counted(entry []byte, n int64) {
 }
 
 // Tombstones implements kv.Store.
-func (p *Pebble) Tombstones(before uint64, behind kv.Entry, limit int) (entries []kv.Entry, err error) {
+func (p *Pebble) Tombstones(before uint64, after kv.Entry, limit int) (entries []kv.Entry, err error) {
 	if err := p.usable(); err != nil {
 		return nil, err
 	}
 	lower := appendIndexKey(nil, tombstoneSpace, 0, nil)
-	if len(behind.Key) > 0 {
-		behind.Place = placeOf(behind.Place, behind.Key)
-		lower = append(appendIndexKey(nil, tombstoneSpace, behind.Version.Time, appendDiskKey(nil, behind.Place, behind.Key)), 0)
+	if len(after.Key) > 0 {
+		after.Place = placeOf(after.Place, after.Key)
+		lower = append(appendIndexKey(nil, tombstoneSpace, after.Version.Time, appendDiskKey(nil, after.Place, after.Key)), 0)
 	}
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: appendIndexKey(nil, tombstoneSpace, before, nil)})
 	if err == nil {
@@ -130,7 +130,7 @@ func (p *Pebble) forgetEntry(entry []byte) error {
 	c.counted(entry, -1)
 	p.deleted.Add(c.tombstones)
 	p.deletedBytes.Add(c.tombstoneBytes)
-	p.leased.Add(c.leases)
+	p.expiring.Add(c.leases)
 	return p.db.Delete(entry, pebble.NoSync)
 }
 
@@ -153,7 +153,7 @@ func (p *Pebble) openIndex() error {
 	switch err := p.countIndex(); {
 	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
-		p.tree.askSalvage(ownDamage)
+		p.tree.askSalvage(metaDamage)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the index of tombstones and expiry times is corrupt; rebuilding it from the records")
 	default:
 		return err
@@ -174,7 +174,7 @@ func (p *Pebble) countIndex() error {
 	})
 	p.deleted.Store(c.tombstones)
 	p.deletedBytes.Store(c.tombstoneBytes)
-	p.leased.Store(c.leases)
+	p.expiring.Store(c.leases)
 	return errors.Join(err, closer.Close())
 }
 
@@ -201,7 +201,7 @@ func (p *Pebble) buildIndex() error {
 			b.Reset()
 		}
 		return failed == nil
-	}, p.missed)
+	}, p.recordDamage)
 	err = errors.Join(err, failed, closeWalked(it), b.Set(indexKey, nil, nil))
 	if err == nil {
 		err = b.Commit(pebble.NoSync)
@@ -211,7 +211,7 @@ func (p *Pebble) buildIndex() error {
 	}
 	p.deleted.Store(found.tombstones)
 	p.deletedBytes.Store(found.tombstoneBytes)
-	p.leased.Store(found.leases)
+	p.expiring.Store(found.leases)
 	if found.tombstones+found.leases > 0 {
 		p.opts.Log.Info().Int64("tombstones", found.tombstones).Int64("expiring", found.leases).Dur("took", time.Since(began)).Str("dir", p.dir).
 			Msg("built the missing index of tombstones and expiry times")

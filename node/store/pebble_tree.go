@@ -43,16 +43,16 @@ const (
 // A commit makes its records visible and adds its deltas while it holds a lane for reading. Whoever holds all lanes for
 // writing therefore sees a tree that agrees with the records, and may change its form.
 type treeState struct {
-	root     *block
-	lanes    [laneCount]lane
-	number   atomic.Uint64 // of the latest journal entry
-	saved    atomic.Uint64 // of the latest that the checkpoint has
-	recounts sync.Mutex    // held by who counts a block anew: one at a time
-	watch    *watch        // what happens to the block that is being counted; changed with all lanes held
-	again    chan due      // leaves that are to be read: to be split, or because they are unsure
-	missed   atomic.Bool   // there were more than again has room for
-	due      chan struct{}
-	spoilt   chan damage // blocks to be cut out
+	root       *block
+	lanes      [laneCount]lane
+	number     atomic.Uint64 // of the latest journal entry
+	saved      atomic.Uint64 // of the latest that the checkpoint has
+	recounts   sync.Mutex    // held by who counts a block anew: one at a time
+	watch      *watch        // what happens to the block that is being counted; changed with all lanes held
+	toRecount  chan due      // leaves that are to be read: to be split, or because they are unsure
+	overflowed atomic.Bool   // there were more than again has room for
+	due        chan struct{}
+	toSalvage  chan damage // blocks to be cut out
 
 	generation uint64 // of the checkpoint; changed by one goroutine
 
@@ -72,8 +72,8 @@ type due struct {
 
 // damage is where records cannot be read: from a disk key on, and before another.
 type damage struct {
-	from, behind string
-	block        bool // of a table, rather than one record
+	from, after string
+	block       bool // of a table, rather than one record
 }
 
 // lane is a lock with a cache line to itself.
@@ -154,14 +154,14 @@ func appendMetaKey(dst []byte, space byte, number uint64) []byte {
 
 // openTree reads the tree from the disk. A store without one, or with a damaged one, is read through, once.
 func (p *Pebble) openTree() error {
-	p.tree.again, p.tree.due = make(chan due, 1024), make(chan struct{}, 1)
+	p.tree.toRecount, p.tree.due = make(chan due, 1024), make(chan struct{}, 1)
 	p.tree.asked, p.tree.unsure = make(map[site]bool), make(map[site][]damage)
 	known, err := p.readTree()
 	switch {
 	case known:
 		return nil
 	case errors.Is(err, errTree), isCorrupt(err):
-		p.tree.askSalvage(ownDamage)
+		p.tree.askSalvage(metaDamage)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the hash tree is corrupt; rebuilding it from the records")
 	case err != nil:
 		return err
@@ -257,7 +257,7 @@ func (p *Pebble) buildTree() error {
 	err := p.scan(place{}, ring.ID{}.Prev(), func(id ring.ID, key []byte, h head) bool {
 		build.add(deltaOf(id, key, kv.Version{}, h.version))
 		return true
-	}, p.missed) // whoever reads it next will have its leaf counted anew
+	}, p.recordDamage) // whoever reads it next will have its leaf counted anew
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ type change struct {
 // after.
 func (p *Pebble) commit(c *change) error {
 	defer unlock(c.stripes)
-	if c.batch.Empty() && !p.leans(c) {
+	if c.batch.Empty() && !p.sawUnsynced(c) {
 		return nil
 	}
 	c.latch.RLock()
@@ -89,13 +89,13 @@ func (p *Pebble) commit(c *change) error {
 	}
 	p.tree.add(c.deltas)
 	if slices.ContainsFunc(c.deltas, func(d delta) bool { return d.count <= 0 }) {
-		p.space.left()
+		p.space.noteGarbage()
 	}
 	p.deleted.Add(c.tombstones)
 	if c.tombstoneBytes != 0 {
 		p.deletedBytes.Add(c.tombstoneBytes)
 	}
-	p.leased.Add(c.leases)
+	p.expiring.Add(c.leases)
 	return nil
 }
 
@@ -130,12 +130,12 @@ func (p *Pebble) publish(c *change) error {
 
 // leans reports whether what was found under the stripes may not be synced yet. Without SyncAlways, nothing ever counts
 // as unsynced.
-func (p *Pebble) leans(c *change) bool {
+func (p *Pebble) sawUnsynced(c *change) bool {
 	return slices.ContainsFunc(c.stripes, func(s *stripe) bool { return s.unsynced.Load() > 0 })
 }
 
 // settle waits for the disk.
-func (p *Pebble) settle(c *change) error {
+func (p *Pebble) awaitSync(c *change) error {
 	if c.waits {
 		watch := p.watchDisk()
 		err := c.batch.SyncWait()
@@ -165,11 +165,11 @@ func (p *Pebble) syncPause() time.Duration {
 	return pause
 }
 
-// settleAll waits for all changes; the error is that of the first one that failed.
-func (p *Pebble) settleAll(changes []*change) error {
+// awaitSyncAll waits for all changes; the error is that of the first one that failed.
+func (p *Pebble) awaitSyncAll(changes []*change) error {
 	var failed error
 	for _, c := range changes {
-		if err := p.settle(c); err != nil && failed == nil {
+		if err := p.awaitSync(c); err != nil && failed == nil {
 			failed = uncertain(err)
 		}
 	}
@@ -210,7 +210,7 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 		receipts = receipts || records[i].Receipts != "" || records[i].Form == kv.Stream
 	}
 	err := admit(bytes)
-	if err != nil && modest(p, records) {
+	if err != nil && addNoData(p, records) {
 		err = p.space.admitDrop()
 	}
 	if err == nil && receipts && p.opts.BeforeReceipts != nil {
@@ -233,7 +233,7 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 		}
 		slots = slots[n:]
 	}
-	return errors.Join(failed, p.settleAll(changes))
+	return errors.Join(failed, p.awaitSyncAll(changes))
 }
 
 // writeChunk commits what is chosen of a part of the records.
@@ -307,7 +307,7 @@ func (p *Pebble) Drop(entries []kv.Entry) (int, error) {
 		dropped += len(c.deltas)
 		changes = append(changes, c)
 	}
-	if err := errors.Join(failed, p.settleAll(changes)); err != nil {
+	if err := errors.Join(failed, p.awaitSyncAll(changes)); err != nil {
 		return dropped, storeError(fmt.Sprintf("drop %d records", len(entries)), err)
 	}
 	return dropped, nil

@@ -11,12 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// keepUnused refuses a data directory that a process uses, and keeps it from being used until it is closed. It changes
+// lockForReading refuses a data directory that a process uses, and keeps it from being used until it is closed. It changes
 // nothing: where there is no lock, as in a backup, it makes none.
-func keepUnused(path string) (io.Closer, error) {
+func lockForReading(path string) (io.Closer, error) {
 	lock, err := os.Open(filepath.Join(path, lockName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nothing{}, nil
+		return nopCloser{}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -35,9 +35,9 @@ func keepUnused(path string) (io.Closer, error) {
 // data directory does for both.
 type readFS struct{ vfs.FS }
 
-func (readFS) Lock(string) (io.Closer, error) { return nothing{}, nil }
+func (readFS) Lock(string) (io.Closer, error) { return nopCloser{}, nil }
 
 // nothing is there to be closed.
-type nothing struct{}
+type nopCloser struct{}
 
-func (nothing) Close() error { return nil }
+func (nopCloser) Close() error { return nil }

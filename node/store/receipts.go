@@ -62,7 +62,7 @@ func downgrade(ctx context.Context, path string, read *atomic.Int64) (converted 
 	if err := checkOwner(info); err != nil {
 		return false, err
 	}
-	switch _, backup, err := lacking(path); {
+	switch _, backup, err := checkFileList(path); {
 	case err != nil:
 		return false, err
 	case backup:

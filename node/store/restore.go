@@ -28,7 +28,7 @@ func Restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 }
 
 func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
-	lock, err := keepUnused(from)
+	lock, err := lockForReading(from)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 		err = replaceFile(filepath.Join(to, identityName), identity)
 	}
 	if err == nil && os.Geteuid() == 0 && uid != 0 {
-		err = give(made, uid, gid)
+		err = chownTree(made, uid, gid)
 	}
 	if err != nil { // leave the directory empty, so that it can be tried again
 		for _, name := range []string{recordsName, clockName, identityName} {
@@ -100,7 +100,7 @@ func ownerFor(to string) (uid, gid int) {
 }
 
 // give makes somebody the owner of a directory and of what a restore has put into it.
-func give(made string, uid, gid int) error {
+func chownTree(made string, uid, gid int) error {
 	return filepath.WalkDir(made, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -47,8 +47,8 @@ const (
 	ballastName = "ballast"
 	// unknownSpace is the free space of a file system, one in memory, that cannot tell.
 	unknownSpace uint64 = math.MaxUint64
-	// lookEvery bounds the age of what is known about the free space, and so what another program can take unnoticed.
-	lookEvery = 100 * time.Millisecond
+	// refreshEvery bounds the age of what is known about the free space, and so what another program can take unnoticed.
+	refreshEvery = 100 * time.Millisecond
 	// spacePollInterval is the time between two attempts of an operation that found the disk full.
 	spacePollInterval = 20 * time.Millisecond
 	// tableDelay is how long no table is begun after one could not be written: Pebble tries again at once.
@@ -75,11 +75,11 @@ func (s *space) opened() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.held > s.ballast {
-		if err := s.deflate(); err != nil {
+		if err := s.deleteBallast(); err != nil {
 			return fmt.Errorf("cannot shrink the ballast file, which reserves disk space for emergencies: %w", err)
 		}
 	}
-	s.look()
+	s.refresh()
 	if s.held < s.ballast {
 		s.log.Warn().Uint64("free", s.free.Load()).Uint64("reserve", s.reserve).Uint64("ballast", s.ballast).
 			Msg("there is too little disk space to create the ballast file, which reserves space for emergencies; the file will be created once there is enough")
@@ -93,7 +93,7 @@ func (s *space) close() { s.closing.Store(true) }
 // admit returns an error that wraps kv.ErrStoreFull if n more bytes are not to be written now.
 func (s *space) admit(n int) error {
 	if written := s.written.Add(int64(n)); written >= int64(s.reserve/8) || s.stale() {
-		s.lookSoon()
+		s.tryRefresh()
 	}
 	if !s.full.Load() {
 		return nil
@@ -127,7 +127,7 @@ func (s *space) admitDrop() error {
 }
 
 // left is told that something was deleted or replaced, which still takes room.
-func (s *space) left() {
+func (s *space) noteGarbage() {
 	if !s.garbage.Load() { // most of the time it is known, and whoever writes does not disturb the others
 		s.garbage.Store(true)
 	}
@@ -147,14 +147,14 @@ func (s *space) askReclaim() {
 func (s *space) stillFull() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.look()
+	s.refresh()
 	return s.full.Load()
 }
 
-// freeBytes returns the free space, at most lookEvery old; 0 if the file system cannot tell.
+// freeBytes returns the free space, at most refreshEvery old; 0 if the file system cannot tell.
 func (s *space) freeBytes() int64 {
 	if s.stale() {
-		s.lookSoon()
+		s.tryRefresh()
 	}
 	if free := s.free.Load(); free != unknownSpace {
 		return int64(min(free, math.MaxInt64))
@@ -168,13 +168,15 @@ func (s *space) heldBytes() int64 {
 	return int64(s.held)
 }
 
-func (s *space) stale() bool { return time.Since(s.start)-time.Duration(s.looked.Load()) >= lookEvery }
+func (s *space) stale() bool {
+	return time.Since(s.start)-time.Duration(s.looked.Load()) >= refreshEvery
+}
 
-// lookSoon looks at the file system, unless another goroutine does already.
-func (s *space) lookSoon() {
+// tryRefresh looks at the file system, unless another goroutine does already.
+func (s *space) tryRefresh() {
 	if s.mu.TryLock() {
 		defer s.mu.Unlock()
-		s.look()
+		s.refresh()
 	}
 }
 
@@ -182,7 +184,7 @@ func (s *space) lookSoon() {
 func (s *space) resume() uint64 { return s.reserve + s.reserve/4 }
 
 // look brings everything up to date with the file system. s.mu is held.
-func (s *space) look() {
+func (s *space) refresh() {
 	s.looked.Store(int64(time.Since(s.start)))
 	s.written.Store(0)
 	usage, err := s.fs.GetDiskUsage(s.dir)
@@ -195,7 +197,7 @@ func (s *space) look() {
 	}
 	free := usage.AvailBytes
 	if missing := s.ballast - min(s.held, s.ballast); missing > 0 && free >= s.resume()+s.ballast {
-		if err := s.inflate(); err != nil {
+		if err := s.createBallast(); err != nil {
 			s.log.Warn().Err(err).Msg("cannot create the ballast file, which reserves disk space for emergencies")
 			return
 		}
@@ -233,7 +235,7 @@ func (s *space) ranOut() bool {
 	if s.held == 0 {
 		return false
 	}
-	if err := s.deflate(); err != nil {
+	if err := s.deleteBallast(); err != nil {
 		s.log.Error().Err(err).Msg("cannot delete the ballast file to free its reserved disk space")
 		return false
 	}
@@ -255,7 +257,7 @@ func (s *space) awaitTable() {
 }
 
 // inflate makes the ballast file. Its bytes do not compress, for the sake of file systems that would.
-func (s *space) inflate() error {
+func (s *space) createBallast() error {
 	f, err := s.fs.Create(s.ballastPath(), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -273,13 +275,13 @@ func (s *space) inflate() error {
 		_, err = f.Write(chunk)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, s.deflate())
+		return errors.Join(err, s.deleteBallast())
 	}
 	s.held = s.ballast
 	return nil
 }
 
-func (s *space) deflate() error {
+func (s *space) deleteBallast() error {
 	if err := s.fs.Remove(s.ballastPath()); err != nil {
 		return err
 	}

@@ -24,14 +24,14 @@ type Watches struct {
 // Watch is one call of Process.Watch or Process.WatchPrefix. It waits while wake is set.
 type Watch struct {
 	in      *Watches
-	stirred bool    // something was stored, or the neighbors changed, while it did not wait
-	wake    func()  // ends the wait; nil: it does not wait
-	changes changes // only of the watch of a key
-	Untold  untold  // only of the watch of a prefix
+	pending bool          // something was stored, or the neighbors changed, while it did not wait
+	wake    func()        // ends the wait; nil: it does not wait
+	changes changes       // only of the watch of a key
+	Untold  prefixChanges // only of the watch of a prefix
 }
 
 // untold has the changes that the watch of a prefix has not told its client yet, as far as there is capacity for them.
-type untold struct {
+type prefixChanges struct {
 	prefix   string
 	capacity int // how many keys Entries may have
 	bytes    int // how many bytes of keys there is still capacity for
@@ -44,7 +44,7 @@ type untold struct {
 
 // note remembers that a record was stored. If there is no capacity, it forgets all that it had remembered, and begins
 // again with this record. It copies the key, which may be a part of a long message.
-func (u *untold) note(e kv.Entry) {
+func (u *prefixChanges) note(e kv.Entry) {
 	if i, ok := u.at[string(e.Key)]; ok {
 		if e.Version.Newer(u.Entries[i].Version) {
 			u.Entries[i].Version = e.Version
@@ -73,10 +73,10 @@ func sizeOf(entries []kv.Entry) (bytes int) {
 func (w *Watches) Add(key string) *Watch {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
-	one := &Watch{in: w}
-	w.ByKey[key] = append(w.ByKey[key], one)
+	watch := &Watch{in: w}
+	w.ByKey[key] = append(w.ByKey[key], watch)
 	w.keys++
-	return one
+	return watch
 }
 
 // Count returns how many watches are open; w may be nil.
@@ -89,11 +89,11 @@ func (w *Watches) Count() (n kv.Watches) {
 	return kv.Watches{Keys: w.keys, Prefixes: len(w.Prefixes)}
 }
 
-func (w *Watches) Remove(key string, one *Watch) {
+func (w *Watches) Remove(key string, watch *Watch) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
 	w.keys--
-	rest := slices.DeleteFunc(w.ByKey[key], func(other *Watch) bool { return other == one })
+	rest := slices.DeleteFunc(w.ByKey[key], func(other *Watch) bool { return other == watch })
 	if len(rest) == 0 {
 		delete(w.ByKey, key)
 	} else {
@@ -109,45 +109,45 @@ func (w *Watches) AddPrefix(prefix string, capacity, bytes int) *Watch {
 	if len(w.Prefixes) == MaxPrefixWatches {
 		return nil
 	}
-	one := &Watch{in: w, Untold: untold{prefix: prefix, capacity: capacity, bytes: bytes, at: make(map[string]int), moved: true}}
-	w.Prefixes = append(w.Prefixes, one)
-	return one
+	watch := &Watch{in: w, Untold: prefixChanges{prefix: prefix, capacity: capacity, bytes: bytes, at: make(map[string]int), moved: true}}
+	w.Prefixes = append(w.Prefixes, watch)
+	return watch
 }
 
-func (w *Watches) RemovePrefix(one *Watch) {
+func (w *Watches) RemovePrefix(watch *Watch) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
-	w.Prefixes = slices.DeleteFunc(w.Prefixes, func(other *Watch) bool { return other == one })
+	w.Prefixes = slices.DeleteFunc(w.Prefixes, func(other *Watch) bool { return other == watch })
 }
 
 // Sleep begins a wait, which a change ends by a call of wake. It reports false, and begins no wait, if there was a
 // change since the last wait.
-func (one *Watch) Sleep(wake func()) bool {
-	one.in.Mu.Lock()
-	defer one.in.Mu.Unlock()
-	if one.stirred {
-		one.stirred = false
+func (watch *Watch) Sleep(wake func()) bool {
+	watch.in.Mu.Lock()
+	defer watch.in.Mu.Unlock()
+	if watch.pending {
+		watch.pending = false
 		return false
 	}
-	one.wake = wake
+	watch.wake = wake
 	return true
 }
 
 // StopWaiting ends a wait that something else than wake may have ended. The next wait is told of any change from then
 // on.
-func (one *Watch) StopWaiting() {
-	one.in.Mu.Lock()
-	defer one.in.Mu.Unlock()
-	one.wake = nil
+func (watch *Watch) StopWaiting() {
+	watch.in.Mu.Lock()
+	defer watch.in.Mu.Unlock()
+	watch.wake = nil
 }
 
 // Take returns the changes that the client was not told yet, whether some were forgotten for lack of capacity, and
 // whether the process may have got other neighbors. Without askLost, it keeps the answer about lost changes for a later
 // call.
-func (one *Watch) Take(askLost bool) (entries []kv.Entry, lost, moved bool) {
-	one.in.Mu.Lock()
-	defer one.in.Mu.Unlock()
-	u := &one.Untold
+func (watch *Watch) Take(askLost bool) (entries []kv.Entry, lost, moved bool) {
+	watch.in.Mu.Lock()
+	defer watch.in.Mu.Unlock()
+	u := &watch.Untold
 	entries, u.Entries = u.Entries, nil
 	u.bytes += sizeOf(entries)
 	clear(u.at)
@@ -166,15 +166,15 @@ func (w *Watches) Stir(n int, stored func(i int) kv.Entry) (wakes []func()) {
 	for i := range n {
 		e := stored(i)
 		ofKey := w.ByKey[string(e.Key)]
-		for j, one := range ofKey {
-			if wake := one.changes.note(e.Version); wake {
-				wakes = stirEach(ofKey[j:j+1], wakes)
+		for j, watch := range ofKey {
+			if wake := watch.changes.note(e.Version); wake {
+				wakes = signal(ofKey[j:j+1], wakes)
 			}
 		}
-		for j, one := range w.Prefixes {
-			if strings.HasPrefix(string(e.Key), one.Untold.prefix) {
-				one.Untold.note(e)
-				wakes = stirEach(w.Prefixes[j:j+1], wakes)
+		for j, watch := range w.Prefixes {
+			if strings.HasPrefix(string(e.Key), watch.Untold.prefix) {
+				watch.Untold.note(e)
+				wakes = signal(w.Prefixes[j:j+1], wakes)
 			}
 		}
 	}
@@ -187,26 +187,26 @@ func (w *Watches) StirAll() (wakes []func()) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(w.ByKey)) {
-		for _, one := range w.ByKey[key] {
-			one.changes.unexplained = true
+		for _, watch := range w.ByKey[key] {
+			watch.changes.unexplained = true
 		}
-		wakes = stirEach(w.ByKey[key], wakes)
+		wakes = signal(w.ByKey[key], wakes)
 	}
-	for _, one := range w.Prefixes {
-		one.Untold.moved = true
+	for _, watch := range w.Prefixes {
+		watch.Untold.moved = true
 	}
-	return stirEach(w.Prefixes, wakes)
+	return signal(w.Prefixes, wakes)
 }
 
-// stirEach marks watches, and appends to wakes the functions that wake those that wait.
-func stirEach(all []*Watch, wakes []func()) []func() {
-	for _, one := range all {
-		if one.wake == nil {
-			one.stirred = true
+// signal marks watches, and appends to wakes the functions that wake those that wait.
+func signal(all []*Watch, wakes []func()) []func() {
+	for _, watch := range all {
+		if watch.wake == nil {
+			watch.pending = true
 			continue
 		}
-		wakes = append(wakes, one.wake)
-		one.wake = nil
+		wakes = append(wakes, watch.wake)
+		watch.wake = nil
 	}
 	return wakes
 }

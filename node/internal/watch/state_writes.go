@@ -32,8 +32,8 @@ func (w *Watches) BeginWrites(n int, key func(i int) []byte) Writes {
 	for i := range n {
 		writes.watches = append(writes.watches, w.ByKey[string(key(i))]...)
 	}
-	for _, one := range writes.watches {
-		one.changes.writes++
+	for _, watch := range writes.watches {
+		watch.changes.writes++
 	}
 	return writes
 }
@@ -45,8 +45,8 @@ func (w Writes) Acknowledge(r *kv.Record) {
 	}
 	w.in.Mu.Lock()
 	defer w.in.Mu.Unlock()
-	for _, one := range w.in.ByKey[string(r.Key)] {
-		if c := &one.changes; c.deferred && r.Version.Newer(c.acknowledged.Version) {
+	for _, watch := range w.in.ByKey[string(r.Key)] {
+		if c := &watch.changes; c.deferred && r.Version.Newer(c.acknowledged.Version) {
 			c.acknowledged = *r
 		}
 	}
@@ -59,10 +59,10 @@ func (w Writes) End() (wakes []func()) {
 	}
 	w.in.Mu.Lock()
 	defer w.in.Mu.Unlock()
-	for i, one := range w.watches {
-		if one.changes.writes--; one.changes.deferred {
-			one.changes.deferred = false
-			wakes = stirEach(w.watches[i:i+1], wakes)
+	for i, watch := range w.watches {
+		if watch.changes.writes--; watch.changes.deferred {
+			watch.changes.deferred = false
+			wakes = signal(w.watches[i:i+1], wakes)
 		}
 	}
 	return wakes
@@ -70,11 +70,11 @@ func (w Writes) End() (wakes []func()) {
 
 // Acknowledged returns the record that a quorum has acknowledged since the previous call. It reports false if there is
 // none, or if anything else may have changed. The watch must then read the key.
-func (one *Watch) Acknowledged() (kv.Record, bool) {
-	one.in.Mu.Lock()
-	defer one.in.Mu.Unlock()
-	c := one.changes
-	one.changes = changes{writes: c.writes}
+func (watch *Watch) Acknowledged() (kv.Record, bool) {
+	watch.in.Mu.Lock()
+	defer watch.in.Mu.Unlock()
+	c := watch.changes
+	watch.changes = changes{writes: c.writes}
 	return c.acknowledged, !c.unexplained && !c.stored.IsZero() && c.stored == c.acknowledged.Version
 }
 

@@ -51,7 +51,7 @@ type place struct {
 // stretches returns what of the arc lies behind the cursor: spans, and the place in the first one to start from. A
 // cursor that does not lie in the arc counts as its start: a reader whose arc has changed reads twice rather than
 // skips.
-func stretches(arc ring.Arc, from kv.Cursor) ([]span, place) {
+func spansAfter(arc ring.Arc, from kv.Cursor) ([]span, place) {
 	parts := spans(arc)
 	if len(from.Key) == 0 {
 		return parts, place{id: parts[0].first}

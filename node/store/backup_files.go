@@ -20,8 +20,8 @@ type file struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// noteFiles writes the list.
-func noteFiles(backup string) error {
+// writeFileList writes the list.
+func writeFileList(backup string) error {
 	var all []file
 	err := filepath.WalkDir(backup, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -47,7 +47,7 @@ func noteFiles(backup string) error {
 
 // lacking returns what a directory lacks of the backup that it is, each with its name; listed is false if that cannot
 // be told, because an earlier version has made it, or a process has used it since.
-func lacking(dir string) (missing []string, listed bool, err error) {
+func checkFileList(dir string) (missing []string, listed bool, err error) {
 	if _, err := os.Stat(filepath.Join(dir, recordsName, copiedName)); err != nil {
 		if _, err := os.Stat(filepath.Join(dir, recordsName)); errors.Is(err, fs.ErrNotExist) {
 			return []string{recordsName + " is missing"}, false, nil
@@ -78,8 +78,8 @@ func lacking(dir string) (missing []string, listed bool, err error) {
 	return missing, true, nil
 }
 
-// notWhole says what is missing, or nothing.
-func notWhole(missing []string) error {
+// incompleteError says what is missing, or nothing.
+func incompleteError(missing []string) error {
 	const most = 5
 	n := len(missing)
 	if n == 0 {

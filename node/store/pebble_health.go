@@ -49,7 +49,7 @@ type syncs struct {
 	began  []time.Duration // the start of each sync in progress, oldest first
 	spent  time.Duration   // the total time of slow syncs
 	latest time.Duration   // the latency of the latest slow sync
-	is     bool            // the disk counts as slow until the probes are quick
+	isSlow bool            // the disk counts as slow until the probes are quick
 }
 
 // slow returns how long a sync takes on a disk that is too slow, and 0 on any other.
@@ -59,7 +59,7 @@ func (s *syncs) slow() time.Duration {
 	if len(s.began) > 0 {
 		s.judge(s.clock.now() - s.began[0])
 	}
-	if !s.is {
+	if !s.isSlow {
 		return 0
 	}
 	return s.latest
@@ -71,10 +71,10 @@ func (s *syncs) judge(took time.Duration) {
 		return
 	}
 	s.latest = took
-	if s.is || s.spent+took < strainedAfter {
+	if s.isSlow || s.spent+took < strainedAfter {
 		return
 	}
-	s.is = true
+	s.isSlow = true
 	select {
 	case s.slowed <- struct{}{}:
 	default:
@@ -105,7 +105,7 @@ func (s *syncs) time(sync func() error) error {
 func (s *syncs) recovered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.is, s.spent = false, 0
+	s.isSlow, s.spent = false, 0
 }
 
 // probeDisk syncs the log of a slow disk now and then until that is quick again: a store that others have relieved of
