@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// assembleInterval is the time between two rounds of introductions while processes wait for one another.
+	// assembleInterval is the time between two rounds of handshakes during a bootstrap.
 	assembleInterval = 200 * time.Millisecond
-	// assemblePatience is for how many rounds a waiting process may be silent before the ring begins without it, if
-	// there are enough others. It joins when it is back: by then it must not have begun a ring itself, with others that
-	// were silent, too.
+	// assemblePatience is the number of round timeouts for which a waiting server may fail to respond before the others
+	// bootstrap without it, provided that they are enough. The server joins the ring when it returns. The value is
+	// generous, so that the unresponsive servers have little chance to bootstrap a second ring in the meantime.
 	assemblePatience = 10
-	// assembleSample is how many of the known processes one asks in a round, besides the seeds: what one process knows,
-	// all know after log N rounds.
+	// assembleSample is the number of known servers that a server contacts per round, in addition to the seeds. News
+	// reaches all N servers in about log N rounds.
 	assembleSample = 8
-	// maxCandidates bounds how many processes start a ring together.
+	// maxCandidates is the maximum number of servers that can bootstrap a ring together.
 	maxCandidates = 1024
 )
 
@@ -80,8 +80,8 @@ func (a *Assembly) Gather(
 	return membersOf(base), clusterOf(a.old, base), err
 }
 
-// gather returns the processes that start the ring, or found an old one anew, as soon as all of them agree to that.
-// It calls each with the answers of every round.
+// gather runs rounds of handshakes until all servers agree on the founders of a new or re-created ring, and returns
+// those founders. It passes the responses of every round to the function each.
 func (a *Assembly) gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, each func(answers []Greeting) error,
@@ -106,8 +106,8 @@ func (a *Assembly) gather(
 	}
 }
 
-// ask introduces this process to the seeds and to some of the processes that it knows. It returns their answers, and
-// the errors of those that did not answer.
+// ask performs a handshake with the seeds and with some of the known servers. It returns the outcomes, and the joined
+// errors of the handshakes that failed.
 func (a *Assembly) ask(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error), seeds []string,
 ) (answers []Greeting, failed error) {
@@ -127,8 +127,8 @@ func (a *Assembly) ask(
 	return answers, errors.Join(errs...)
 }
 
-// round evaluates the answers of one round. It returns the processes that start the ring as soon as this process
-// knows that all of them agree.
+// round evaluates the responses of one round. It returns the founders once this server knows that all of them agree,
+// and otherwise nil.
 func (a *Assembly) round(answers []Greeting) (base []Candidate, err error) {
 	for i := range answers {
 		if base := a.foundedWith(&answers[i].Hello); base != nil {
@@ -145,7 +145,7 @@ func (a *Assembly) round(answers []Greeting) (base []Candidate, err error) {
 		case !g.Cluster.IsZero() || g.Was != a.old:
 		case !a.old.IsZero():
 			waiting = append(waiting, g.Hello)
-		case g.Expect == 0: // it does not wait to start a ring, or not yet
+		case g.Expect == 0: // the peer is not bootstrapping, or not yet
 		case g.Expect != a.expect:
 			return nil, fmt.Errorf("bootstrap-expect: %s expects %d servers, but this server expects %d", g.Asked, g.Expect, a.expect)
 		case g.Placement != a.Placement:
@@ -157,8 +157,8 @@ func (a *Assembly) round(answers []Greeting) (base []Candidate, err error) {
 	return a.learn(waiting)
 }
 
-// foundedWith returns with which processes the process of h has founded its ring, if this one is among them: this
-// process has agreed to that, and was slower, or away.
+// foundedWith returns the founders of the peer's ring if this server is one of them, and otherwise nil. This server has
+// then agreed to the bootstrap, but has not seen it complete, because it was slower or was down.
 func (a *Assembly) foundedWith(h *Hello) (base []Candidate) {
 	own := slices.IndexFunc(h.Gathered, func(c Candidate) bool {
 		return c.Process.Process == a.self.Process.Process && c.Process.VNodes == a.self.Process.VNodes
@@ -167,12 +167,13 @@ func (a *Assembly) foundedWith(h *Hello) (base []Candidate) {
 		return nil
 	}
 	base = slices.Clone(h.Gathered)
-	base[own] = a.self // this process may have another address by now
+	base[own] = a.self // this server's address may have changed since
 	return base
 }
 
-// addrs returns the addresses to ask, without the own one: the seeds, missing members of an old ring, and some of
-// the known processes, or all if there are more than expected.
+// addrs returns the addresses to contact in a round, excluding this server's own. They are the seeds, the missing
+// servers of a ring that is being re-created, and a sample of the known servers. If a new ring has more known servers
+// than expected, all of them are included, so that dropSilent can detect those that are down.
 func (a *Assembly) addrs(random rand.Source, seeds []string) []string {
 	known := a.list()
 	if len(known) <= a.expect || !a.old.IsZero() {
@@ -187,12 +188,12 @@ func (a *Assembly) addrs(random rand.Source, seeds []string) []string {
 	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == a.self.Addr })
 }
 
-// learn takes in what other waiting processes have said in one round. It returns the processes that start the ring
-// if all of them agree to the list.
+// learn merges the responses that other waiting servers have sent in one round. It returns the founders if all of them
+// agree to the list.
 //
-// A process that has agreed to a list, and then learns that another process has come or was replaced, never agrees
-// to the old list again, and the new one has all that were in the old. So a process that finds that all agree to one
-// list keeps every other list from being agreed to. A process that comes too late finds a ring, and joins it.
+// A server that has agreed to a list, and then learns of a new or replaced server, never agrees to the old list again.
+// Its new list also includes the servers of the old one. Once a server finds that all agree to one list, no competing
+// list can therefore get the agreement of all its servers. A server that arrives too late finds the ring and joins it.
 func (a *Assembly) learn(answers []Hello) (base []Candidate, err error) {
 	alive := []Candidate{a.self}
 	for _, h := range answers {
@@ -201,7 +202,7 @@ func (a *Assembly) learn(answers []Hello) (base []Candidate, err error) {
 		a.merge(h.Gathered)
 	}
 	slices.SortFunc(alive, compareCandidates)
-	alive = slices.Compact(alive) // two seeds may lead to one process
+	alive = slices.Compact(alive) // two seeds may lead to the same server
 	for i := 1; i < len(alive); i++ {
 		one, other := alive[i-1], alive[i]
 		id, otherID := ring.ServerID(one.Process.Process), ring.ServerID(other.Process.Process)
@@ -214,16 +215,16 @@ func (a *Assembly) learn(answers []Hello) (base []Candidate, err error) {
 	}
 	a.revive(alive)
 	a.merge(alive)
-	if a.old.IsZero() { // members of an old ring have records, and are waited for
+	if a.old.IsZero() { // the servers of an old ring have records, so they are never replaced
 		a.replace(alive)
 	}
-	for _, h := range answers { // again: the list has changed, and merge notes who agrees to it
+	for _, h := range answers { // merge again, because the list has changed and merge records who agrees to it
 		a.merge(h.Gathered)
 	}
 	return a.agreed(), nil
 }
 
-// membersOf returns all nodes of the processes in base, sorted by identifier.
+// membersOf returns the virtual nodes of all founders, sorted by identifier.
 func membersOf(base []Candidate) []ring.Ref {
 	var refs []ring.Ref
 	for _, c := range base {
@@ -233,8 +234,8 @@ func membersOf(base []Candidate) []ring.Ref {
 	return refs
 }
 
-// clusterOf derives the id of a ring from the process ids of its founders, and from the id of the old ring if they
-// found that anew.
+// clusterOf derives a ring's cluster ID from the server IDs of its founders. If the founders re-create a ring, the old
+// cluster ID is also part of the input.
 func clusterOf(old ClusterID, base []Candidate) ClusterID {
 	h := sha256.New()
 	h.Write([]byte("chord cluster"))

@@ -18,7 +18,7 @@ func (p *Process) RingTime() RingTime { return p.env.RingTime() }
 // CheckClock before Bootstrap or Join.
 func (p *Process) CheckClock(check func(now time.Time) error) {
 	if p.replica == nil {
-		return // a process without a store gives no versions
+		return // a server without a store assigns no versions
 	}
 	p.replica.CheckClock(check)
 }
@@ -34,7 +34,7 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 // write that needed the new mark fails and is not applied.
 func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 	if p.replica == nil {
-		return // a process without a store gives no versions
+		return // a server without a store assigns no versions
 	}
 	p.replica.RecallClock(upTo, save)
 }

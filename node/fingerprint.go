@@ -37,8 +37,8 @@ func (p *Process) Fingerprint() (shown, hidden uint64) {
 	return shown, fold(b)
 }
 
-// fold hashes b a word at a time, because a search folds the state twice at every step. Each word is mixed in by a
-// bijection, so that any change of one word changes the result.
+// fold hashes b one word at a time, for speed: a model checker hashes the state twice at every step. Each word is mixed
+// in by a bijection, so a change of any single word changes the result.
 func fold(b []byte) uint64 {
 	const odd = 0x9e3779b97f4a7c15
 	h := uint64(len(b))
@@ -61,7 +61,7 @@ func appendRefs(b []byte, refs []ring.Ref) []byte {
 }
 
 func appendRef(b []byte, r ring.Ref) []byte {
-	return append(append(append(b, r.ID[:]...), r.Addr...), 0) // the zone goes with the address
+	return append(append(append(b, r.ID[:]...), r.Addr...), 0) // the address determines the zone
 }
 
 func flag(on bool) byte {

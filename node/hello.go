@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// helloTimeout is how long the processes that Greet asks have to say who they are.
+// helloTimeout is the timeout for the handshakes of Greet.
 const helloTimeout = 2 * time.Second
 
 // Greet performs a handshake with each address concurrently, and returns the outcomes in the order of addrs.

@@ -29,7 +29,7 @@ func (p *Process) Bootstrap(members Membership) error {
 	if p.env.Placement() == ring.Unplaced {
 		return fmt.Errorf("%w: bootstrap: the key placement is not set", ErrInvalid)
 	}
-	if p.replica != nil && p.replica.Store.Birth() == 0 { // else its nodes are elected for what they owned before
+	if p.replica != nil && p.replica.Store.Birth() == 0 { // a used store keeps its promises, and its nodes must win elections
 		if err := p.owner.Found(members); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
@@ -111,16 +111,18 @@ func (p *Process) joinThrough(ctx context.Context, seed string) error {
 	return nil
 }
 
-// openStore gives a new store its birth: from then on the store keeps all that the process promises.
+// openStore gives a new store its birth, which is the replica's generation ID. From then on, the store must keep every
+// promise that the server makes.
 func (p *Process) openStore() error {
-	birth := replica.AnotherBirth(p.env.Runtime) // drawn without a store, too: so a simulator's seed gives the same ring
+	// Draw the number even without a store, so that a simulator seed gives the same ring with and without stores.
+	birth := replica.AnotherBirth(p.env.Runtime)
 	if p.replica == nil {
 		return nil
 	}
 	return p.replica.Born(birth)
 }
 
-// begin starts the periodic tasks of a member.
+// begin marks the server as joined, and starts its periodic tasks.
 func (p *Process) begin() {
 	p.env.Phase.Store(env.Joined)
 	if p.replica != nil {
@@ -135,8 +137,9 @@ func (p *Process) begin() {
 	p.ring.ScheduleHeal()
 }
 
-// startNode has n answer for its arc, and stabilize from now on: nodes that join behind n, the next one of its own
-// process among them, become members only when n has found out about them.
+// startNode makes n serve its key range, and starts its stabilization and finger maintenance. This cannot wait until
+// all local nodes have joined. A node that joins just after n, which may be the next local node, becomes a member only
+// when n's stabilization has discovered it.
 func (p *Process) startNode(n *overlay.Node) {
 	n.SetServing(true)
 	if p.replica != nil {

@@ -91,10 +91,10 @@ const (
 	minRetry = 200 * time.Millisecond
 	maxRetry = 10 * time.Second
 
-	// resumeAfter is how long a process that was a member looks for its ring before it takes up its place alone.
+	// resumeAfter is how long a former ring member waits for unresponsive peers before it restarts the ring alone.
 	resumeAfter = 5 * time.Second
-	// resumeTurn is how long a process defers to each waiting process with a lower ID. That process may never resume
-	// the ring: it may be leaving, or know only of peers that are gone.
+	// resumeTurn is how long a server defers to each waiting server with a lower ID. The wait is limited because that
+	// server may never restart the ring. It may be leaving, or know only peers that have been removed.
 	resumeTurn = 30 * time.Second
 )
 
@@ -110,7 +110,7 @@ func (j *Joiner) Enter(ctx context.Context) error {
 		return j.recreateRing(ctx)
 	}
 	if j.Sources && j.Expect <= 1 {
-		return j.join(ctx) // it begins a ring alone only if no other process is named: see mayBegin
+		return j.join(ctx) // join creates a ring only if discovery finds no other server; see mayBegin
 	}
 	if j.Expect <= 1 && len(j.look(ctx).Addrs) == 0 {
 		return j.begin()
@@ -121,8 +121,9 @@ func (j *Joiner) Enter(ctx context.Context) error {
 	return j.join(ctx)
 }
 
-// look returns where the ring may be found. It adds the other members of the process's groups: they are in the ring,
-// even if an earlier run was killed before it noted the processes that it knew.
+// look returns the addresses at which the ring may be found. In addition to the discovered addresses, it includes the
+// other servers of this server's replica sets. Those are known even if the previous run crashed before it saved its
+// peers.
 func (j *Joiner) look(ctx context.Context) Lookout {
 	l, p := j.Around.Look(ctx), j.Process
 	if p.replica == nil {
@@ -139,18 +140,18 @@ func (j *Joiner) look(ctx context.Context) Lookout {
 	return l
 }
 
-// errGone: the processes that had a ring do not answer any more, or not as members.
+// errGone means that the servers of a ring that was found earlier no longer respond as ring members.
 var errGone = errors.New("the servers of the existing ring have stopped responding")
 
-// bootstrap starts a ring together with other processes, for which it waits. If there is a ring already, because
-// this process comes late or in place of a lost one, it joins that.
+// bootstrap waits for the other founders, and starts a new ring with them. If a ring already exists, because this
+// server is late or replaces a lost server, bootstrap joins that ring instead.
 func (j *Joiner) bootstrap(ctx context.Context) error {
 	p := j.Process
 	a := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, j.Expect)
 	a.Placement, a.provisional = j.Placement, j.choosing()
-	p.env.SetPlacement(j.Placement) // others may start the ring first, and send records here at once
+	p.env.SetPlacement(j.Placement) // the others may complete the bootstrap first, and send records at once
 	j.Around.Announce(a)
-	// Bound: the end of ctx, and for each turn a process that had a ring and has gone.
+	// Bound: the end of ctx. The loop repeats only if a ring was found and has disappeared again.
 	for {
 		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloForBootstrap, j.seeds, p.env.Events.Gathering)
 		if err == nil {
@@ -166,14 +167,14 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 		if p.env.Events.RingExists != nil {
 			p.env.Events.RingExists(err)
 		}
-		if err := j.join(ctx, exists.Addr); !errors.Is(err, errGone) { // the seeds may still wait, as this process does
+		if err := j.join(ctx, exists.Addr); !errors.Is(err, errGone) { // after errGone, the seeds may still be bootstrapping
 			return err
 		}
 	}
 }
 
-// helloForBootstrap is Surroundings.Hello. If the process that answers has a ring that is to come back, it reports that
-// this one waits for that ring, and does not begin a new one.
+// helloForBootstrap wraps Surroundings.Hello. If the peer has data of a ring that is not running yet, it reports the
+// event that this server is waiting for that ring instead of starting a new one.
 func (j *Joiner) helloForBootstrap(ctx context.Context, addr string) (Hello, error) {
 	h, err := j.Around.Hello(ctx, addr)
 	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
@@ -182,11 +183,12 @@ func (j *Joiner) helloForBootstrap(ctx context.Context, addr string) (Hello, err
 	return h, err
 }
 
-// seeds returns the addresses at which other processes may be.
+// seeds returns the peer addresses that discovery currently finds.
 func (j *Joiner) seeds(ctx context.Context) []string { return j.Around.Look(ctx).Addrs }
 
-// foundRing makes the process a member of the ring that it founds with the processes in base, or that these have
-// founded with it already. If the process is killed on the way, it goes on with that when it is started again.
+// foundRing makes the server a member of the ring whose founders are base. The other founders may already have started
+// that ring. The founders are saved first, so that a server that crashes in between can finish these steps after its
+// restart.
 func (j *Joiner) foundRing(old ClusterID, base []Candidate) error {
 	members, err := NewMembership(membersOf(base))
 	if err == nil {
@@ -204,8 +206,9 @@ func (j *Joiner) foundRing(old ClusterID, base []Candidate) error {
 	return j.Process.Bootstrap(members)
 }
 
-// begin makes the process a ring of its own, a new one unless it was a member before. If it was, the other members
-// join it when they come back, or merge with it; and if it has nothing of its ring left, it owns nothing until then.
+// begin starts a ring that consists of this server alone. If the server has no cluster ID, it creates a new cluster.
+// Otherwise the cluster's other servers join this ring when they return, or merge their ring with it. A server that has
+// lost its data owns no keys until then.
 func (j *Joiner) begin() error {
 	p := j.Process
 	if j.choosing() {
@@ -231,20 +234,22 @@ func (j *Joiner) begin() error {
 	return p.Create()
 }
 
-// join tries to make the process a member, for ever. A seed that is down, or belongs to no ring, is no reason to
-// give up: it may come up. more are addresses to ask besides those from Look. If there are some, join gives up with
-// errGone when no process is a member.
+// join keeps trying to join a ring until ctx ends. It does not give up on a seed that is down or is not in a ring,
+// because the seed may come up later.
+//
+// The argument more lists addresses to try in addition to the discovered ones. If more is not empty, join returns
+// errGone as soon as it finds no ring member.
 func (j *Joiner) join(ctx context.Context, more ...string) error {
 	p := j.Process
 	patience, cancel := p.env.Runtime.WithTimeout(ctx, resumeAfter)
 	defer cancel()
 	var waitingSince time.Time
-	// Bound: the end of ctx. The waits get longer.
+	// Bound: the end of ctx. The delay between attempts grows.
 	for retry := minRetry; ; retry = min(2*retry, maxRetry) {
 		l := j.look(ctx)
 		l.Addrs = slices.Concat(l.Addrs, more)
 		s, err := j.survey(ctx, l.Addrs)
-		if err = cmp.Or(err, ctx.Err()); err != nil { // at the end of ctx no process has answered: that says nothing
+		if err = cmp.Or(err, ctx.Err()); err != nil { // once ctx has ended, missing responses say nothing about the peers
 			return err
 		}
 		if waitingSince.IsZero() || len(s.waiting) == 0 || len(s.members) > 0 {
@@ -285,7 +290,7 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 		if p.env.Events.Outside != nil && ctx.Err() == nil {
 			p.env.Events.Outside(l.Addrs, err)
 		}
-		// A random wait, so that many processes that wait for one do not come at once.
+		// Randomize the delay, so that servers that wait for the same peer do not all retry at once.
 		wait := retry/2 + time.Duration(p.env.Runtime.Uint64()%uint64(retry/2))
 		if err := p.env.Runtime.Sleep(ctx, wait); err != nil {
 			return err
@@ -296,8 +301,8 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 	}
 }
 
-// belong makes the process one of the cluster of the members that it has found. It fails if they are of several
-// clusters, or if their ring places keys by another rule than the one that the process was in.
+// adoptCluster stores the cluster ID and key placement of the given ring members. It fails if they belong to different
+// clusters, or if their placement differs from that of the ring to which this server has belonged.
 func (j *Joiner) adoptCluster(members []Hello) error {
 	p := j.Process
 	cluster := members[0].Cluster
@@ -324,8 +329,8 @@ func (j *Joiner) adoptCluster(members []Hello) error {
 	return nil
 }
 
-// entrances returns the addresses of the members that were found, in random order, so that many processes that join
-// do not all come through one.
+// shuffledAddrs returns the addresses of the ring members in random order, so that joining servers do not all use the
+// same member.
 func (s survey) shuffledAddrs(random rand.Source) []string {
 	addrs := make([]string, len(s.members))
 	for i, m := range s.members {
@@ -335,7 +340,7 @@ func (s survey) shuffledAddrs(random rand.Source) []string {
 	return addrs
 }
 
-// othersIn returns the addresses of the other processes that host some of refs, each once.
+// othersIn returns the distinct addresses in refs, except this server's own.
 func (p *Process) othersIn(refs []ring.Ref) (addrs []string) {
 	for _, r := range refs {
 		if r.Addr != p.env.Address {

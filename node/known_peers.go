@@ -9,20 +9,21 @@ import (
 )
 
 const (
-	// rememberInterval is the time between two looks for lost members. Each comes with a note, which costs some syncs
-	// of the disk.
+	// rememberInterval is the time between two searches for disconnected servers. Each search also saves the known
+	// peers, which costs a few disk syncs.
 	rememberInterval = 15 * time.Second
-	// rememberDelay is the time from a change of neighbors to the note of it, so that one note does for many changes.
+	// rememberDelay is the time from a change of neighbors until the peers are saved, so that one save covers many
+	// changes.
 	rememberDelay = 200 * time.Millisecond
 )
 
-// reunion is the Joiner by which a member looks for members that the ring has lost, and what the last look has shown.
+// peerWatcher is the state of the background task that Joiner.Remember starts.
 type peerWatcher struct {
 	Joiner
-	noting atomic.Bool // the note of a change is due
+	noting atomic.Bool // a save is scheduled
 
-	// Addresses at the last look: known to the process, named by Around.Look, and named but not known. Most looks find
-	// the same lists.
+	// The address lists from the previous search: the peers that the server knows, the peers that discovery returned,
+	// and the discovered peers that are not known. They are cached because they rarely change.
 	known, named, unknownAddrs []string
 }
 
@@ -55,7 +56,7 @@ func (j *Joiner) notePeers() {
 	}
 }
 
-// noteSoon has the known processes noted after rememberDelay, because the neighbors have changed.
+// noteSoon schedules a save of the known peers after rememberDelay. It is called when the neighbors change.
 func (p *Process) noteSoon() {
 	r := p.peerWatcher.Load()
 	if r == nil || !r.noting.CompareAndSwap(false, true) {
@@ -69,9 +70,9 @@ func (p *Process) noteSoon() {
 	})
 }
 
-// meet merges the own ring with another of the same cluster, which came to be by a partition, or because processes
-// found no other when they started. It introduces the process to a member at one of the addresses that are named or
-// noted, and that the process does not know.
+// meet merges the server's ring with another ring of the same cluster. A second ring can result from a network
+// partition, or from servers that found no peer when they started. meet picks a random address that discovery has
+// returned but that the server does not know as a peer. If a ring member responds there, meet calls Process.Meet.
 func (r *peerWatcher) meet(ctx context.Context) {
 	p := r.Process
 	if !p.env.Ready() || p.env.Config.PlainMaintenance {
@@ -95,7 +96,7 @@ func (r *peerWatcher) meet(ctx context.Context) {
 	}
 }
 
-// sameList reports whether two lists that nobody changes are the same one in memory.
+// sameList reports whether two immutable slices are the same slice in memory.
 func sameList(a, b []string) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

@@ -51,8 +51,10 @@ func (p *Process) Withdraw(ctx context.Context) error {
 
 const forever = time.Duration(math.MaxInt64)
 
-// handOver closes the ring without this process. The process serves the ranges that it owns, and keeps its records,
-// until others do. handOver gives up when for longer than patience there was no hope for that.
+// handOver takes the server's virtual nodes out of the ring, and waits until other servers have taken over its data.
+// Until then, the server keeps its records and serves the key ranges that it still owns. If it stopped at once, writes
+// could be left on too few replicas (mutant LeaveBare). handOver gives up if the handover has been impossible for
+// longer than patience.
 func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	alone := p.ring.Solitary()
 	if alone && p.replica != nil {
@@ -76,15 +78,15 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	})
 }
 
-// stepOut takes the process's nodes out of the ring. The nodes that get their arcs have themselves elected as the
-// owners at once, by this process and the other members, and give the records to the processes that replace this
-// one. stepOut returns false if the process is no member.
+// stepOut takes the server's virtual nodes out of the ring. Their successors immediately start elections for their key
+// ranges, in which this server still votes. The new owners then send the records to the servers that replace this one.
+// stepOut returns false if the server is not in the phase Joined.
 func (p *Process) stepOut(ctx context.Context) bool {
 	if !p.env.Phase.CompareAndSwap(env.Joined, env.Closing) {
 		return false
 	}
 	for _, n := range p.ring.Nodes {
-		for _, r := range n.Snap.Load().Neighbors() { // those before n close the ring, those behind it take over its arc
+		for _, r := range n.Snap.Load().Neighbors() { // predecessors link past n, and successors take over its range
 			if r.Addr != p.env.Address {
 				_ = p.ring.CallChanged(ctx, r, n.Self)
 			}
@@ -93,13 +95,15 @@ func (p *Process) stepOut(ctx context.Context) bool {
 	return true
 }
 
-// waitForHandover waits until look returns no promises any more for which this process is needed. It gives up when for
-// longer than patience look has had no hope that others take them over.
+// waitForHandover polls look until it returns no promises, which means that no key range still needs this server. The
+// second result of look reports whether a handover is currently possible. waitForHandover gives up when that result has
+// been false for longer than patience.
 func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, look func() (waits []Promise, possible bool)) error {
 	lastPossible := p.env.Steady()
-	// Bound: the end of ctx, or as long as look has hope.
+	// Bound: the end of ctx, or patience once the handover is impossible.
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, p.env.Config.RingTimeout/2) {
-		now := p.env.Steady() // before the look, which takes long where messages are lost, and says nothing of that time
+		// Read the clock first. With lost messages, look takes long, and its result says nothing about that time.
+		now := p.env.Steady()
 		waits, possible := look()
 		if len(waits) == 0 {
 			return nil
@@ -119,8 +123,9 @@ func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, l
 	}
 }
 
-// replaceable reports whether most members of the group of d answer. It notes what they know of the groups: an owner
-// tells this process only once that another has taken its place, and that message may have been lost.
+// replaceable reports whether a majority of the replica set in d responds. It also stores the replica sets that the
+// responses contain. An owner tells this server only once that the server has been replaced, and that message may have
+// been lost.
 func (p *Process) replaceable(ctx context.Context, d Promise) bool {
 	return kv.Most(d.Group, func(m Member) bool {
 		g, err := p.replica.CallGrant(ctx, m, Ballot{}, []ring.Arc{d.Arc})
@@ -131,7 +136,7 @@ func (p *Process) replaceable(ctx context.Context, d Promise) bool {
 	})
 }
 
-// unreachableReplicas returns the addresses of the members that are to keep records of the promises, and do not answer.
+// unreachableReplicas returns the addresses of the replicas in the given promises that do not respond.
 func (p *Process) unreachableReplicas(promises []Promise) (addrs []string) {
 	for _, d := range promises {
 		for _, m := range d.Group {
@@ -147,7 +152,7 @@ func (p *Process) unreachableReplicas(promises []Promise) (addrs []string) {
 	return addrs
 }
 
-// neededFor returns the promises whose present or previous group has this process in it, as far as it has been told.
+// neededFor returns the promises whose current or previous replica set includes this server, as far as it knows.
 func (p *Process) neededFor() (needed []Promise) {
 	self := p.replica.Self()
 	for _, d := range p.replica.Promises.Within(ring.FullArc()) {

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// walkWidth is how many RPCs a walk has in flight.
+	// walkWidth is the maximum number of RPCs that a walk has in flight.
 	walkWidth = 64
 	// smallRing is the number of nodes up to which a walk asks every node. A node that has just joined is known to its
 	// neighbors before it is in all successor lists, and in a small ring every node matters.
 	smallRing = 256
 	// maxWalk is the number of nodes at which a walk gives up.
 	maxWalk = 1 << 16
-	// walkTimeouts is how many RPC timeouts in a row fit into Joiner.Choose.
+	// walkTimeouts sets the timeout of each round of RPCs, which is Joiner.Choose divided by walkTimeouts.
 	walkTimeouts = 5
 	// walkStarts is the number of servers from whose nodes the walk of a large ring continues in parallel.
 	walkStarts = 8

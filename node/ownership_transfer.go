@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A server steps aside when it is about to stop, or when its store is full or slow. The ring closes over its virtual
+// A server steps aside when it is about to stop, or when its store is full or slow. The ring routes around its virtual
 // nodes, as it does when a server leaves, so their successors are elected as owners while the server still responds.
 // The server stays in all its replica sets, keeps its data, and forwards client requests. It reports itself as joining
 // (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.
@@ -22,7 +22,7 @@ import (
 //
 // StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {
-	p.healthState.active.Store(false) // or relieve would take the places back when the store is well
+	p.healthState.active.Store(false) // otherwise checkStore would take the positions back once the store is healthy
 	return p.stepAside(ctx)
 }
 
@@ -33,7 +33,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 	for _, n := range p.ring.Nodes {
 		n.Aside.Store(true)
 	}
-	// Bound: the deadline of ctx, or as long as another process answers that can take over.
+	// Bound: the deadline of ctx. The loop also ends when no neighbor responds.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
 		if !p.announce(ctx) {
 			return errlike.New(ErrUnreachable, "hand off key ranges: no other server in the ring responds")
@@ -52,8 +52,8 @@ func (p *Process) stepAside(ctx context.Context) error {
 	return nil
 }
 
-// announce has the neighbors of the own nodes stabilize, so that those before them close the ring. It reports
-// whether any of them has answered.
+// announce asks the neighbors of the local virtual nodes to stabilize, so that the predecessors link past those nodes.
+// It reports whether any neighbor has responded.
 func (p *Process) announce(ctx context.Context) (heard bool) {
 	var to, from []ring.Ref
 	for _, n := range p.ring.Nodes {
@@ -71,9 +71,11 @@ func (p *Process) announce(ctx context.Context) (heard bool) {
 	return heard
 }
 
-// takeBack gives the own nodes their places back, one after the other. Each has itself elected as the owner of its
-// arc when its neighbors have accepted it. If all other processes have gone, the own nodes are the whole ring. They
-// have lost sight of each other, because none of them answered.
+// takeBack returns the local virtual nodes to the ring, one at a time. Once its neighbors have accepted a node, the
+// node starts an election for its key range.
+//
+// If no other server is left, the local nodes are the whole ring. They have dropped each other as neighbors while they
+// stood aside, so takeBack links them directly.
 func (p *Process) takeBack(ctx context.Context) error {
 	if p.ring.Solitary() {
 		for _, n := range p.ring.Nodes {
@@ -95,7 +97,7 @@ func (p *Process) takeBack(ctx context.Context) error {
 		}
 		n.SetServing(false)
 		n.Aside.Store(false)
-		if err := n.Accepted(ctx); err != nil { // later stabilization finds the place of n
+		if err := n.Accepted(ctx); err != nil { // stabilization will link n later
 			errs = append(errs, fmt.Errorf("return virtual node %v to the ring: %w", n.Self, err))
 		}
 		n.SetServing(true)

@@ -13,12 +13,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A process may have records of a ring, and no promises, because an earlier version has written the records, or they
-// were restored from a backup. If other processes have that ring still, it joins them, and they bring its records up
-// to date. If all processes are like it, as after an upgrade, they found the ring anew, as processes do that start
-// one together (Assembly). A process agrees to a list of founders when it has fetched the newest versions of all
-// records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
-// alone say which records are newest, and a process that is killed has lost nothing but time.
+// A server can have the records of a ring but no promises, after a restore from a backup or an upgrade from a data
+// format before 6. If the ring is still running on other servers, the server joins it, and repair brings the records up
+// to date. If all servers are in this state, they re-create the ring with the bootstrap protocol (see Assembly).
+//
+// A server agrees to a list of founders only after it has fetched the newest version of every record that it will
+// store, and has saved the other founders' addresses. No server serves requests until all have agreed. Until then,
+// versions alone determine which record is newest, and a server that crashes can simply start over.
 
 // Legacy describes the ring to which a server previously belonged. A Legacy is needed when the server's store contains
 // records but no election state. (The election state says which servers own and replicate the records.) The state is
@@ -52,7 +53,7 @@ type Legacy struct {
 	Merged func([]ring.Arc)
 }
 
-// recreateQuiet is how long no other process must have turned up before the known ones found a ring anew.
+// recreateQuiet is how long no further server must have appeared before the known servers re-create the ring.
 const recreateQuiet = time.Second
 
 // ErrLeftOut means that the other servers have started the ring without this server. Joiner.Enter returns it in two
@@ -61,7 +62,8 @@ const recreateQuiet = time.Second
 // without it. This server must start over with an empty store.
 var ErrLeftOut = errors.New("the ring was re-created without this server")
 
-// refound makes the process a member of the ring of which it has records, and no promises.
+// recreateRing connects a server that has records but no promises to its ring. It re-creates the ring together with the
+// other servers, or joins the ring if the ring is still running.
 func (j *Joiner) recreateRing(ctx context.Context) error {
 	p, old := j.Process, j.Legacy
 	if old.Founders != nil {
@@ -88,7 +90,8 @@ func (j *Joiner) recreateRing(ctx context.Context) error {
 	case exists.Cluster != old.Cluster:
 		return ErrLeftOut
 	}
-	// The others have the ring still. The process joins them as a new member: it has lost the promises of the old one.
+	// The ring is still running. The server has lost its promises, so it must join as a new replica. As the old
+	// replica, it could accept a ballot that it had promised to reject (mutant SameAfterLoss).
 	if err = p.replica.Born(replica.AnotherBirth(p.env.Runtime)); err == nil {
 		err = j.Around.SetCluster(old.Cluster, nil)
 	}
@@ -98,26 +101,26 @@ func (j *Joiner) recreateRing(ctx context.Context) error {
 	return j.join(ctx)
 }
 
-// refounding is a process that waits to found a ring anew.
+// recreation is the state of a server that is waiting to re-create a ring.
 type recreation struct {
 	j     *Joiner
 	a     *Assembly
-	heard [2]int    // numbers of known and of missing processes in the round before
-	quiet time.Time // since when these numbers are the same
+	heard [2]int    // the numbers of known and missing servers in the previous round
+	quiet time.Time // when those numbers last changed
 }
 
-// evaluate prepares the process to found the ring with the known processes if enough are there, or else tells what it
-// waits for.
+// evaluate runs after each round of handshakes. If enough servers are present, it prepares this server to re-create the
+// ring with them. Otherwise it reports what the server is waiting for.
 func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 	p, list, missing := h.j.Process, h.a.list(), h.a.missing()
 	if len(answers) > 0 && p.env.Events.Greeted != nil {
 		p.env.Events.Greeted(answers)
 	}
 	if slices.ContainsFunc(answers, func(g Greeting) bool { return g.Err == nil && g.Member && g.Cluster == h.a.old }) {
-		return nil // round has found the ring
+		return nil // the ring is still running, which Assembly.round has reported
 	}
 	var asked []string
-	empty := 0 // processes that answer for missing members, but have lost their records
+	empty := 0 // servers that respond at a missing server's address, but have no records
 	errs := []error{ErrNotReady}
 	for _, g := range answers {
 		asked = append(asked, g.Asked)
@@ -135,9 +138,10 @@ func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 		h.heard, h.quiet = heard, p.env.Runtime.Now()
 	}
 	rest := p.env.Runtime.Now().Sub(h.quiet)
-	// Enough are there if an operator has named their number, or if a process answers for each missing member, and
-	// fewer of them have lost their records than have each write: two, unless WriteQuorum was set, whatever the number
-	// of replicas.
+	// The ring may be re-created without the missing servers in two cases. In the first, the operator has set the
+	// number of servers, and that many are present. In the second, every missing server has come back empty, and they
+	// are too few to have held all replicas of a write. An acknowledged write is assumed to be on two servers, whatever
+	// the number of replicas, unless Config.WriteQuorum is set.
 	write := cmp.Or(p.env.Config.WriteQuorum, 2)
 	enough := h.j.Expect > 0 && len(list) >= h.j.Expect || empty == len(missing) && empty < write
 	var why error
@@ -158,11 +162,11 @@ func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 	return nil
 }
 
-// errNoPart is the error of a process that answers at the address of a missing member, but has no part in the ring.
+// errNoPart means that a server responds at the address of a missing server, but has no data of the ring.
 var errNoPart = errors.New("the server at this address holds no data of this ring")
 
-// prepare fetches, from all processes in the list, newer versions of the records that this one keeps in their ideal
-// ring. Then this process agrees to the list.
+// prepare fetches the records that this server will store in the re-created ring from the servers in list. It then
+// marks this server as agreeing to the list.
 func (h *recreation) prepare(ctx context.Context, list []Candidate) error {
 	p := h.j.Process
 	members, err := NewMembership(membersOf(list))
@@ -194,7 +198,8 @@ func (h *recreation) prepare(ctx context.Context, list []Candidate) error {
 			peers = append(peers, c.Addr)
 		}
 	}
-	// If this process is killed, it must find the others when it starts again: they may have founded the ring.
+	// Save the peers before agreeing. If this server crashes, the others may complete the ring, and it must find them
+	// again.
 	if err := h.j.Legacy.Note(peers); err != nil {
 		return err
 	}

@@ -110,8 +110,8 @@ func sourcesAt(at ring.ID, backups []backup, replicas int) (sources []int, owner
 	return sources, false
 }
 
-// restore gives the local store the records that arc has in the new ring, and reports whether they include the backup
-// of an owner.
+// restore fetches the records that arc will have in the new ring, and reports whether they include the backup of an
+// owner.
 //
 // The other servers do the same concurrently, and restore may run again after a crash. Both are safe, because a source
 // receives linked records only from other sources, and nobody takes linked records from a server that is not a source.

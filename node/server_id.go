@@ -53,7 +53,7 @@ func (j *Joiner) chooseAsFounder(founders []Candidate) *ChosenError {
 	return &ChosenError{ID: chosen[0].ID, Servers: len(servers) - 1}
 }
 
-// chooseAsJoiner chooses the ID with which the server joins the ring of the given members.
+// chooseAsJoiner chooses the ID with which the server joins the ring of the given servers.
 func (j *Joiner) chooseAsJoiner(ctx context.Context, members []Hello) error {
 	e := &j.Process.env
 	bounded, cancel := e.Runtime.WithTimeout(ctx, j.Choose)

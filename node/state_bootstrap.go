@@ -17,8 +17,8 @@ import (
 type Assembly struct {
 	Placement ring.Placement // the new ring's key placement; set it before any peer contacts this server
 
-	expect int       // how many start the ring; of an old ring 0, unless an operator has said how many are left
-	old    ClusterID // the ring that they found anew; zero: they start a new one
+	expect int       // number of founders; for a re-created ring, 0 unless the operator has set it
+	old    ClusterID // the ring that is being re-created; zero for a new ring
 	self   Candidate
 
 	provisional bool // self is about to replace its ID, and therefore never agrees to a list
@@ -27,13 +27,13 @@ type Assembly struct {
 	confirmed bool         // see Legacy.Confirmed
 
 	mu     sync.Mutex
-	base   []Candidate            // the processes that have started the ring; nil until then
-	known  []Candidate            // the waiting processes, this one included, sorted by id
-	gone   map[[16]byte]uint64    // last incarnations of processes that were replaced or dropped
-	heard  map[[16]byte]time.Time // when the known processes last answered, or were first heard of
-	wanted []string               // addresses of members of the old ring that any process remembers; sorted
-	yields bool                   // a process has an old ring that may come back: no new one begins until then
-	ready  uint64                 // hash of the list with which this process can found the old ring anew
+	base   []Candidate            // the founders; nil until the bootstrap is complete
+	known  []Candidate            // the waiting servers, including this one, sorted by ID
+	gone   map[[16]byte]uint64    // the last incarnation of each server that was replaced or dropped
+	heard  map[[16]byte]time.Time // when each known server last responded, or was discovered
+	wanted []string               // addresses of the old ring's servers, as any server recalls them; sorted
+	yields bool                   // a peer has data of an old ring, so no new ring may start
+	ready  uint64                 // hash of the list for which this server has fetched its records
 }
 
 // NewAssembly returns the initial state of a bootstrap, in which only the local server is known. The first argument
@@ -66,8 +66,8 @@ func (a *Assembly) Tell(h *Hello) {
 	}
 }
 
-// started notes the processes that have started the ring, if with names them and none are noted yet, and returns
-// those noted. A process that comes later, or in place of one of them, does not change the list.
+// started records with as the founders, unless founders are already recorded. It returns the recorded founders, which
+// are nil while the bootstrap is incomplete. A server that arrives later does not change the list.
 func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -88,7 +88,7 @@ func (a *Assembly) Hear(h *Hello) {
 	}
 }
 
-// want adds addresses of members of the old ring to those that are wanted.
+// want adds addresses to the set of the old ring's servers that the re-creation waits for.
 func (a *Assembly) want(addrs []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -112,8 +112,8 @@ func (a *Assembly) complete() bool {
 	return !a.yields && len(a.known) >= a.expect
 }
 
-// missing returns the addresses of members of the old ring for which no known process stands: none is there, or was
-// there when it was a member.
+// missing returns the addresses of the old ring's servers that are not accounted for. A known server accounts for the
+// address that it had in the old ring.
 func (a *Assembly) missing() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,15 +122,15 @@ func (a *Assembly) missing() []string {
 	})
 }
 
-// prepared notes that this process can found the old ring anew with the processes in list.
+// prepared records that this server is ready to re-create the old ring with the servers in list.
 func (a *Assembly) prepared(list []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.ready = a.hash(list)
 }
 
-// others returns the addresses of the other processes in list that do not agree to it, as far as this one knows.
-// ready is false if this process does not agree itself.
+// others returns the addresses of the other servers in list that are not known to agree to the list. The result ready
+// reports whether this server agrees.
 func (a *Assembly) others(list []Candidate) (addrs []string, ready bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,10 +143,10 @@ func (a *Assembly) others(list []Candidate) (addrs []string, ready bool) {
 	return addrs, a.ready == hash
 }
 
-// hash returns a hash of list, by which two processes see that they know the same.
+// hash returns a hash of list, with which two servers check that they have the same list.
 func (a *Assembly) hash(list []Candidate) uint64 {
 	h := fnv.New64a()
-	if a.Placement != ring.BySHA256 { // earlier versions, which have no choice, hash the list alone
+	if a.Placement != ring.BySHA256 { // for compatibility, the hash omits the default placement
 		_, _ = fmt.Fprintln(h, a.Placement)
 	}
 	for _, c := range list {
@@ -155,8 +155,8 @@ func (a *Assembly) hash(list []Candidate) uint64 {
 	return h.Sum64()
 }
 
-// agree notes in this process's own entry whether it would start the ring with the known processes; the caller holds
-// mu. It returns the hash of their list, 0 if it would not.
+// agree decides whether this server agrees to start the ring with the known servers, and records the decision in its
+// own entry. It returns the hash of the list if the server agrees, and otherwise 0. The caller holds mu.
 func (a *Assembly) agree() (list uint64) {
 	if list = a.hash(a.known); a.old.IsZero() && (a.provisional || a.yields || len(a.known) < a.expect) || !a.old.IsZero() && list != a.ready {
 		list = 0
@@ -167,7 +167,7 @@ func (a *Assembly) agree() (list uint64) {
 	return list
 }
 
-// agreed returns the known processes if all of them agree to that list, else nil.
+// agreed returns the known servers if all of them agree to that list, and otherwise nil.
 func (a *Assembly) agreed() []Candidate {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -178,7 +178,7 @@ func (a *Assembly) agreed() []Candidate {
 	return slices.Clone(a.known)
 }
 
-// merge adds the processes that another one knows, and notes which of them agree to the list of this one.
+// merge adds the servers that a peer knows, and records which of them agree to this server's list.
 func (a *Assembly) merge(list []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -187,9 +187,9 @@ func (a *Assembly) merge(list []Candidate) {
 		at, found := slices.BinarySearchFunc(a.known, c, compareCandidates)
 		last, gone := a.gone[c.Process.Process]
 		switch {
-		case gone && c.Process.Incarnation <= last: // the sender has not noticed yet that c has gone
+		case gone && c.Process.Incarnation <= last: // the sender does not know yet that c was removed
 		case found && a.known[at].Process.Incarnation < c.Process.Incarnation:
-			a.known[at] = c // c has started again, perhaps elsewhere
+			a.known[at] = c // c has restarted, perhaps at another address
 		case found && c.Agrees != 0 && c.Agrees == own:
 			a.known[at].Agrees = own
 		case !found && at < len(a.known) && replaces(a.known[at], c): // the sender has not heard of the final ID yet
@@ -201,9 +201,9 @@ func (a *Assembly) merge(list []Candidate) {
 	}
 }
 
-// revive takes processes that have just answered out of those that have gone. Such a process may have been told of
-// as a newcomer in a round in which its predecessor at the same address had still answered: then it seemed to be the
-// one that was replaced.
+// revive clears the removed status of servers that have just responded. A new server can be removed by mistake: if a
+// peer reports it in a round in which the previous server at its address still responds, the new server appears to be
+// the one that was replaced.
 func (a *Assembly) revive(alive []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -212,8 +212,8 @@ func (a *Assembly) revive(alive []Candidate) {
 	}
 }
 
-// replace removes the known processes at whose addresses others have just answered: a process without a data
-// directory has a new identity after each start.
+// replace removes each known server at whose address a different server has just responded. This happens because a
+// server without a data directory gets a new identity at every start.
 func (a *Assembly) replace(alive []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -226,16 +226,16 @@ func (a *Assembly) replace(alive []Candidate) {
 	})
 }
 
-// yieldTo notes whether a process that has answered has an old ring that is not back yet: a new ring beside it would
-// keep it from coming back.
+// yieldTo records whether any responding peer has data of an old ring that is not running yet. No new ring may start in
+// that case, because it would prevent the old ring from coming back.
 func (a *Assembly) yieldTo(answers []Greeting) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.yields = slices.ContainsFunc(answers, func(g Greeting) bool { return g.Err == nil && g.OfOldRing() })
 }
 
-// dropSilent removes processes that have not answered for longer than patience from the list for a new ring, if
-// there are enough others.
+// dropSilent removes the servers that have not responded for longer than patience. It does so only for a new ring, and
+// only if enough servers remain.
 func (a *Assembly) dropSilent(answers []Greeting, now time.Time, patience time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

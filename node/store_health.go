@@ -9,26 +9,28 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// An owner serves its keys only as well as its own store does, because each write has to be there. If that store is
-// full or slow, and those of most other members are not, the process steps aside, and stays a member: no data moves,
-// so one full disk does not fill the next. When its store is well again, the process takes its places back.
+// Every write must reach the owner's own store, so a full or slow store degrades all keys that the server owns. If a
+// majority of the replicas has healthy stores, the server therefore transfers its key ranges to other owners (see
+// ownership_transfer.go). It remains a replica, so no data moves, and one full disk does not fill the next. When its
+// store has recovered, the server takes its ring positions back.
 
-// relief is what a process knows of its store, and whether it has stepped aside because of that.
+// healthState tracks the health of the server's store, and whether the server has stepped aside because of the store.
 type healthState struct {
-	next   env.Alarm   // when to look at the store next
-	busy   atomic.Bool // a task runs relieve
-	active atomic.Bool // the process has stepped aside because of its store
-	well   time.Time   // since when the store is well again
+	next   env.Alarm   // when to check the store next
+	busy   atomic.Bool // a task is running checkStore
+	active atomic.Bool // the server has stepped aside because of its store
+	well   time.Time   // since when the store has been healthy
 }
 
-// healthyFor is how long the store has to be well before the process takes its places back, or it would come and go.
+// healthyFor is how long the store must stay healthy before the server takes its positions back. The delay prevents
+// ownership from flapping.
 const healthyFor = 10 * time.Second
 
-// checkStoreAfter has the process look at its store after d at the latest. A store that is no Strainer is looked at
-// only after it has refused a write.
+// checkStoreAfter schedules a check of the store in about d, unless an earlier check is scheduled. A store that is not
+// a Strainer is checked only after it has rejected a write.
 func (p *Process) checkStoreAfter(d time.Duration) { p.env.After(&p.healthState.next, d, p.checkStore) }
 
-// relieve steps aside or takes the places back, as the state of the store asks for.
+// checkStore steps aside if the store has become unhealthy, and takes the positions back if it has recovered.
 func (p *Process) checkStore(ctx context.Context) {
 	r := &p.healthState
 	if !r.busy.CompareAndSwap(false, true) {
@@ -41,10 +43,11 @@ func (p *Process) checkStore(ctx context.Context) {
 		if strain != nil || r.well.IsZero() {
 			r.well = now
 		}
-		// A process that is left alone serves as well as it can: others may be waiting for it to let them in.
+		// A server that is left alone in the ring resumes even with an unhealthy store, because other servers may be
+		// waiting to join through it.
 		if (strain == nil && now.Sub(r.well) >= healthyFor || p.ring.Solitary()) && r.active.CompareAndSwap(true, false) {
 			p.reportHealth(nil)
-			_ = p.takeBack(ctx) // later stabilization finds the places that are left
+			_ = p.takeBack(ctx) // stabilization will link the remaining nodes later
 		}
 	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load() && p.othersAreHealthy(ctx):
 		r.well = time.Time{}
@@ -52,7 +55,7 @@ func (p *Process) checkStore(ctx context.Context) {
 		p.reportHealth(strain)
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, p.env.Config.ReplicaTimeout)
 		defer cancel()
-		_ = p.stepAside(waiting) // other nodes get elected for the rest later
+		_ = p.stepAside(waiting) // after a timeout, the remaining ranges still get new owners later
 	}
 	if _, tells := p.replica.Store.(Strainer); tells || strain != nil || r.active.Load() {
 		p.checkStoreAfter(p.env.Config.RingTimeout / 4)
@@ -65,7 +68,8 @@ func (p *Process) reportHealth(why error) {
 	}
 }
 
-// othersAreHealthy reports whether in each own range most members answer, and have stores that are well.
+// othersAreHealthy reports whether each key range that the server owns has a majority of replicas that respond and have
+// healthy stores.
 func (p *Process) othersAreHealthy(ctx context.Context) bool {
 	var members []Member
 	for _, e := range p.owner.Ranges.All() {
@@ -78,7 +82,7 @@ func (p *Process) othersAreHealthy(ctx context.Context) bool {
 	well := make([]Member, 0, len(members))
 	p.env.Runtime.Gather(len(members), func(i int) error {
 		g, err := p.replica.CallGrant(ctx, members[i], Ballot{}, nil)
-		if err == nil && (g.Strained || g.Joining || g.Leaving) { // a process that has stepped aside takes nothing over
+		if err == nil && (g.Strained || g.Joining || g.Leaving) { // such a server cannot take over a range
 			err = ErrStoreFull
 		}
 		return err

@@ -12,14 +12,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// survey is how processes have answered that may know the ring.
+// survey classifies the responses from the peers that may know the ring.
 type survey struct {
-	members     []Hello // members of the ring, or of any ring if this process belongs to none yet
-	waiting     []Hello // processes of the own cluster that look for the ring, too
-	founders    int     // processes that wait to start a ring as large as this one wants, or to found its ring anew
-	self        int     // addresses that lead to this process itself
-	silent      int     // processes that did not answer, or not as they should
-	tlsMismatch int     // processes that are there, and do not understand this one: ErrEncryption
+	members     []Hello // members of this server's ring, or of any ring if it has none yet
+	waiting     []Hello // servers of the same cluster that are also looking for the ring
+	founders    int     // servers waiting to bootstrap a ring of the same size, or to re-create this ring
+	self        int     // addresses that lead to this server itself
+	silent      int     // servers that did not respond, or responded with an error
+	tlsMismatch int     // servers that are up, but failed with ErrEncryption
 	errs        []error
 
 	turns int // how many times resumeTurn has passed since the surveys first found a waiting process
@@ -34,8 +34,8 @@ func (s survey) reason() error {
 	return errors.Join(errs...)
 }
 
-// survey asks the processes at the addresses who they are. It returns an error if a seed belongs to another cluster.
-// An address from elsewhere may lead to another process next time.
+// survey performs a handshake with each address. It returns an error if a configured seed belongs to another cluster. A
+// discovered address of another cluster is not an error, because it may lead to a different server next time.
 func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err error) {
 	p := j.Process
 	greetings := j.Greet(ctx, addrs)
@@ -70,7 +70,7 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 			s.silent++
 			s.errs = append(s.errs, fmt.Errorf("%s: %w", g.Asked, err))
 		case h.Member:
-			h.Addr = g.Asked // the address that works from here, rather than the one that the process names
+			h.Addr = g.Asked // use the address that is known to work, not the advertised one
 			s.members = append(s.members, h)
 		case known && h.Cluster == own:
 			s.waiting = append(s.waiting, h)
@@ -84,9 +84,9 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 	return s, nil
 }
 
-// leftBehind reports whether this process has no records, and has founded a ring with the process of other, which is
-// in another ring by now. Then this process was killed as the first to know that all had agreed, and the others have
-// begun without it.
+// leftBehind reports whether this server has no records, and bootstrapped a ring together with the given peer, which is
+// now in a different ring. That happens if this server was the first to learn that all founders agreed, and crashed
+// before it told any of them. The others have then bootstrapped without it.
 func (p *Process) leftBehind(other *Hello) bool {
 	if p.replica == nil {
 		return false
@@ -102,20 +102,19 @@ func (p *Process) leftBehind(other *Hello) bool {
 	})
 }
 
-// mayBegin decides whether a process with sources begins a ring alone: an operator has told it to, and the sources
-// name no other process. A source that fails or is empty does not count as that, nor does one that names a process
-// that does not answer.
+// mayBegin reports whether a server that uses discovery sources may create a ring alone. The operator must have set
+// Expect to 1, and the sources must list this server and no other. A failed or empty source does not qualify, and
+// neither does a source that lists an unresponsive server.
 func (j *Joiner) mayBegin(l Lookout, s survey) bool {
 	alone := !l.Gaps && (l.Own || s.self > 0) && s.self == len(l.Addrs)
 	return j.Sources && j.Expect == 1 && alone
 }
 
-// mayResume decides whether a process that was a member stops looking for its ring, and takes up its place alone. So
-// a ring comes back after all its processes were stopped: they find only each other waiting, and the one with the
-// lowest id begins. A process that was told whom to join must have found another one that waits, because the network
-// may be why none answers. That may also be a process that still waits to start the ring: then this one was the
-// first to know that all agree, and crashed before another heard of it. waited says that silent processes had the
-// time to answer. Processes that are there, and only do not understand this one, may be a ring.
+// mayResume reports whether a former ring member may stop looking for its ring and restart the ring alone. This is how
+// a ring comes back after all its servers were stopped. The servers find each other waiting, and the one with the
+// lowest ID goes first. Otherwise each would start a ring of its own (mutant ResumeAny).
+//
+// The argument waited is true if unresponsive servers have had enough time to respond.
 func (j *Joiner) mayResume(s survey, waited bool) bool {
 	own, known := j.Around.Cluster()
 	if !known || own.IsZero() || s.tlsMismatch > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {

@@ -59,8 +59,8 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	return nil
 }
 
-// makeBackupDir makes the directory of a backup, and what is missing above it. Where the process may not write, as a
-// service that may write to few places, the error names a place where it may.
+// makeBackupDir creates the backup's directory and any missing parents. A sandboxed service may write to only a few
+// directories, so if the creation fails, the error suggests a location inside the data directory.
 func (d *Dir) makeBackupDir(to string) error {
 	above := filepath.Dir(to)
 	for _, err := os.Stat(above); errors.Is(err, fs.ErrNotExist); _, err = os.Stat(above) {
@@ -73,15 +73,15 @@ func (d *Dir) makeBackupDir(to string) error {
 	if err == nil {
 		err = os.Mkdir(to, 0o700)
 	}
-	own, _ := filepath.Abs(d.path) // it fails only where there is no working directory
+	own, _ := filepath.Abs(d.path) // Abs fails only if there is no working directory
 	if err == nil || errors.Is(err, fs.ErrExist) || strings.HasPrefix(to, own+string(filepath.Separator)) {
 		return err
 	}
 	return fmt.Errorf("%w; back up to %s, which is inside the data directory, and then copy the backup from there", err, filepath.Join(own, "backup", filepath.Base(to)))
 }
 
-// markCopied notes in the directory of a store that it is a copy: what its process has promised since, the original may
-// know, and the copy does not. See openPromises.
+// markCopied marks the store in the directory records as a copy. The original store may make further promises that the
+// copy lacks, so the copy must not act as the same replica. See openPromises.
 func markCopied(records string) error {
 	err := replaceFile(filepath.Join(records, copiedName), nil)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +90,7 @@ func markCopied(records string) error {
 	return err
 }
 
-// sameFileSystem returns an error unless files can be in both directories at once.
+// sameFileSystem returns an error unless both directories are on one file system, which hard links require.
 func sameFileSystem(a, b string) error {
 	var one, other syscall.Stat_t
 	if err := syscall.Stat(a, &one); err != nil {
@@ -105,7 +105,7 @@ func sameFileSystem(a, b string) error {
 	return nil
 }
 
-// syncDir makes the names in a directory durable.
+// syncDir syncs a directory, which makes the creation, renaming and removal of its files durable.
 func syncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {

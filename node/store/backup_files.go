@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// filesName is the list of all files of a backup, by which one sees whether it was copied whole: of a log that is
-// missing, or shorter, the records themselves say nothing.
+// filesName is the file that lists all files of a backup with their sizes. The list reveals an incomplete copy of a
+// backup. The database itself cannot, because a missing or truncated log looks like a log with fewer writes.
 const filesName = "files.json"
 
-// file is one of them.
+// file is one entry of the list.
 type file struct {
-	Name  string `json:"name"` // from the directory of the backup on
+	Name  string `json:"name"` // relative to the backup's directory
 	Bytes int64  `json:"bytes"`
 }
 
-// writeFileList writes the list.
+// writeFileList writes the list of the files in a backup.
 func writeFileList(backup string) error {
 	var all []file
 	err := filepath.WalkDir(backup, func(path string, e fs.DirEntry, err error) error {
@@ -45,8 +45,9 @@ func writeFileList(backup string) error {
 	return replaceFile(filepath.Join(backup, filesName), append(raw, '\n'))
 }
 
-// lacking returns what a directory lacks of the backup that it is, each with its name; listed is false if that cannot
-// be told, because an earlier version has made it, or a process has used it since.
+// checkFileList compares a backup with its file list, and describes each file that is missing or has the wrong size.
+// The result listed is false if no list applies. That is the case if the backup has no list, or if a server has used
+// the directory since the backup.
 func checkFileList(dir string) (missing []string, listed bool, err error) {
 	if _, err := os.Stat(filepath.Join(dir, recordsName, copiedName)); err != nil {
 		if _, err := os.Stat(filepath.Join(dir, recordsName)); errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +79,7 @@ func checkFileList(dir string) (missing []string, listed bool, err error) {
 	return missing, true, nil
 }
 
-// incompleteError says what is missing, or nothing.
+// incompleteError returns the error for the problems that checkFileList has found, or nil if there are none.
 func incompleteError(missing []string) error {
 	const most = 5
 	n := len(missing)
@@ -92,7 +93,7 @@ func incompleteError(missing []string) error {
 	return fmt.Errorf("the backup is incomplete (%s); copy it again, or use another backup", text)
 }
 
-// noIdentity says what a directory is that has no chord.json.
+// noIdentity returns the error for a directory without chord.json. It suggests the likely cause.
 func noIdentity(dir string) error {
 	if inside, _ := filepath.Glob(filepath.Join(dir, "*", identityName)); len(inside) > 0 {
 		return fmt.Errorf("it is not a data directory itself, but contains data directories: specify one of them, such as %s", filepath.Dir(inside[0]))

@@ -15,16 +15,20 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// clockFile is the file of a data directory that says up to which time versions may have been given. It has two lines,
-// a time and a checksum each, of which the later counts. They are written in turns and in place, so that a note costs
-// one sync of data, and a power cut damages at most the line that nobody relies on yet.
+// clockFile stores the clock's high-water mark, which is an upper bound on the timestamps of all versions that the
+// server has assigned. Without the mark, a server whose clock was set back could assign a version that is older than
+// one from its previous run, and replicas would ignore the write (mutant ClockForgotten).
+//
+// The file has two lines, each with a time and a checksum, and the later valid time counts. Updates overwrite the two
+// lines alternately. An update therefore costs only one data sync, and a power failure can corrupt only the line that
+// is being written, on which no version depends yet.
 type clockFile struct {
 	path string
 
 	mu   sync.Mutex
-	file vfs.File // nil until it is written in place
+	file vfs.File // nil until the first in-place write
 	upTo time.Time
-	next int64 // the line to be written
+	next int64 // index of the line that the next update overwrites
 }
 
 const (
@@ -32,7 +36,7 @@ const (
 	clockLine   = int64(len(clockLayout) + len(" 01234567\n"))
 )
 
-// load reads the file, if there is one.
+// load reads the mark from the file. A missing file means that there is no mark.
 func (c *clockFile) load() error {
 	raw, err := os.ReadFile(c.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +57,7 @@ func (c *clockFile) load() error {
 	return nil
 }
 
-// note writes a time down, unless it is one that is, or an earlier one.
+// note durably raises the mark to upTo. It does nothing if the mark is already at or after upTo.
 func (c *clockFile) note(upTo time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +77,8 @@ func (c *clockFile) note(upTo time.Time) error {
 
 func (c *clockFile) write(line []byte) error {
 	if c.upTo.IsZero() {
-		return replaceFile(c.path, line) // so that a file without a good line is one that was damaged
+		// The first write is atomic, so that a file without a valid line always means corruption.
+		return replaceFile(c.path, line)
 	}
 	if c.file == nil {
 		file, err := vfs.Default.OpenReadWrite(c.path, vfs.WriteCategoryUnspecified)
@@ -86,7 +91,7 @@ func (c *clockFile) write(line []byte) error {
 		return err
 	}
 	if err := c.file.SyncData(); err != nil {
-		// What a file has after a sync that failed, nobody knows. The next note opens it anew, and writes the line again.
+		// After a failed sync, the file's contents are unknown. The next update reopens the file and rewrites the line.
 		file := c.file
 		c.file = nil
 		return errors.Join(err, file.Close())
@@ -103,14 +108,14 @@ func (c *clockFile) close() error {
 	return c.file.Close()
 }
 
-// end takes an earlier time for the one that was noted: versions were given up to there only.
+// end lowers the mark to upTo. The caller guarantees that no assigned version is later than upTo.
 func (c *clockFile) end(upTo time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !upTo.Before(c.upTo) {
 		return nil
 	}
-	if c.file != nil { // which is not the next one
+	if c.file != nil { // replaceFile is about to unlink the open file
 		err := c.file.Close()
 		if c.file = nil; err != nil {
 			return storeError("close "+c.path, err)
@@ -128,7 +133,7 @@ func encodeClock(upTo time.Time) []byte {
 	return fmt.Appendf(nil, "%s %08x\n", text, crc32.Checksum([]byte(text), castagnoli))
 }
 
-// decodeClock reads what encodeClock wrote.
+// decodeClock parses a line from encodeClock, and verifies its checksum.
 func decodeClock(line []byte) (upTo time.Time, ok bool) {
 	if int64(len(line)) != clockLine {
 		return time.Time{}, false

@@ -13,28 +13,28 @@ import (
 //
 //	0x01 | identifier (20 bytes) | key
 //
-// and its value, integers big endian,
+// Its value has one of four formats, in which all integers are big endian. The simplest is
 //
 //	format 1 | flags | version time (8) | version origin (8) | request id (16) | value | CRC-32C (4)
 //
-// or, with a kv.History,
+// A record with a kv.History uses
 //
 //	format 2 | flags | version time (8) | version origin (8) | request id (16) | length of the history (2) | history | value | CRC-32C (4)
 //
-// or, with a time to expire and maybe a history,
+// A record with an expiry time uses
 //
 //	format 3 | flags | version time (8) | version origin (8) | request id (16) | expires (8) | length of the history (2) | history | value | CRC-32C (4)
 //
-// or, with flags or a form of the client's, and maybe a time to expire and a history,
+// A record with client flags or a data type (kv.Form) uses
 //
 //	format 4 | flags | version time (8) | version origin (8) | request id (16) | client's flags (8) | form | expires (8) | length of the history (2) | history | value | CRC-32C (4)
 //
-// where the checksum covers the disk key and everything before it. In any format, flagReceipts means that the value is
-// preceded by
+// The checksum covers the disk key and all preceding bytes of the value. In any format, the flag flagReceipts means
+// that the field "value" is preceded by
 //
 //	length of the receipts (4) | receipts
 //
-// Disk keys that start with 0x00 are the store's own.
+// Disk keys that start with 0x00 hold the store's metadata.
 const (
 	metaSpace   byte = 0x00
 	recordSpace byte = 0x01
@@ -59,20 +59,20 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendDiskKey appends the disk key of a key whose place is id.
+// appendDiskKey appends the disk key for a key at the ring position id.
 func appendDiskKey(dst []byte, id ring.ID, key []byte) []byte {
 	dst = append(dst, recordSpace)
 	dst = append(dst, id[:]...)
 	return append(dst, key...)
 }
 
-// placeIn returns the identifier in a disk key.
+// placeIn returns the ring position in a disk key.
 func placeIn(diskKey []byte) ring.ID { return ring.ID(diskKey[1:keyOverhead]) }
 
-// userKey returns the part of a disk key that the user gave.
+// userKey returns the client's key in a disk key.
 func userKey(diskKey []byte) []byte { return diskKey[keyOverhead:] }
 
-// formatOf returns the simplest format that has room for all of r.
+// formatOf returns the simplest format that can represent r.
 func formatOf(r *kv.Record) byte {
 	switch {
 	case r.Flags != 0 || r.Form != kv.Plain:
@@ -106,14 +106,14 @@ func encodedBytes(r *kv.Record) int {
 	return n
 }
 
-// encodeRecord fills dst, encodedBytes long, with the disk value of r.
+// encodeRecord writes the disk value of r to dst, whose length must be encodedBytes(r).
 func encodeRecord(dst, diskKey []byte, r *kv.Record) {
 	end := len(dst) - checksumBytes
 	encodeBody(dst[:end], r)
 	binary.BigEndian.PutUint32(dst[end:], checksum(diskKey, dst[:end]))
 }
 
-// encodeBody fills dst with the disk value of r up to its checksum.
+// encodeBody writes the disk value of r to dst, without the checksum.
 func encodeBody(dst []byte, r *kv.Record) {
 	dst[0], dst[1] = formatOf(r), 0
 	if r.Tombstone {
@@ -155,20 +155,20 @@ func checksum(diskKey, body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(diskKey, castagnoli), castagnoli, body)
 }
 
-// head is what the store has to know of a record whose place another takes. The zero head is that of a key without a
-// record.
+// head holds the fields of a record that the store needs in order to overwrite the record, and to update the hash tree
+// and the time index. The zero head stands for a key without a record.
 type head struct {
 	version   kv.Version
 	tombstone bool
 	expires   int64
 }
 
-// leased reports whether the record is to expire.
+// expiring reports whether the record is a value with an expiry time.
 func (h head) expiring() bool { return h.expires != 0 && !h.tombstone }
 
 func headOf(r *kv.Record) head { return head{r.Version, r.Tombstone, r.Expires} }
 
-// entry returns the record as List reports it. The entry keeps key.
+// entry returns the record's entry for List. The entry shares the memory of key.
 func (h head) entry(at ring.ID, key []byte) kv.Entry {
 	return kv.Entry{Place: at, Key: key, Version: h.version, Hash: EntryHash(key, h.version), Tombstone: h.tombstone, Expires: h.expires}
 }
@@ -219,7 +219,7 @@ func decodeParts(diskKey, raw []byte) (head, fields, error) {
 	return h, p, nil
 }
 
-// decodeBody reads what encodeBody writes. It returns false if something does not fit in.
+// decodeBody parses the output of encodeBody. It returns false if raw is too short for its fields.
 func decodeBody(raw []byte) (h head, p fields, ok bool) {
 	h.version = kv.Version{Time: binary.BigEndian.Uint64(raw[2:]), Origin: binary.BigEndian.Uint64(raw[10:])}
 	h.tombstone = raw[1]&flagTombstone != 0
@@ -276,7 +276,7 @@ func decodeRecord(diskKey, raw []byte) (kv.Record, error) {
 // bodyOf returns a disk value without its checksum.
 func bodyOf(raw []byte) []byte { return raw[:len(raw)-checksumBytes] }
 
-// recordOf puts a record together of a disk value and its parts. It keeps key and p.value.
+// recordOf builds a record from a disk value and its decoded parts. The record shares the memory of key and p.value.
 func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipts) kv.Record {
 	r := kv.Record{
 		Place:     at,
@@ -298,8 +298,8 @@ func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipt
 	return r
 }
 
-// expired makes a tombstone of a record. If the value had pages, which are to be deleted, it keeps the form, and their
-// name as flags.
+// expired returns the tombstone that replaces an expired record. If the value was a large collection, its pages still
+// have to be deleted, so the tombstone keeps the data type and stores the page ID in Flags.
 func expired(r kv.Record) kv.Record {
 	if pages, ok := r.Pages(); ok {
 		r.Flags = pages

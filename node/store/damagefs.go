@@ -13,24 +13,24 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// damageFS is a file system that says itself which blocks of a damaged table cannot be read. Pebble finds out, too, but
-// each time it then looks for a flipped bit, which keeps a processor busy for a tenth of a second; and until a block is
-// cut out, whoever reads or writes near it, or compares an arc, comes by it. So only the first block of a table costs
-// that.
+// damageFS is a file system that verifies block checksums itself, in tables that are known to be corrupt. Pebble also
+// detects a corrupt block, but each time it then searches the block for a flipped bit, which costs about 100 ms of CPU
+// time. Until salvage has removed the block, every nearby read, write and digest reads the block again. With damageFS,
+// only the first corrupt read of a table pays for the search.
 type damageFS struct {
 	vfs.FS
-	damaged sync.Map     // names of tables
-	count   atomic.Int32 // of damaged
+	damaged sync.Map     // set of the file names of corrupt tables
+	count   atomic.Int32 // number of entries in damaged
 }
 
-// note remembers that something in a file cannot be read.
+// note records that the file at path is corrupt.
 func (f *damageFS) note(path string) {
 	if _, known := f.damaged.LoadOrStore(filepath.Base(path), true); !known {
 		f.count.Add(1)
 	}
 }
 
-// Unwrap returns the file system below.
+// Unwrap returns the underlying file system.
 func (f *damageFS) Unwrap() vfs.FS { return f.FS }
 
 // Open implements vfs.FS.
@@ -50,14 +50,15 @@ func (f *damageFS) Remove(name string) error {
 	return f.FS.Remove(name)
 }
 
-// table is a file of records that is open for reading.
+// table is an SSTable that is open for reading.
 type table struct {
 	vfs.File
 	fs   *damageFS
 	name string
 }
 
-// maxFooter is more than the end of a table takes, the only part of it that is read at once and is no block.
+// maxFooter exceeds the size of a table's footer. The footer is the only part of a table that is read in one piece but
+// is not a block with a checksum.
 const maxFooter = 64
 
 // ReadAt implements vfs.File.
@@ -72,7 +73,7 @@ func (t *table) ReadAt(b []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// validBlock reports whether a block of a table agrees with the checksum at its end, the masked CRC-32C of LevelDB's
+// validBlock reports whether a table block matches the checksum at its end, which is the masked CRC-32C of LevelDB's
 // format.
 func validBlock(b []byte) bool {
 	end := len(b) - 4

@@ -19,15 +19,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A data directory holds
+// A data directory contains these files:
 //
-//	chord.json   who the process is: see identity
-//	clock        up to which time versions may have been given: see clockFile
-//	lock         locked as long as a process uses the directory; holds its process number
-//	records/     the Pebble store
-//	founders.json  with whom the process founds its ring, or has: see SetFounders
-//	files.json   in a backup: what else there is, see writeFileList
-//	records-stale-...  stores of rings that were founded anew without the process: see SetAside
+//	chord.json         the server's identity and the data format; see identity
+//	clock              the clock's high-water mark; see clockFile
+//	lock               locked while a server uses the directory; contains the server's process ID
+//	records/           the Pebble store
+//	founders.json      the servers that bootstrapped the ring together; see SetFounders
+//	files.json         in a backup, the list of its files; see writeFileList
+//	records-stale-...  the store of a ring that was re-created without this server; see SetAside
 const (
 	identityName = "chord.json"
 	clockName    = "clock"
@@ -39,7 +39,7 @@ const (
 type Dir struct {
 	path  string
 	lock  *os.File
-	alive time.Time // when the process before this one was last known to be alive
+	alive time.Time // see LastAlive
 	clock clockFile
 
 	mu sync.Mutex
@@ -103,7 +103,7 @@ func openDir(path string, opts DirOptions) (*Dir, error) {
 	return d, nil
 }
 
-// makeDir makes a directory and what it lies in, if it is not there, so that it stays after a loss of power.
+// makeDir creates a directory and its missing parents, and syncs them so that they survive a power failure.
 func makeDir(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -115,16 +115,17 @@ func makeDir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	_ = syncDir(parent) // which may be closed to readers
+	_ = syncDir(parent) // best effort: the parent may not be readable
 	return nil
 }
 
-const lostAndFound = "lost+found" // of the file system, where a disk of its own is mounted
+const lostAndFound = "lost+found" // exists at the root of a file system, such as a dedicated disk
 
-// harmlessNames are in a directory that is as good as empty: what a first start that was cut short leaves behind.
+// harmlessNames lists the files that a directory may contain and still count as empty. An interrupted first start
+// leaves the first two behind.
 var harmlessNames = []string{lockName, identityName + tempSuffix, lostAndFound}
 
-// checkContents refuses a directory that holds something, but no chord.json.
+// checkContents rejects a directory that is not empty but has no chord.json.
 func checkContents(path string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -143,7 +144,7 @@ func checkContents(path string) error {
 	return nil
 }
 
-// lockDir locks the directory for this process.
+// lockDir takes the directory's exclusive lock, which is held until the returned file is closed.
 func lockDir(path string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(path, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -155,7 +156,8 @@ func lockDir(path string) (*os.File, error) {
 	return f, nil
 }
 
-// lockFile takes the lock until the file is closed: LOCK_EX to use the directory, LOCK_SH to keep it as it is.
+// lockFile locks f until f is closed, and fails instead of waiting. Pass LOCK_EX to use the directory, or LOCK_SH to
+// prevent changes while reading it.
 func lockFile(f *os.File, how int) error {
 	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -167,7 +169,8 @@ func lockFile(f *os.File, how int) error {
 	return err
 }
 
-// load reads chord.json, or draws up a new one, and writes it with this start counted.
+// load reads chord.json, or creates a new identity if the file is missing. It then increments the incarnation number
+// and saves the file.
 func (d *Dir) load(opts DirOptions) error {
 	raw, err := os.ReadFile(filepath.Join(d.path, identityName))
 	switch {
@@ -197,8 +200,8 @@ func (d *Dir) load(opts DirOptions) error {
 	return d.notePID()
 }
 
-// notePID leaves the process number in the lock file for the error message of another process. A full disk does not
-// matter.
+// notePID writes the process ID to the lock file, so that another process can name the lock's holder in its error
+// message. The ID is only informational, so notePID ignores a full disk.
 func (d *Dir) notePID() error {
 	pid := fmt.Appendf(nil, "%-19d\n", os.Getpid())
 	if _, err := d.lock.WriteAt(pid, 0); err != nil && !isNoSpace(err) {
@@ -207,7 +210,7 @@ func (d *Dir) notePID() error {
 	return nil
 }
 
-// save replaces chord.json, durably, as a whole.
+// save replaces chord.json atomically and durably.
 func (d *Dir) save(id identity) error {
 	name := filepath.Join(d.path, identityName)
 	if err := replaceFile(name, id.encode()); err != nil {
@@ -308,7 +311,7 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	if err := os.Rename(d.RecordsPath(), path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	err = d.update(func(id *identity) { // which syncs the directory too
+	err = d.update(func(id *identity) { // also syncs the directory, which makes the rename durable
 		id.LastAlive, id.Contact = now.UTC(), nil
 		id.Cluster, id.Placement, id.Format = hexID{}, ring.BySHA256, max(id.Format, identityFormat)
 	})
@@ -326,7 +329,8 @@ func (d *Dir) Close() error { return errors.Join(d.clock.close(), d.lock.Close()
 
 const tempSuffix = ".tmp"
 
-// replaceFile writes a file so that after a power cut there is either the old or the new content.
+// replaceFile writes a file atomically and durably. After a power failure, the file has either its old or its new
+// contents.
 func replaceFile(name string, content []byte) error {
 	temp, err := os.OpenFile(name+tempSuffix, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -345,7 +349,7 @@ func replaceFile(name string, content []byte) error {
 	return syncDir(filepath.Dir(name))
 }
 
-// hexID is 16 bytes that are written as 32 hexadecimal digits, and as nothing if they are zero.
+// hexID is a 16-byte ID. Its text form is 32 hexadecimal digits, or the empty string if the ID is zero.
 type hexID [16]byte
 
 // MarshalText implements encoding.TextMarshaler.

@@ -8,17 +8,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskFS is a file system on which few goroutines at a time wait for a table in a system call, while the disk reads for
-// all of them. Who waits there keeps one of the GOMAXPROCS processors from everybody else until Go's runtime notices,
-// which can take longer than most disks; when all are kept, nothing goes on. So
-// who needs what the page cache does not have tells the kernel to fetch it, which does not wait, and reads it when it
-// is his turn: by then it is often there.
+// diskFS is a file system that limits how many goroutines block in a table read, without limiting how many reads the
+// disk has in flight.
+//
+// A goroutine that blocks in a system call occupies one of the GOMAXPROCS processors until the Go runtime notices,
+// which can take longer than the read itself. If reads occupy all processors, the whole server stalls. Therefore, a
+// read that misses the page cache first asks the kernel to prefetch the data, which does not block. The read then waits
+// for its turn to make the blocking call, and by that time the data is often cached.
 type diskFS struct {
 	vfs.FS
-	turns chan struct{} // as many as may wait in a system call
+	turns chan struct{} // semaphore for the blocking system calls
 }
 
-// maxTurn is how long anybody waits for his turn: on a spoilt part of a disk one read can take half a minute.
+// maxTurn limits how long a read waits for its turn. Without a limit, a read of a bad sector, which can take 30
+// seconds, would hold up the other reads.
 const maxTurn = 10 * time.Millisecond
 
 func newDiskFS(fs vfs.FS, turns int) vfs.FS {
@@ -48,7 +51,7 @@ func (t *diskTable) ReadAt(b []byte, offset int64) (int, error) {
 	if readCached(t.File, b, offset) {
 		return len(b), nil
 	}
-	_ = t.Prefetch(offset, int64(len(b))) // or the read takes longer
+	_ = t.Prefetch(offset, int64(len(b))) // best effort: without the prefetch, the read only takes longer
 	select {
 	case t.turns <- struct{}{}:
 		defer func() { <-t.turns }()
@@ -57,8 +60,8 @@ func (t *diskTable) ReadAt(b []byte, offset int64) (int, error) {
 	return t.File.ReadAt(b, offset)
 }
 
-// readCached fills b with what the file has there if all of that is in the page cache, and reports whether it was. Some
-// file systems never say so.
+// readCached fills b from the page cache without blocking, and reports whether all the data was cached. On some file
+// systems, it always reports false.
 func readCached(f vfs.File, b []byte, offset int64) bool {
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{b}, offset, unix.RWF_NOWAIT)
 	return err == nil && n == len(b)

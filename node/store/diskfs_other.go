@@ -4,5 +4,5 @@ package store
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// newDiskFS changes nothing here: it takes Linux to ask for what is in memory alone, and to have more fetched.
+// newDiskFS returns fs unchanged, because reading only from the page cache and prefetching require Linux.
 func newDiskFS(fs vfs.FS, _ int) vfs.FS { return fs }

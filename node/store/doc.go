@@ -9,9 +9,29 @@
 // of a key range, a store takes most of the sum from the tree. It reads records only for the two leaves that contain
 // the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk.
 //
+// # Versions
+//
+// A key has at most one record. Apply replaces that record only with a newer version, so replicas that have received
+// the same records agree, regardless of order and duplicates. Only two methods can take a key back to an older state:
+// Replace and Drop. Both are conditional on the exact stored version, so neither can undo a write that its caller has
+// not seen.
+//
+// # Tombstones
+//
+// A delete is stored as a tombstone, which is a record with a version like any other. Expire turns an expired value
+// into a tombstone with the same version, so replicas have equal digests whether or not they have run Expire yet.
+//
+// The store never removes a tombstone on its own, because it cannot know whether all replicas have the tombstone. If a
+// tombstone were removed too early, repair would bring back the deleted value from a replica that missed the delete
+// (mutant TombstoneEarly). The owner of the key decides when the removal is safe, and removes the tombstone with Drop.
+//
 // # Durability
 //
-// With SyncAlways, Pebble's Apply and Drop return only after everything that their result depends on has been synced:
+// Promises (SetDeeds) and the replica's generation ID (SetBirth) are synced before the call returns, in every
+// [SyncMode]. That sync also makes all earlier records durable. For records alone, the modes SyncInterval and SyncNever
+// can lose the most recent writes in a crash.
+//
+// With SyncAlways, Apply, Replace and Drop return only after everything that their result depends on has been synced:
 //
 //   - A call waits for its own commit. Syncing that commit also makes all earlier commits durable, because the
 //     write-ahead log is sequential, and Pebble syncs each log file before it opens the next.
@@ -27,7 +47,17 @@
 //
 // Get does not wait for the disk. Get can return a version that an Apply or Replace call is still syncing, and a crash
 // would roll that version back. Package node therefore waits for the Apply or Replace call to return before it counts
-// the version toward a quorum.
+// the version toward a quorum (mutant ReadUnsynced). List, Digest and Tombstones do wait for the disk, because another
+// server may discard its own copy of a record that they report.
+//
+// The hash tree's journal and the index of tombstones and expiry times are written in the same batch as the records,
+// so they agree with the records after a crash.
+//
+// # Corruption
+//
+// Every record has a checksum. The store adds unreadable data to a list of lost key ranges before it omits that data
+// from any result. Until repair has refilled such a range, Get fails for a key in the range that has no record.
+// Reporting the key as absent could hide an acknowledged write.
 //
 // # Caching
 //
@@ -35,10 +65,40 @@
 // version, so neither a write nor VersionAt usually searches the database. The store clears both caches when it finds
 // corruption or a commit fails, so they never hide a record's loss from repair.
 //
-// # Full disks
+// # Capacity
 //
-// The store rejects writes when free space falls below a reserve for flushes and compactions (see PebbleOptions). If
+// A write that is rejected for lack of space fails with kv.ErrStoreFull, and has stored nothing. Both stores accept
+// deletes for longer than other writes, so that clients can free space. Memory's limit is a [Capacity].
+//
+// Pebble rejects writes when free space falls below a reserve for flushes and compactions (see PebbleOptions). If
 // another program consumes the reserve, the store deletes its ballast file, which exists only to hold space, so that
 // log writes in flight can finish. If that is not enough, those writes wait for space, because Pebble cannot continue
 // after a failed log write. Reads keep working throughout.
+//
+// # Files
+//
+// Shared by both stores:
+//
+//   - order.go: the order of records, and the version rules of Apply and Replace. Start here.
+//   - codec.go, promise.go: the encodings of records and promises.
+//   - hashtree.go: the hash tree.
+//
+// Memory is in memory.go and memory_*.go. Pebble is in these files:
+//
+//   - pebble.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
+//   - pebble_write.go, pebble_read.go, pebble_snapshot.go: writes, syncs and reads.
+//   - pebble_promises.go, pebble_synced.go, pebble_restored.go: election state, and its use after a restore.
+//   - pebble_tombstones.go, pebble_expiry.go: the index of tombstones and expiry times.
+//   - pebble_tree.go, pebble_recount.go: storing and maintaining the hash tree.
+//   - pebble_cache.go, cache*.go: the caches.
+//   - pebble_scrub.go, pebble_lost.go, pebble_salvage.go, damagefs.go: finding, recording and removing corruption.
+//   - space.go, spacefs.go, pebble_reclaim.go: full disks.
+//   - pebble_health.go, runclock.go: detecting a slow disk.
+//   - pebble_compact.go, pacefs.go, diskfs_*.go: scheduling compactions and disk I/O.
+//
+// The data directory:
+//
+//   - dir.go, identity.go, serverid.go, founders.go, clock.go: the directory and its small files.
+//   - backup.go, backup_files.go, restore.go, inspect.go, readonly.go: backups, restores and offline checks.
+//   - receipts.go: converting between data formats 6 and 7.
 package store

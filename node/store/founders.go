@@ -12,17 +12,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// foundersName is the file that says with whom the process has founded its ring. It is one of its own: until an old
-// ring has been founded anew, older versions can go on with the directory.
+// foundersName is the file that lists the servers with which this server has bootstrapped its ring. The list is not
+// part of chord.json, so that a directory keeps its data format until its ring has been re-created.
 const foundersName = "founders.json"
 
-// founders is what it has.
+// founders is the content of founders.json.
 type founders struct {
-	Old  hexID     `json:"old"` // the cluster that they founded anew; zero: they started a new one
+	Old  hexID     `json:"old"` // ID of the cluster that was re-created; zero for a new ring
 	List []founder `json:"list"`
 }
 
-// founder is a kv.Candidate.
+// founder is the stored form of a kv.Candidate.
 type founder struct {
 	Process     hexID  `json:"process"`
 	VNodes      int    `json:"vnodes"`
@@ -81,7 +81,7 @@ func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, max(id.Format, identityFormat) })
 }
 
-// forgetFounders is for who leaves that ring.
+// forgetFounders deletes the list of founders, when the server no longer belongs to their ring.
 func (d *Dir) forgetFounders() error {
 	if err := os.Remove(filepath.Join(d.path, foundersName)); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -10,38 +10,41 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A hash tree keeps, for each block of a fixed tree over the circle with 16 children a node, the number of records
-// whose identifiers lie there and the sum of their hashes. Sums do not depend on the order of writes, so a write
-// changes those on its way down and nothing else, and a digest takes whole blocks from the tree and reads only what an
-// arc has of a leaf.
+// The hash tree makes digests cheap. Each node of the tree, called a block, covers an interval of ring positions. A
+// block stores the number of records in its interval and the sum of their hashes. It is either a leaf or has 16
+// children, one for each value of the next hexadecimal digit of the position. A sum does not depend on the order of
+// writes, so a write changes only the blocks on the path from the root to its leaf. A digest takes the sums of whole
+// blocks from the tree, and reads records only where the key range covers part of a leaf.
 //
-// The tree is as deep as there are records: a leaf with more than splitAt of them is to be split, for which somebody
-// has to read them. Its form is the store's own business; two replicas with different forms have the same sums for the
-// same arc.
+// The tree grows with the data. A leaf with more than splitAt records is split, which requires reading its records. The
+// shape of the tree is private to the store: replicas whose trees have different shapes still compute the same digest
+// for a key range.
 const (
 	splitAt = 256
-	// joinAt leaves a block that shrinks some way to grow again before it is split anew.
+	// joinAt is the record count at which a block's children are merged into one leaf. It is well below splitAt, so
+	// that a block does not alternate between splitting and merging.
 	joinAt = splitAt / 4
-	// maxDepth is how many digits of an identifier choose a leaf at most. A delta carries one more, for the leaf's
-	// children.
+	// maxDepth is the maximum depth of a leaf, in hexadecimal digits of the position. A delta carries one more digit,
+	// which selects a child of the leaf.
 	maxDepth = 15
 )
 
-// block is a node of the tree. Sums are added to by many at a time; kids are changed by one, while nobody adds.
+// block is a node of the hash tree. Many goroutines may add to the sums concurrently. Changing kids requires exclusive
+// access, with no concurrent additions.
 type block struct {
 	count atomic.Int64
 	hash  atomic.Uint64
-	kids  atomic.Pointer[[16]block] // nil: a leaf
+	kids  atomic.Pointer[[16]block] // nil for a leaf
 }
 
-// delta is what a write changes in the sums of the blocks that its key lies in.
+// delta is the change that one write makes to the sums of the blocks that contain its key.
 type delta struct {
-	prefix uint64 // the first 16 digits of the key's identifier
+	prefix uint64 // the first 16 hexadecimal digits of the key's ring position
 	count  int64
 	hash   uint64
 }
 
-// deltaOf returns the delta of a write that replaces one version of a key by another; zero stands for no record.
+// deltaOf returns the delta of a write that replaces a key's version old with new. A zero version means no record.
 func deltaOf(id ring.ID, key []byte, old, new kv.Version) delta {
 	d := delta{prefix: prefixOf(id)}
 	if !old.IsZero() {
@@ -57,7 +60,8 @@ func deltaOf(id ring.ID, key []byte, old, new kv.Version) delta {
 
 func prefixOf(id ring.ID) uint64 { return binary.BigEndian.Uint64(id[:8]) }
 
-// site is where a block lies: its identifiers begin with the first depth digits of prefix.
+// site is the location of a block in the tree. The block covers the positions that start with the first depth
+// hexadecimal digits of prefix.
 type site struct {
 	prefix uint64
 	depth  int
@@ -68,18 +72,18 @@ func (s site) kid(i int) site {
 	return site{s.prefix | uint64(i)<<(60-4*s.depth), s.depth + 1}
 }
 
-// digit returns which child of a block at this site a prefix leads to.
+// digit returns the index of the child that contains prefix.
 func (s site) digit(prefix uint64) int { return int(prefix >> (60 - 4*s.depth) & 15) }
 
-// of returns the site at this depth that a prefix leads to.
+// of returns the site that has the same depth as s and contains prefix.
 func (s site) of(prefix uint64) site { return site{prefix &^ s.rest(), s.depth} }
 
-// rest has the bits of a prefix that the site leaves open.
+// rest returns a mask of the prefix bits that the site does not fix.
 func (s site) rest() uint64 { return 1<<(64-4*s.depth) - 1 }
 
 func (s site) holds(prefix uint64) bool { return prefix&^s.rest() == s.prefix }
 
-// span returns the identifiers of the block.
+// span returns the ring positions that the site covers.
 func (s site) span() span {
 	all := span{last: ring.ID{}.Prev()}
 	binary.BigEndian.PutUint64(all.first[:8], s.prefix)
@@ -87,7 +91,8 @@ func (s site) span() span {
 	return all
 }
 
-// add applies a delta to a block at a site and to those below on its way. It returns the leaf where it ended.
+// add applies a delta to block b, whose site is at, and to each descendant that contains the delta's prefix. It returns
+// the leaf at the end of that path.
 func (b *block) add(at site, d delta) (*block, site) {
 	for {
 		b.count.Add(d.count)
@@ -101,7 +106,7 @@ func (b *block) add(at site, d delta) (*block, site) {
 	}
 }
 
-// leaf returns the leaf below a block at a site that a prefix leads to.
+// leaf returns the leaf that contains prefix, searching from block b, whose site is at.
 func (b *block) leaf(at site, prefix uint64) (*block, site) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {
 		b = &kids[at.digit(prefix)]
@@ -113,7 +118,7 @@ func (b *block) leaf(at site, prefix uint64) (*block, site) {
 // crowded reports whether a leaf should be split.
 func (b *block) crowded(at site) bool { return b.count.Load() > splitAt && at.depth < maxDepth }
 
-// crowdedLeaves appends the prefixes of the crowded leaves below a block at a site.
+// crowdedLeaves appends to found the prefix of each leaf under b that should be split.
 func (b *block) crowdedLeaves(at site, found []uint64) []uint64 {
 	kids := b.kids.Load()
 	if kids == nil {
@@ -128,7 +133,7 @@ func (b *block) crowdedLeaves(at site, found []uint64) []uint64 {
 	return found
 }
 
-// split gives a leaf children, whose sums somebody has found by reading.
+// split gives a leaf 16 children. The caller has computed their sums by reading the leaf's records.
 func (b *block) split(sums *[16]kv.Summary) {
 	kids := new([16]block)
 	for i := range kids {
@@ -138,17 +143,18 @@ func (b *block) split(sums *[16]kv.Summary) {
 	b.kids.Store(kids)
 }
 
-// treeBuilder makes a tree from the records in the order of the store.
+// treeBuilder builds a tree in one pass over the records, which must be added in the store's order.
 type treeBuilder struct {
 	root   block
-	recent []delta // of the leaf that the last one went to
+	recent []delta // the records of the most recently used leaf, kept for splitting it
 }
 
 func (t *treeBuilder) add(d delta) {
 	leaf, at := t.root.add(site{}, d)
 	t.recent = append(t.recent, d)
 	for {
-		if !at.holds(t.recent[0].prefix) { // in order, so that the first tells whether there are others of another leaf
+		// The deltas are sorted, so if any of them belongs to an earlier leaf, the first one does.
+		if !at.holds(t.recent[0].prefix) {
 			t.recent = slices.DeleteFunc(t.recent, func(d delta) bool { return !at.holds(d.prefix) })
 		}
 		if !leaf.crowded(at) {
@@ -165,7 +171,7 @@ func (t *treeBuilder) add(d delta) {
 	}
 }
 
-// join makes a leaf of the first block on the way to a prefix that holds little.
+// join finds the highest block on the path to prefix that has at most joinAt records, and turns it into a leaf.
 func (b *block) join(at site, prefix uint64) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {
 		if b.count.Load() <= joinAt {
@@ -177,7 +183,7 @@ func (b *block) join(at site, prefix uint64) {
 	}
 }
 
-// joinAll is join for all prefixes.
+// joinAll turns every block that has at most joinAt records into a leaf.
 func (b *block) joinAll() {
 	kids := b.kids.Load()
 	if kids == nil {
@@ -192,7 +198,8 @@ func (b *block) joinAll() {
 	}
 }
 
-// digest adds up what of a block at a site lies in a span. What of it the tree does not know, read adds to the sum.
+// digest adds to sum the records that are in both block b and the span in. If the span covers only part of a leaf,
+// digest calls read, which must add the records of that part to sum.
 func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error) error {
 	whole := at.span()
 	if whole.last.Less(in.first) || in.last.Less(whole.first) || b.count.Load() == 0 {
@@ -222,9 +229,9 @@ func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error)
 	return nil
 }
 
-// In its stored form, a tree is its blocks in the order of the circle, parents first:
+// The stored form of a tree lists its blocks in ring order, each parent before its children:
 //
-//	0 | number of records (varint) | sum (8), none if there are no records
+//	0 | number of records (varint) | sum (8), omitted if there are no records
 //	1 | the 16 children
 const (
 	storedLeaf   = 0
@@ -250,7 +257,7 @@ func (b *block) append(dst []byte) []byte {
 
 var errTree = errors.New("malformed hash tree")
 
-// load reads the stored form of a block, which is empty, and returns what follows it.
+// load parses the stored form of a block into b, which must be empty. It returns the remaining bytes.
 func (b *block) load(raw []byte, depth int) (rest []byte, err error) {
 	if len(raw) == 0 || depth > maxDepth {
 		return nil, errTree

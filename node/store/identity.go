@@ -13,23 +13,23 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// identityFormat is the version of chord.json, and of everything else in a data directory. A directory in an older
-// format is brought to this one when it is opened.
+// identityFormat is the data format of a new directory. The format number in chord.json covers everything in the
+// directory. A program refuses to open a directory whose format is newer than it supports, because it would misread the
+// data. Each format adds the following to the previous one:
 //
-//	1  records, and a note of their number
-//	2  with a hash tree beside them, which whoever does not know it would let go wrong
-//	3  where records may have a history, which whoever does not know it would take for corrupt, and tombstones have an index, which he would let go
-//	   wrong
-//	4  where records may expire or be manifests, which whoever does not know it would take for corrupt
-//	5  where keys may lie by slot, which whoever does not know it would look for elsewhere, and records may have flags and forms, which he would
-//	   take for corrupt
-//	6  where the process has promises, by which it keeps records: whoever does not know them would decide without those that others have
+//	1  records, and their count
+//	2  the hash tree, which a program for format 1 would not keep up to date
+//	3  write histories, which would look corrupt, and the tombstone index, which would not be kept up to date
+//	4  expiry times and manifests, which would look corrupt
+//	5  placement by slot, under which keys would not be found, and flags and data types, which would look corrupt
+//	6  promises, which a program for format 5 would break
 //
-// A member of a ring that older versions have made is as it was until that has been founded anew: they can go back
-// until then. A directory reaches receiptsFormat only through Dir.AllowReceipts.
+// OpenDir raises a directory to identityFormat only if the server belongs to no ring. A directory of a ring in an older
+// format keeps that format until the ring has been re-created, so the upgrade can be rolled back until then. A
+// directory reaches receiptsFormat only through Dir.AllowReceipts.
 const identityFormat = 6
 
-// receiptsFormat is the format of a directory whose records may have receipts. Releases that support only format 6
+// receiptsFormat is the format of a directory whose records may have receipts. A program that supports only format 6
 // would treat those records as corrupt.
 const receiptsFormat = 7
 
@@ -37,18 +37,18 @@ const receiptsFormat = 7
 type identity struct {
 	Format      int            `json:"format"`
 	Process     hexID          `json:"process"`
-	Cluster     hexID          `json:"cluster"`             // zero until the process has joined one
-	Placement   ring.Placement `json:"placement,omitempty"` // of the keys of that cluster; unset: by SHA-256, as all have it from before there was a choice
+	Cluster     hexID          `json:"cluster"`             // zero until the server has joined a cluster
+	Placement   ring.Placement `json:"placement,omitempty"` // the cluster's key placement; SHA-256 if absent
 	VNodes      int            `json:"vnodes"`
 	Incarnation uint64         `json:"incarnation"`
 	Created     time.Time      `json:"created"`
 	LastAlive   time.Time      `json:"last_alive"`
-	Contact     *contact       `json:"contact,omitempty"` // of earlier versions
+	Contact     *contact       `json:"contact,omitempty"` // unused; kept so that old files match their checksum
 	Peers       []string       `json:"peers"`
 	Checksum    string         `json:"checksum"` // CRC-32C of the file with this field empty
 }
 
-// contact is a time during which a process was in contact with its cluster.
+// contact is a period during which a server was in contact with its cluster.
 type contact struct {
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
@@ -59,7 +59,7 @@ func newIdentity(opts DirOptions) (identity, error) {
 		return identity{}, fmt.Errorf("vnodes must be at least 1, but is %d", opts.VNodes)
 	}
 	id := identity{Format: identityFormat, VNodes: max(opts.VNodes, 1), Created: opts.Now().UTC()}
-	id.LastAlive = id.Created // what it copies before it is a member is as old as that
+	id.LastAlive = id.Created // any record that the server copies before it joins is at least this recent
 	if _, err := io.ReadFull(opts.Random, id.Process[:]); err != nil {
 		return identity{}, fmt.Errorf("generate a server ID: %w", err)
 	}
@@ -76,12 +76,12 @@ func (id identity) encode() []byte {
 func (id identity) marshal() []byte {
 	raw, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
-		panic(err) // nothing in it can fail but a time after the year 9999
+		panic(err) // only a time after the year 9999 can fail
 	}
 	return append(raw, '\n')
 }
 
-// decodeIdentity reads what encode wrote.
+// decodeIdentity parses the output of encode, and verifies its format and checksum.
 func decodeIdentity(raw []byte) (identity, error) {
 	var head struct {
 		Format int `json:"format"`

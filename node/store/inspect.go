@@ -53,7 +53,7 @@ type NodeRecords struct {
 	Records int64
 }
 
-// mostCorruptKeys is how many keys an Inspection names.
+// mostCorruptKeys limits the length of Inspection.CorruptKeys.
 const mostCorruptKeys = 10
 
 // Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
@@ -93,7 +93,7 @@ func inspect(ctx context.Context, path string, read *atomic.Int64) (r Inspection
 	slices.SortFunc(r.Arcs, func(a, b NodeRecords) int { return a.Node.Compare(b.Node) })
 	if id.Cluster == (hexID{}) {
 		if _, err := os.Stat(filepath.Join(path, recordsName)); errors.Is(err, fs.ErrNotExist) {
-			return r, nil // it never had any
+			return r, nil // the server has never opened its store
 		}
 	}
 	missing, listed, err := checkFileList(path)
@@ -104,7 +104,7 @@ func inspect(ctx context.Context, path string, read *atomic.Int64) (r Inspection
 	return r, r.readRecords(ctx, filepath.Join(path, recordsName), read)
 }
 
-// readRecords reads a store.
+// readRecords opens the Pebble store in dir read-only, and adds its records to the inspection.
 func (r *Inspection) readRecords(ctx context.Context, dir string, read *atomic.Int64) error {
 	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
 	o := p.pebbleOptions()
@@ -159,7 +159,7 @@ func (r *Inspection) readAll(ctx context.Context, p *Pebble, read *atomic.Int64)
 	return errors.Join(err, failed, closeWalked(it))
 }
 
-// add counts a record.
+// add counts a record in the inspection and in sum.
 func (r *Inspection) add(diskKey, raw []byte, sum *kv.Summary) error {
 	rec, err := decodeRecord(diskKey, raw)
 	if err != nil {

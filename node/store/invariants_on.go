@@ -2,5 +2,5 @@
 
 package store
 
-// invariants makes a store panic when a key comes without its place.
+// invariants makes a store panic when a caller passes a key without its ring position.
 const invariants = true

@@ -35,7 +35,8 @@ func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 // Capacity accept only deletes, until SetShort(false) is called. SetShort reports whether the setting has changed.
 func (r *Capacity) SetShort(short bool) (changed bool) { return r.short.Swap(short) != short }
 
-// below returns a kv.ErrStoreFull unless less is used than so many eighths of the limit. Nil has no limit.
+// below returns kv.ErrStoreFull unless the usage is below the given number of eighths of the limit. A nil Capacity has
+// no limit.
 func (r *Capacity) below(eighths int64) error {
 	switch {
 	case r == nil:
@@ -48,7 +49,7 @@ func (r *Capacity) below(eighths int64) error {
 	return fmt.Errorf("%w: records use %d MiB of memory, and the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
 }
 
-// admit returns a kv.ErrStoreFull if records that were decided already are not to be stored now.
+// admit returns kv.ErrStoreFull if the store has no memory for records that an owner has already accepted.
 func (m *Memory) admit(records []kv.Record) error {
 	err := m.capacity.below(forCopies)
 	if err != nil && addNoData(m, records) {
@@ -57,8 +58,9 @@ func (m *Memory) admit(records []kv.Record) error {
 	return err
 }
 
-// modest reports whether records need hardly any room: deletes, and what a store has already. A replica that is full
-// must be able to say that it has a record, or it could not be read.
+// addNoData reports whether each record is either a tombstone or no newer than the stored record. Such records need
+// almost no space, so a full store still accepts them. Otherwise a full replica could not acknowledge a record that it
+// already has, and reads that need this acknowledgment would fail.
 func addNoData(s kv.Store, records []kv.Record) bool {
 	return !slices.ContainsFunc(records, func(r kv.Record) bool {
 		if r.Tombstone {
@@ -69,14 +71,14 @@ func addNoData(s kv.Store, records []kv.Record) bool {
 	})
 }
 
-// What an item takes besides its own bytes, measured on the heap: its places in the trees, and a sixteenth because
-// memory comes in certain sizes.
+// The overhead of an item, measured on the heap. treeBytes is the item's leaf, and timeBytes is its entry in a time
+// index. The method weight adds another sixteenth, because the allocator rounds sizes up.
 const (
 	treeBytes = 25
 	timeBytes = 65
 )
 
-// weight returns how much memory an item takes, 0 if there is none.
+// weight returns the number of bytes that an item uses, or 0 for a nil item.
 func (it *item) weight() int64 {
 	if it == nil {
 		return 0

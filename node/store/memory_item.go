@@ -8,8 +8,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// item is a record in memory, in one piece: its place, these lengths, the key, and what a Pebble has under that, but
-// for the checksum. It has no pointers, so the garbage collector does not look into it, and it is never changed.
+// item is the header of a record in memory. The key and the record's disk value, without its checksum, follow the
+// header in the same allocation. An item contains no pointers, so the garbage collector does not scan it. An item is
+// immutable.
 type item struct {
 	place               ring.ID
 	keyBytes, bodyBytes uint32
@@ -28,17 +29,17 @@ func (it *item) key() []byte { return it.bytes(0, it.keyBytes) }
 
 func (it *item) body() []byte { return it.bytes(it.keyBytes, it.bodyBytes) }
 
-// bytes returns n of the bytes behind the lengths.
+// bytes returns n bytes, starting at the offset from after the header.
 func (it *item) bytes(from, n uint32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(it), unsafe.Sizeof(*it)+uintptr(from))), n)
 }
 
-// head returns the head of the item's record, the zero head if there is no item.
+// head returns the head of the item's record, or the zero head for a nil item.
 func (it *item) head() head {
 	if it == nil {
 		return head{}
 	}
-	h, _, _ := decodeBody(it.body()) // which is as encodeBody left it
+	h, _, _ := decodeBody(it.body()) // cannot fail, because newItem encoded the body
 	return h
 }
 
@@ -53,11 +54,11 @@ func (it *item) record() kv.Record {
 
 func (it *item) hash() uint64 { return EntryHash(it.key(), it.head().version) }
 
-// leaf is an item's place in a tree. The first bytes of the identifier are there too: nearly every comparison ends with
-// them, without a look at the item, which is not in the processor's cache.
+// leaf is an item's entry in a sorted collection. It repeats the first 8 bytes of the ring position. Those bytes decide
+// nearly every comparison, which avoids the CPU cache miss of reading the item.
 type leaf struct {
 	prefix uint64
-	*item  // nil for the place before all items with this prefix
+	*item  // nil in a search key, which sorts before all items with this prefix
 }
 
 func leafLess(a, b leaf) bool {
@@ -70,7 +71,7 @@ func leafLess(a, b leaf) bool {
 	return !bytes.Equal(a.key(), b.key()) && b.after(place{a.place, a.key()})
 }
 
-// before reports whether the item lies before a place.
+// before reports whether the item sorts before at.
 func (l leaf) before(at place) bool {
 	if prefix := prefixOf(at.id); l.prefix != prefix {
 		return l.prefix < prefix
@@ -79,11 +80,11 @@ func (l leaf) before(at place) bool {
 	return c < 0 || c == 0 && bytes.Compare(l.key(), at.key) < 0
 }
 
-// behind reports whether the item lies behind a place.
+// after reports whether the item sorts after at.
 func (l leaf) after(at place) bool {
 	if prefix := prefixOf(at.id); l.prefix != prefix {
 		return l.prefix > prefix
 	}
 	c := l.place.Compare(at.id)
-	return c > 0 || c == 0 && bytes.Compare(l.key(), at.key) > 0 // every key is behind nil
+	return c > 0 || c == 0 && bytes.Compare(l.key(), at.key) > 0 // every key sorts after a nil key
 }

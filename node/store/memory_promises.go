@@ -8,14 +8,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// memoryPromises is what a Memory knows of its own. Most of a million stores never have any.
+// memoryPromises is the election state of a Memory. It is allocated on first use, because most of the simulator's
+// stores never need it.
 type memoryPromises struct {
 	mu    sync.Mutex
 	birth uint64
-	all   []kv.Promise // by the end of their arcs
+	all   []kv.Promise // sorted by the end of their key ranges
 }
 
-// own returns the promises, made when they are first wanted.
+// own returns the election state, and allocates it if necessary.
 func (m *Memory) own() *memoryPromises {
 	if m.promises.Load() == nil {
 		m.promises.CompareAndSwap(nil, new(memoryPromises))

@@ -92,13 +92,12 @@ func (o PebbleOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// filterBits is what a key takes in a Bloom filter: one in a hundred keys that are not there is looked for all the
-// same.
+// filterBits is the number of Bloom filter bits per key, which gives about 1% false positives.
 const filterBits = 10
 
-// pebbleOptions translates for Pebble. Records are spread by a hash, so every table of a level has keys of every read's
-// neighborhood: the bloom filters are what keeps a read of a missing key, and the version check of a fresh write, off
-// the disk.
+// pebbleOptions returns the options for the Pebble database. Records are ordered by a hash, so in every level some
+// table spans the key of any read. Only the Bloom filters let a read of a missing key, or the version check for a new
+// key, avoid the disk.
 func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 }
@@ -126,7 +125,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	return o
 }
 
-// logger passes Pebble's words on to zerolog.
+// logger forwards Pebble's log messages to zerolog.
 type logger struct {
 	log  zerolog.Logger
 	fail func(error)
@@ -138,14 +137,14 @@ func (l *logger) Infof(format string, args ...any) { l.log.Debug().Msgf(format, 
 
 func (l *logger) Errorf(format string, args ...any) { l.log.Error().Msgf(format, args...) }
 
-// Fatalf must not return: Pebble goes on as if it did not.
+// Fatalf must not return, because Pebble assumes that it does not.
 func (l *logger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	l.fail(err)
 	panic(err)
 }
 
-// listener picks the events of Pebble that an operator should see.
+// listener logs the Pebble events that an operator should see, and starts the salvage of corrupt metadata.
 func (p *Pebble) listener() *pebble.EventListener {
 	log := p.opts.Log
 	return &pebble.EventListener{
@@ -154,7 +153,7 @@ func (p *Pebble) listener() *pebble.EventListener {
 			p.damage.note(info.Path)
 			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("found a corrupt SSTable")
 			if start := info.Bounds.Start; len(start) > 0 && start[0] == metaSpace {
-				p.tree.askSalvage(metaDamage) // maybe it is there, where no scrub comes by
+				p.tree.askSalvage(metaDamage) // the block may hold metadata, which no scrub reads
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {

@@ -27,12 +27,12 @@ func EntryHash(key []byte, v kv.Version) uint64 {
 	return d.Sum64()
 }
 
-// span is a stretch of identifiers that does not pass 0, both ends included.
+// span is an inclusive interval of ring positions that does not wrap around 0.
 type span struct {
 	first, last ring.ID
 }
 
-// spans returns the one or two spans that make up an arc, in ring order.
+// spans splits a key range into one or two spans, in ring order.
 func spans(arc ring.Arc) []span {
 	first, last := arc.After.Next(), arc.Through
 	if first.Compare(last) <= 0 {
@@ -41,16 +41,16 @@ func spans(arc ring.Arc) []span {
 	return []span{{first, ring.ID{}.Prev()}, {ring.ID{}, last}}
 }
 
-// place is a position in the order of a store: just behind the given key, or, if key is nil, before all keys of the
-// identifier.
+// place is a cursor in the store's order. It points just after the given key. If key is nil, it points before all keys
+// at the ring position id.
 type place struct {
 	id  ring.ID
 	key []byte
 }
 
-// stretches returns what of the arc lies behind the cursor: spans, and the place in the first one to start from. A
-// cursor that does not lie in the arc counts as its start: a reader whose arc has changed reads twice rather than
-// skips.
+// spansAfter returns the spans of a key range that remain after a cursor, and the place in the first span at which to
+// start. A cursor outside the range counts as the start of the range. A reader whose range has changed may therefore
+// see records twice, but never skips any.
 func spansAfter(arc ring.Arc, from kv.Cursor) ([]span, place) {
 	parts := spans(arc)
 	if len(from.Key) == 0 {
@@ -66,8 +66,9 @@ func spansAfter(arc ring.Arc, from kv.Cursor) ([]span, place) {
 	return parts, place{id: from.Place, key: from.Key}
 }
 
-// placeOf returns the place of a key. Programs from before there was a choice give none, and mean SHA-256; in tests of
-// this module that is a place forgotten. That a key lies at 0 is as likely as that two have one place.
+// placeOf returns a key's ring position. A zero position means that the caller has not supplied one, and stands for the
+// SHA-256 hash of the key. (A real position of zero is as unlikely as a hash collision.) Code in this module always
+// supplies the position, so builds with the tag invariants panic instead.
 func placeOf(at ring.ID, key []byte) ring.ID {
 	if !at.IsZero() {
 		return at
@@ -78,13 +79,14 @@ func placeOf(at ring.ID, key []byte) ring.ID {
 	return ring.Hash(key)
 }
 
-// slot is a record's place in an Apply or Replace.
+// slot refers to one record in a call of Apply or Replace.
 type slot struct {
 	id     ring.ID
 	record int
 }
 
-// inOrder returns the records in the order of the store; records with the same key are neighbors, the newest first.
+// inOrder returns a slot for each record, sorted in the store's order. The records of one key are adjacent, with the
+// newest first.
 func inOrder(records []kv.Record) []slot {
 	slots := make([]slot, len(records))
 	for i := range records {
@@ -109,7 +111,7 @@ func inOrder(records []kv.Record) []slot {
 	return slots
 }
 
-// sameKey returns how many of the slots, from the first one on, are for the same key.
+// sameKey returns the number of leading slots that have the same key.
 func sameKey(records []kv.Record, slots []slot) int {
 	n := 1
 	for n < len(slots) && bytes.Equal(records[slots[n].record].Key, records[slots[0].record].Key) {
@@ -118,8 +120,9 @@ func sameKey(records []kv.Record, slots []slot) int {
 	return n
 }
 
-// applied returns which of the records of a key Apply stores over the version that is there, nil for none, and notes
-// the version that is there afterwards.
+// applied implements the rule of Apply for one key, whose records are same and whose stored version is was. It returns
+// the newest of the records if that record is newer than was, and otherwise nil. It writes the key's resulting version
+// to versions, for each of the records.
 func applied(records []kv.Record, same []slot, was kv.Version, versions []kv.Version) *kv.Record {
 	newest := &records[same[0].record]
 	if newest.Version.Newer(was) {
@@ -133,8 +136,9 @@ func applied(records []kv.Record, same []slot, was kv.Version, versions []kv.Ver
 	return newest
 }
 
-// replaced returns which of the records of a key Replace stores over the version that is there, nil for none, and notes
-// which had their turn.
+// replaced implements the rule of Replace for one key, whose records are same and whose stored version is was. It
+// performs the compare-and-swap of each record in the caller's order, and sets done for each that succeeds. It returns
+// the last successful record, or nil if there is none.
 func replaced(records []kv.Record, same []slot, was kv.Version, stored []kv.Version, done []bool) (last *kv.Record) {
 	slices.SortFunc(same, func(a, b slot) int { return a.record - b.record })
 	for _, s := range same {

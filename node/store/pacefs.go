@@ -8,33 +8,34 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// paceFS is a file system that spreads the writing of tables over the time that there is for it. Left alone, a flush,
-// and the compactions that follow, take half a second with all that the processors and the disk can do, and writes
-// meanwhile take ten times as long as usual; on all replicas of a key at once, as they get the same writes. Yet the
-// next memtable is full only seconds later.
+// paceFS is a file system that throttles the writing of tables. Unthrottled, a flush and the compactions after it
+// saturate the CPUs and the disk for half a second, and client writes take ten times as long as usual. All replicas of
+// a key receive the same writes, so they slow down at the same moment. Yet the next memtable takes several seconds to
+// fill, so the work can be spread over that time.
 //
-// Pebble begins a log with each memtable. The memtable before is flushed in half the time in which it was filled.
-// Compactions go at half that speed, but twice as fast for each sublevel of level 0 above two, which pile up when they
-// fall behind. Nothing is held back while no write waits for the disk.
+// Pebble starts a new log file for each memtable, so the time between two log files is the time in which a memtable was
+// filled. A flush is paced to take half of that time. Compactions write at half the speed of a flush. If they fall
+// behind, sublevels accumulate in level 0, and each sublevel beyond two doubles their speed. Nothing is throttled while
+// no write is waiting for the disk.
 type paceFS struct {
 	vfs.FS
-	memtable  int64       // bytes
+	memtable  int64       // size of a memtable in bytes
 	busy      func() bool // reports whether a write waits for the disk
-	sublevels func() int  // of level 0; not called before busy has reported true
+	sublevels func() int  // counts the sublevels of level 0; not called before busy has reported true
 
 	start   time.Time
-	began   atomic.Int64 // when the log did, in nanoseconds since start
-	filled  atomic.Int64 // how long the one before took, in nanoseconds
-	looked  atomic.Int64 // when sublevels was called, in nanoseconds since start
-	backlog atomic.Int64 // sublevels above two
+	began   atomic.Int64 // when the current log was started, in nanoseconds since start
+	filled  atomic.Int64 // how long the previous log took to fill, in nanoseconds
+	looked  atomic.Int64 // when sublevels was last called, in nanoseconds since start
+	backlog atomic.Int64 // number of sublevels beyond two
 }
 
 const (
 	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
 	compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
 
-	// Pauses are put together until they are as long as minPause. Those above maxPause are cut short: after a quiet hour
-	// nothing should take another one.
+	// Short pauses are accumulated until they reach minPause. A pause is capped at maxPause, because otherwise a
+	// memtable that took an hour to fill would take half an hour to flush.
 	minPause = 5 * time.Millisecond
 	maxPause = 20 * time.Millisecond
 )
@@ -62,7 +63,7 @@ func (f *paceFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCa
 	return f.FS.ReuseForWrite(oldname, newname, category)
 }
 
-// note takes the time when a log begins.
+// note records the start of a new log, if name is a log file.
 func (f *paceFS) note(name string) {
 	if strings.HasSuffix(name, ".log") {
 		now := int64(time.Since(f.start))
@@ -70,7 +71,7 @@ func (f *paceFS) note(name string) {
 	}
 }
 
-// pause returns how long so many bytes of a table are held back.
+// pause returns the delay for writing the given number of bytes to a table.
 func (f *paceFS) pause(bytes int, flush bool) time.Duration {
 	filling := time.Duration(float64(f.filled.Load()) * float64(bytes) / float64(f.memtable))
 	if flush {
@@ -83,12 +84,12 @@ func (f *paceFS) pause(bytes int, flush bool) time.Duration {
 	return filling >> f.backlog.Load()
 }
 
-// pacedFile is a table that is written.
+// pacedFile is a table that is being written.
 type pacedFile struct {
 	vfs.File
 	fs    *paceFS
-	flush bool          // or a compaction
-	owed  time.Duration // of pauses
+	flush bool          // true for a flush, false for a compaction
+	owed  time.Duration // accumulated delay that has not been slept yet
 }
 
 // Write implements io.Writer.

@@ -21,7 +21,7 @@ type Pebble struct {
 	opts   PebbleOptions
 	dir    string
 	fs     *spaceFS
-	damage damageFS // below fs
+	damage damageFS // the file system that fs wraps
 	db     *pebble.DB
 	cache  cache
 	space  *space
@@ -29,7 +29,7 @@ type Pebble struct {
 
 	stripes [stripeCount]stripe
 	unsynced
-	broken atomic.Pointer[error] // why fatal storage error
+	broken atomic.Pointer[error] // the fatal error, once one has occurred
 
 	tree     treeState
 	lost     lost
@@ -38,7 +38,7 @@ type Pebble struct {
 	lifecycle
 	counts
 	logs
-	salvageAfter time.Time // used by one goroutine
+	salvageAfter time.Time // no salvage starts before this time; used only by maintainTree
 }
 
 // lifecycle is the state that Close needs.
@@ -49,14 +49,14 @@ type lifecycle struct {
 	closedMu sync.Mutex
 }
 
-// unsynced is what was written to the log, and is not on the disk yet.
+// unsynced tracks the writes that are in the log but not yet synced.
 type unsynced struct {
-	waiting   atomic.Int64 // records that are committed and not synced yet, with SyncAlways
-	syncBegan atomic.Int64 // when the latest sync of the log did, or is to, in nanoseconds since 1970
-	dirty     atomic.Bool  // something was committed since the last sync, with SyncInterval
+	waiting   atomic.Int64 // with SyncAlways: number of records that are committed but not synced
+	syncBegan atomic.Int64 // start of the latest or next sync, in Unix nanoseconds
+	dirty     atomic.Bool  // with SyncInterval: there has been a commit since the last sync
 }
 
-// counts are what StoreStats and Metrics tell.
+// counts holds the counters behind Stats and Metrics.
 type counts struct {
 	deleted      atomic.Int64 // tombstones
 	deletedBytes atomic.Int64 // estimated size of the tombstones
@@ -67,21 +67,21 @@ type counts struct {
 	stalls       atomic.Int64
 }
 
-// logs are for what may happen very often.
+// logs holds rate-limited loggers for events that can be very frequent.
 type logs struct {
-	corruptLog zerolog.Logger // at most some lines a second
-	slowLog    zerolog.Logger // at most a line in slowDisk
+	corruptLog zerolog.Logger // at most five lines per second
+	slowLog    zerolog.Logger // at most one line per slowDisk
 }
 
 var _ kv.Store = (*Pebble)(nil)
 
-// slowDisk is how long a write may wait for the disk without a line in the log.
+// slowDisk is how long a write may wait for the disk before the store logs a warning.
 const slowDisk = 5 * time.Second
 
 // OpenPebble opens or creates a store in the directory dir, which must contain no other files. If the disk is too full
 // to open the store, the error wraps kv.ErrStoreFull. Other errors wrap kv.ErrStore.
 //
-// A store created by an older release may lack the hash tree, which speeds up digests, or the index of tombstones and
+// A store in an older data format may lack the hash tree, which speeds up digests, or the index of tombstones and
 // expiring records. OpenPebble builds any missing structure before it returns, which takes about one second for every
 // few million records.
 func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
@@ -89,7 +89,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)
 	}
 	p := &Pebble{opts: opts, dir: dir}
-	p.tree.toSalvage = make(chan damage, 16) // Pebble may meet some while it opens
+	p.tree.toSalvage = make(chan damage, 16) // Pebble may report corruption while it opens
 	p.syncs.slowed = make(chan struct{}, 1)
 	p.corruptLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: time.Second})
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
@@ -139,8 +139,9 @@ func (p *Pebble) open() error {
 	return nil
 }
 
-// openDB opens the database. A new one is opened twice: its first log is of an old format, in which damage cannot be
-// told from the end of the log, as Pebble begins it before the format of the database is the newest.
+// openDB opens the database. A new database is opened, closed and opened again. The reason is that Pebble creates the
+// first log before it raises the database to the newest format, and in that log's older format, corruption cannot be
+// distinguished from the end of the log.
 func (p *Pebble) openDB() (*pebble.DB, error) {
 	found, err := pebble.Peek(p.dir, p.fs)
 	if err != nil {
@@ -158,7 +159,7 @@ func (p *Pebble) openDB() (*pebble.DB, error) {
 	return pebble.Open(p.dir, p.pebbleOptions())
 }
 
-// syncEvery syncs the log at every interval in which something was written.
+// syncEvery syncs the log at the end of every interval in which there was a commit.
 func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -174,7 +175,7 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// syncLog waits until everything that was committed before is synced.
+// syncLog waits until all earlier commits are synced. A failed sync is fatal.
 func (p *Pebble) syncLog() {
 	defer p.watchDisk().Stop()
 	if err := p.db.LogData(nil, pebble.Sync); err != nil {
@@ -182,9 +183,9 @@ func (p *Pebble) syncLog() {
 	}
 }
 
-// watchDisk begins to wait for the disk; whoever does stops the timer when that is over. Pebble has a watch of its own,
-// vfs.WithDiskHealthChecks, for which an idle process wakes up every two seconds for each file that it has open for
-// writing.
+// watchDisk starts a timer that reports a slow disk. The caller must stop the timer when its wait for the disk ends.
+// The store does not use Pebble's vfs.WithDiskHealthChecks, which would wake an idle server every two seconds for each
+// file that is open for writing.
 func (p *Pebble) watchDisk() *time.Timer {
 	return time.AfterFunc(slowDisk, func() {
 		p.slowWrites.Add(1)
@@ -192,7 +193,7 @@ func (p *Pebble) watchDisk() *time.Timer {
 	})
 }
 
-// fail marks the store as broken, for good, and reports it.
+// fail permanently marks the store as broken, and reports the first such error to PebbleOptions.Fatal.
 func (p *Pebble) fail(err error) {
 	if !p.broken.CompareAndSwap(nil, &err) {
 		return
@@ -204,7 +205,7 @@ func (p *Pebble) fail(err error) {
 	p.opts.Fatal(err)
 }
 
-// usable returns the error of a store that is broken.
+// usable returns an error if the store is broken.
 func (p *Pebble) usable() error {
 	if err := p.broken.Load(); err != nil {
 		return fmt.Errorf("%w: fatal error: %w", kv.ErrStore, *err)

@@ -6,16 +6,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactions lets Pebble run as many compactions at once as it allows itself. Its own scheduler does the same, but
-// looks ten times a second whether more are allowed, which is most of what wakes an idle process; here, as that number
-// follows from flushes and compactions alone, their ends are soon enough.
+// compactions is a scheduler that runs as many concurrent compactions as Pebble allows. Pebble's own scheduler does the
+// same, but polls the limit ten times per second, which would cause most of the wake-ups of an idle server. The limit
+// changes only through flushes and compactions, so this scheduler checks it when one of them ends.
 //
-// Pebble calls TrySchedule and UpdateGetAllowedWithoutPermission with its lock held, which Schedule and
-// GetWaitingCompaction take.
+// Pebble holds its own lock when it calls TrySchedule and UpdateGetAllowedWithoutPermission. Those methods must
+// therefore not call Schedule or GetWaitingCompaction, which take the same lock.
 type compactions struct {
 	db pebble.DBForCompaction
 
-	granting sync.Mutex // one task grants at a time
+	granting sync.Mutex // serializes calls of grant
 	helpers  sync.WaitGroup
 
 	mu      sync.Mutex
@@ -31,17 +31,17 @@ var (
 // Register implements pebble.CompactionScheduler; it is called before anything else.
 func (c *compactions) Register(_ int, db pebble.DBForCompaction) { c.db = db }
 
-// Unregister returns when nothing is asked of the database any more.
+// Unregister waits until the scheduler has stopped calling the database.
 func (c *compactions) Unregister() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
 	c.helpers.Wait()
-	c.granting.Lock() // a compaction that has ended may still be looking for the next
+	c.granting.Lock() // a compaction that has just ended may still be in grant
 	defer c.granting.Unlock()
 }
 
-// TrySchedule permits a compaction, or refuses: then it is granted later.
+// TrySchedule permits a compaction if there is capacity. Otherwise grant starts the compaction later.
 func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,7 +52,7 @@ func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return true, c
 }
 
-// hasCapacity reports whether another compaction may run; mu is held.
+// hasCapacity reports whether another compaction may start. The caller holds mu.
 func (c *compactions) hasCapacity() bool {
 	return !c.closed && c.running < c.db.GetAllowedWithoutPermission()
 }
@@ -74,7 +74,7 @@ func (c *compactions) Done() {
 	c.grant()
 }
 
-// grant starts compactions that were refused before, as many as may run now.
+// grant starts waiting compactions until there is no capacity left.
 func (c *compactions) grant() {
 	c.granting.Lock()
 	defer c.granting.Unlock()
@@ -94,8 +94,8 @@ func (c *compactions) grant() {
 	}
 }
 
-// Started implements pebble.CompactionGrantHandle, as do the following, which have nothing to do: compactions are not
-// slowed down.
+// Started implements pebble.CompactionGrantHandle. It does nothing, like the two methods below, because the scheduler
+// does not throttle compactions. (paceFS does.)
 func (c *compactions) Started() {}
 
 // MeasureCPU implements pebble.CompactionGrantHandle.

@@ -45,7 +45,7 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 	return keys, errors.Join(err, p.awaitSyncAll(changes))
 }
 
-// leases returns entries of the index with a time below before, the oldest first.
+// leases returns up to limit entries of the expiry index whose time is less than before, oldest first.
 func (p *Pebble) leases(before uint64, limit int) (entries [][]byte, err error) {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: appendIndexKey(nil, expirySpace, 0, nil), UpperBound: appendIndexKey(nil, expirySpace, before, nil)})
 	if err != nil {
@@ -57,8 +57,8 @@ func (p *Pebble) leases(before uint64, limit int) (entries [][]byte, err error) 
 	return entries, errors.Join(it.Error(), it.Close())
 }
 
-// expireChunk makes tombstones of those of the records that still have the entry. An entry that stands for no record
-// goes.
+// expireChunk commits tombstones for the records that still match their entries in the expiry index. It deletes any
+// entry that matches no record.
 func (p *Pebble) expireChunk(entries [][]byte) (*change, error) {
 	ids := make([]ring.ID, len(entries))
 	for i, e := range entries {

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// slowSync is far more than any sound disk needs for a sync, also when many programs use it.
+	// slowSync is far more than a healthy disk needs for a sync, even if many programs share the disk.
 	slowSync = 250 * time.Millisecond
-	// strainedAfter is how much time slow syncs take together until the disk counts as slow.
+	// strainedAfter is the total duration of slow syncs at which the disk counts as slow.
 	strainedAfter = 2 * time.Second
-	// probeEvery is the time between two syncs that find out whether a slow disk has recovered.
+	// probeEvery is the time between two probes. A probe is a sync that checks whether a slow disk has recovered.
 	probeEvery = time.Second
-	// quickProbes is how many of these in a row must be quick.
+	// quickProbes is the number of consecutive quick probes after which the disk counts as recovered.
 	quickProbes = 5
 )
 
@@ -52,7 +52,7 @@ type syncs struct {
 	isSlow bool            // the disk counts as slow until the probes are quick
 }
 
-// slow returns how long a sync takes on a disk that is too slow, and 0 on any other.
+// slow returns the latency of the latest slow sync if the disk counts as slow, and otherwise 0.
 func (s *syncs) slow() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,8 @@ func (s *syncs) slow() time.Duration {
 	return s.latest
 }
 
-// judge decides whether the disk is slow, if a sync has taken so long until now; mu is held.
+// judge updates whether the disk counts as slow, given the duration of a sync that may still be in progress. The caller
+// holds mu.
 func (s *syncs) judge(took time.Duration) {
 	if took < slowSync {
 		return
@@ -81,7 +82,7 @@ func (s *syncs) judge(took time.Duration) {
 	}
 }
 
-// time runs a sync.
+// time runs a sync and records its latency.
 func (s *syncs) time(sync func() error) error {
 	s.mu.Lock()
 	began := s.clock.start()
@@ -108,8 +109,8 @@ func (s *syncs) recovered() {
 	s.isSlow, s.spent = false, 0
 }
 
-// probeDisk syncs the log of a slow disk now and then until that is quick again: a store that others have relieved of
-// its writes would never find out.
+// probeDisk periodically syncs the log while the disk counts as slow, in order to detect its recovery. Without probes,
+// a store whose writes have moved to other servers might never sync again.
 func (p *Pebble) probeDisk(ctx context.Context) {
 	for {
 		select {
@@ -136,7 +137,7 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 	}
 }
 
-// timedFS is a file system that takes the time of the syncs of logs.
+// timedFS is a file system that measures the latency of log syncs.
 type timedFS struct {
 	vfs.FS
 	syncs *syncs
@@ -164,7 +165,7 @@ func (f *timedFS) timed(name string, file vfs.File, err error) (vfs.File, error)
 	return &timedLog{file, f.syncs}, nil
 }
 
-// timedLog is a log that is written.
+// timedLog is a log file that is open for writing.
 type timedLog struct {
 	vfs.File
 	syncs *syncs

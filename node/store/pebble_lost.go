@@ -14,17 +14,19 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// What cannot be read in a Pebble is on record, before it is left out of any answer, until somebody says that it is
-// there again: a key that lies there and is not found may be one of those that were lost.
+// The store keeps a durable list of the spans in which it has found corruption. It adds a span to the list before it
+// omits the span's unreadable records from any result, and removes the span only when Refilled is called. A key in such
+// a span that has no record may have been lost, so a read of the key fails with kv.ErrCorrupt. Otherwise the replica
+// would report the key as absent, and a quorum read could miss an acknowledged write.
 //
 //	0x00 'l' first identifier (20) | last identifier (20)
 var lostKey = []byte{metaSpace, 'l'}
 
-// lost is where records were lost.
+// lost is the in-memory copy of the list of spans that may have lost records.
 type lost struct {
-	mu    sync.Mutex // of who changes spans
+	mu    sync.Mutex // serializes changes of spans
 	spans atomic.Pointer[[]span]
-	met   atomic.Uint64 // how often something could not be read
+	met   atomic.Uint64 // number of times that corruption was found
 }
 
 // holds reports whether a record of this identifier may have been lost.
@@ -36,7 +38,7 @@ func (l *lost) holds(id ring.ID) bool {
 	return slices.ContainsFunc(*spans, func(s span) bool { return !id.Less(s.first) && !s.last.Less(id) })
 }
 
-// covers reports whether all of these identifiers are on record.
+// covers reports whether one span in the list contains all of s.
 func (l *lost) covers(s span) bool {
 	return slices.ContainsFunc(l.all(), func(k span) bool { return !s.first.Less(k.first) && !k.last.Less(s.last) })
 }
@@ -53,7 +55,7 @@ func appendLostKey(dst []byte, s span) []byte {
 	return append(dst, s.last[:]...)
 }
 
-// openLost reads what was lost. If that cannot be read, it may be anything.
+// openLost loads the list. If the list itself is corrupt, any record may have been lost, so the whole ring is listed.
 func (p *Pebble) openLost() error {
 	var spans []span
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
@@ -74,14 +76,14 @@ func (p *Pebble) openLost() error {
 	return err
 }
 
-// lose puts on record that records of these identifiers may be missing: durably, unless the disk is full. Whoever reads
-// there after a crash meets the damage again.
+// recordLost adds a span to the list. The change is durable unless the disk is full. In that case the corrupt data is
+// not removed either, so a read after a crash finds the corruption again.
 func (p *Pebble) recordLost(s span) error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
 	spans := slices.Clone(p.lost.all())
 	b := p.db.NewBatch()
-	if len(spans) >= maxLost { // all of them are one from now on
+	if len(spans) >= maxLost { // the list is too long: replace it with one span that covers everything in it
 		for _, was := range spans {
 			if was.first.Less(s.first) {
 				s.first = was.first
@@ -107,10 +109,10 @@ func (p *Pebble) recordLost(s span) error {
 	return errors.Join(err, b.Close())
 }
 
-// maxLost is how many stretches are on record one by one: each is looked at when a key is not found.
+// maxLost limits the length of the list, because every read that misses the cache searches the list.
 const maxLost = 64
 
-// missed puts on record that what cannot be read will be left out of answers.
+// recordDamage adds corrupt data to the list, before the caller omits that data from a result.
 func (p *Pebble) recordDamage(d damage) {
 	p.lost.met.Add(1)
 	s, ok := keySpan{[]byte(d.from), []byte(d.after)}.span()
@@ -166,7 +168,8 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 	return nil
 }
 
-// absent returns the error of a key that is not found, but may have been lost.
+// absent returns the error for a key without a record at the position id: kv.ErrCorrupt if the record may have been
+// lost, and otherwise nil.
 func (p *Pebble) absent(id ring.ID) error {
 	if !p.lost.holds(id) {
 		return nil

@@ -16,15 +16,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A Pebble keeps the promises of its process beside the records, in the same log, and the number that tells its memory
-// from any other: what it has promised counts for nothing as soon as it may have forgotten some of it.
+// A Pebble store keeps the server's promises in the same database and log as the records. It also keeps the birth,
+// which is the replica's generation ID. A replica that may have forgotten a promise must not vote as the same replica
+// again, because it could accept a ballot that it had promised to reject (mutant SameAfterLoss). The store therefore
+// resets the birth to 0 whenever it may have lost a promise.
 //
-//	0x00 'b'                 birth (8); none: 0
+//	0x00 'b'                 birth (8); 0 if the row is absent
 //	0x00 'g' | through (20)  a promise: see encodePromise
 //	0x00 'h' | through (20)  an optional part of that promise: see syncedSpace
 //
-// Without a birth, what there is of promises are those of the store that this one is a copy of. They are good for
-// nothing but WasAt.
+// If the birth is 0, any stored promises belong to the store from which this store was copied. Only WasAt and Followed
+// use them.
 var birthKey = []byte{metaSpace, 'b'}
 
 const (
@@ -36,16 +38,17 @@ const (
 	confirmedName = "confirmed"
 )
 
-// promises is what a Pebble knows of its own. It is in memory too, to be written again when a block that it may be in
-// is cut out.
+// promiseTable is the in-memory copy of the election state. Salvage rewrites the state from this copy when it removes a
+// corrupt block that may have held some of the state.
 type promiseTable struct {
 	birth  atomic.Uint64
-	mu     sync.Mutex         // of who changes any of it on disk
-	rows   map[ring.ID][]byte // encoded promises by the end of their arc
+	mu     sync.Mutex         // protects the maps, and serializes changes on disk
+	rows   map[ring.ID][]byte // encoded promises, by the end of their key range
 	synced map[ring.ID][]byte // their optional rows; see encodeSynced
 }
 
-// openPromises reads birth and promises. A copy, or a store whose own cannot be read, has none.
+// openPromises loads the birth and the promises. It resets the birth to 0 if the store is a copy or if the election
+// state is corrupt.
 func (p *Pebble) openPromises() error {
 	err := p.readPromises()
 	if err != nil && !isCorrupt(err) {
@@ -66,7 +69,7 @@ func (p *Pebble) openPromises() error {
 	return nil
 }
 
-// disown makes the promises those of somebody else.
+// clearBirth durably resets the birth to 0. Unlike SetBirth, it keeps the promises, for WasAt and Followed.
 func (p *Pebble) clearBirth() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
 		return storeError("reset the election state of a data directory that was copied or restored", err)
@@ -172,7 +175,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	return nil
 }
 
-// writePromises puts all of it into a batch. The caller holds mu, or is the only one.
+// writePromises adds the whole election state to a batch. The caller holds p.promises.mu.
 func (p *Pebble) writePromises(b *pebble.Batch) error {
 	err := b.Set(birthKey, binary.BigEndian.AppendUint64(nil, p.promises.birth.Load()), nil)
 	for through, row := range p.promises.rows {
@@ -226,7 +229,8 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	return nil
 }
 
-// changePromises commits a change of promises. Those that wait for the disk do not keep others from theirs.
+// changePromises commits a change of the promises without waiting for the sync. The caller waits after the lock has
+// been released, so that concurrent changes can share a sync.
 func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change, error) {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()

@@ -33,7 +33,9 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 		return r, !r.Version.IsZero(), nil
 	}
 	diskKey := appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key)
-	lost := p.absent(at) // the record may come back, and the loss be forgotten, behind the look at it
+	// Check the list of lost spans both before and after the read. Between the read and the second check, repair may
+	// restore the record and remove its span from the list.
+	lost := p.absent(at)
 	raw, closer, err := p.db.Get(diskKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		if err := cmp.Or(lost, p.absent(at)); err != nil {
@@ -78,7 +80,8 @@ func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	return h.version, nil
 }
 
-// headIn returns what is under a disk key. A corrupt record counts as none, and is not in the hash tree any more.
+// headIn returns the head of the record under a disk key. It treats a corrupt record as absent, and excludes that
+// record from the hash tree.
 func (p *Pebble) headIn(in getter, diskKey []byte) (h head, err error) {
 	raw, closer, err := in.Get(diskKey)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -101,14 +104,14 @@ type getter interface {
 	Get(key []byte) (value []byte, closer io.Closer, err error)
 }
 
-// newReader reads keys most of which are new. For each of those, Get of a Pebble reads a block of the last level: only
-// iterators use the Bloom filters there.
+// newReader reads keys that mostly do not exist yet. It uses an iterator, because only iterators consult the Bloom
+// filters of Pebble's last level. DB.Get would read a block of that level for every missing key.
 type newReader struct {
 	p  *Pebble
 	it *pebble.Iterator // nil until the first read
 }
 
-// Get returns a value that is valid until the next one is read.
+// Get returns a key's value, which is valid until the next call.
 func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 	if r.it == nil {
 		// A table has a single filter, which is larger than many blocks. Filters help only while all of them stay cached.
@@ -140,12 +143,12 @@ func (r *newReader) finish() error {
 	return closeWalked(r.it)
 }
 
-// damageAt is the damage of one record.
+// damageAt returns the damage that covers exactly one record.
 func damageAt(diskKey []byte) damage {
 	return damage{from: string(diskKey), after: string(diskKey) + "\x00"}
 }
 
-// isCorrupt reports a record, or a block of a table, that fails its checksum.
+// isCorrupt reports whether err means that a record or a table block is corrupt.
 func isCorrupt(err error) bool {
 	return err != nil && (errors.Is(err, kv.ErrCorrupt) || pebble.IsCorruptionError(err))
 }
@@ -206,10 +209,10 @@ func (p *Pebble) Digest(arcs []ring.Arc) ([]kv.Summary, error) {
 	return sums, nil
 }
 
-// edgeReader adds up records, with one iterator for all it reads.
+// edgeReader sums the records in the partly covered leaves of a digest. It reuses one iterator for all leaves.
 type edgeReader struct {
 	p  *Pebble
-	it *pebble.Iterator // nil until there is something to read
+	it *pebble.Iterator // nil until the first read
 }
 
 func (r *edgeReader) add(in span, sum *kv.Summary) (err error) {
@@ -236,8 +239,9 @@ func (r *edgeReader) close() error {
 	return closeWalked(r.it)
 }
 
-// syncSeen returns when what was seen before is synced. Writes are seen before they are, and whoever hears of a record
-// from Digest or List may drop his copy.
+// syncSeen waits until all writes that the caller may have seen are synced. A write is visible before it is synced. A
+// server that learns of a record from Digest or List may drop its own copy, so reporting an unsynced record could lose
+// that record in a crash.
 func (p *Pebble) syncSeen() error {
 	for i := range p.stripes {
 		if p.stripes[i].unsynced.Load() > 0 {
@@ -247,8 +251,8 @@ func (p *Pebble) syncSeen() error {
 	return nil
 }
 
-// diskBounds returns the disk keys from a place on, up to the identifier last: the first one, and the one behind the
-// last.
+// diskBounds returns the iterator bounds for the records from at through the ring position last. The lower bound is
+// inclusive, and the upper bound is exclusive.
 func diskBounds(at place, last ring.ID) (lower, upper []byte) {
 	upper = []byte{recordSpace + 1}
 	if next := last.Next(); !next.IsZero() {
@@ -261,8 +265,9 @@ func diskBounds(at place, last ring.ID) (lower, upper []byte) {
 	return lower, upper
 }
 
-// scan visits the sound records from a place on, up to the identifier last, until visit returns false, and where they
-// are corrupt. Keys are only valid during the visit.
+// scan calls visit for each valid record from at through the ring position last, until visit returns false. It calls
+// corrupt for each record or block that is unreadable, and continues after it. A key is valid only during the call of
+// visit.
 func (p *Pebble) scan(at place, last ring.ID, visit func(at ring.ID, key []byte, h head) bool, corrupt func(damage)) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -275,8 +280,8 @@ func (p *Pebble) scan(at place, last ring.ID, visit func(at ring.ID, key []byte,
 	return errors.Join(p.walk(it, lower, last, visit, corrupt), closeWalked(it))
 }
 
-// closeWalked closes an iterator after a walk. If that has ended in a block that cannot be read, the iterator still
-// says so, which walk has reported already.
+// closeWalked closes an iterator after a walk. If the walk ended in a corrupt block, closing the iterator returns the
+// corruption error again. closeWalked ignores that error, because walk has already reported it.
 func closeWalked(it *pebble.Iterator) error {
 	if err := it.Close(); !isCorrupt(err) {
 		return err
@@ -284,7 +289,7 @@ func closeWalked(it *pebble.Iterator) error {
 	return nil
 }
 
-// walk is scan with an iterator of which lower is the first key.
+// walk is like scan, but uses the caller's iterator and starts at the disk key lower.
 func (p *Pebble) walk(
 	it *pebble.Iterator, lower []byte, last ring.ID, visit func(at ring.ID, key []byte, h head) bool, corrupt func(damage),
 ) error {
@@ -319,7 +324,7 @@ func (p *Pebble) walk(
 			after = it.Key()
 		}
 		if seen > 0 {
-			from = append(from, 0) // that one could be read
+			from = append(from, 0) // from itself was read, so the damage starts at the next possible key
 		}
 		corrupt(damage{string(from), string(after), true})
 		if !ok {
@@ -336,13 +341,16 @@ func iteratorHead(it *pebble.Iterator) (head, error) {
 	return decodeHead(it.Key(), raw)
 }
 
-// gap returns the logarithm of the distance of two records, if they were spread over the circle.
+// gap returns the base-2 logarithm of the distance between adjacent records, assuming that they are spread evenly over
+// the whole ring.
 func (p *Pebble) gap() int { return ring.Bits - bits.Len64(uint64(max(p.tree.root.count.Load(), 1))) }
 
-// skipCorrupt moves an iterator that met a table block that cannot be read, behind the record at id, to a record close
-// behind the block. It returns false if there is none up to the identifier last. Where the block ends nothing tells; so
-// it tries ever farther away until a record can be read. Each attempt costs some 100 ms, as Pebble searches the block
-// for a flipped bit, so the first one is about as far away as two records are apart, 2^gap.
+// skipCorrupt moves an iterator past a corrupt table block, which the iterator met after the record at id. It returns
+// false if no readable record follows up to the ring position last.
+//
+// The end of the block is unknown, so skipCorrupt seeks at doubling distances until it can read a record. A failed
+// attempt can cost about 100 ms (see damageFS), so the first distance is already 2^gap, the typical distance between
+// two records.
 func skipCorrupt(it *pebble.Iterator, id, last ring.ID, gap int) bool {
 	for k := gap; k < ring.Bits; k++ {
 		target := id.Add(ring.PowerOfTwo(k))
@@ -359,7 +367,7 @@ func skipCorrupt(it *pebble.Iterator, id, last ring.ID, gap int) bool {
 	return false
 }
 
-// log2 returns the number of bits that a distance takes.
+// log2 returns the number of significant bits in a distance.
 func log2(distance ring.ID) int {
 	for i, b := range distance {
 		if b != 0 {

@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	maxReclaimPause = 5 * time.Second // between two attempts to make room
-	reclaimTurn     = 2 * time.Second // how long the tables of a piece are waited for
+	maxReclaimPause = 5 * time.Second // maximum pause between two attempts to reclaim space
+	reclaimTurn     = 2 * time.Second // how long reclaim waits for the compaction of one piece
 )
 
-// reclaimAlways makes room, on a disk that is full, of what was deleted or replaced. Pebble keeps that in its tables
-// until newer ones have come down on them, which they do not while writes are refused.
+// reclaimAlways frees the space of deleted and overwritten records whenever the disk is full. Pebble frees that space
+// only when it compacts newer tables into older ones. Compactions are triggered by writes, so a store that rejects
+// writes would otherwise never free any space.
 func (p *Pebble) reclaimAlways(ctx context.Context) {
-	var from []byte // where it goes on
+	var from []byte // the disk key at which the next attempt continues
 	for {
 		select {
 		case <-ctx.Done():
@@ -23,12 +24,13 @@ func (p *Pebble) reclaimAlways(ctx context.Context) {
 		}
 		began := time.Now()
 		from = p.reclaim(ctx, from)
-		_ = sleep(ctx, min(time.Since(began), maxReclaimPause)) // more may be deleted meanwhile; ctx is looked at above
+		_ = sleep(ctx, min(time.Since(began), maxReclaimPause)) // lets more deletes accumulate; the select above handles ctx
 	}
 }
 
-// reclaim rewrites the tables, a few at a time because that takes room first, until writes are accepted or all have had
-// their turn. It returns where the next one begins.
+// reclaim compacts the database piece by piece, starting at the disk key from. The pieces are small, because a
+// compaction needs additional space before it frees any. reclaim stops when the store accepts writes again or when it
+// has tried every piece, and returns the key at which to continue.
 func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 	bounds, err := p.tableBounds()
 	if err != nil {
@@ -46,8 +48,8 @@ func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 			return from
 		}
 		at := (first + i) % pieces
-		// Pebble may be busy with tables that do not fit, again and again, because the deletes are still in memory. Each
-		// turn writes these down first.
+		// While the deletes are still in the memtable, Pebble may keep retrying a compaction whose output does not fit
+		// on the disk. The wait is therefore limited. Each call of Compact first flushes the deletes.
 		turn, cancel := context.WithTimeout(ctx, reclaimTurn)
 		err := p.db.Compact(turn, bounds[at], bounds[at+1], false)
 		cancel()
@@ -61,14 +63,15 @@ func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 	return from
 }
 
-// tableBounds returns where the tables begin of the level that has most of them, between keys before and after all.
+// tableBounds divides the disk keys into pieces, and returns their boundaries. The inner boundaries are the first keys
+// of the tables in the level that has the most tables.
 func (p *Pebble) tableBounds() ([][]byte, error) {
 	levels, err := p.db.SSTables()
 	if err != nil {
 		return nil, err
 	}
 	most := levels[1]
-	for _, level := range levels[2:] { // in level 0 they overlap
+	for _, level := range levels[2:] { // skip level 0, whose tables overlap
 		if len(level) > len(most) {
 			most = level
 		}

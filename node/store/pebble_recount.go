@@ -11,10 +11,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file keeps the hash tree of a Pebble in shape while it is used: leaves are split by reading them, and counted
-// anew where something is corrupt.
+// This file maintains the hash tree of a running Pebble store. To recount a leaf means to read its records and correct
+// its sums. The store recounts a leaf in order to split it, and after it has found corruption in the leaf.
 
-// tend splits leaves and makes checkpoints as they become due.
+// maintainTree runs in the background. On request, it recounts leaves, salvages corrupt blocks and writes checkpoints.
 func (p *Pebble) maintainTree(ctx context.Context) {
 	for ctx.Err() == nil {
 		var err error
@@ -24,7 +24,7 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 			p.tree.answered(next)
 			err = p.splitCrowded(ctx, next.prefix)
 			if len(p.tree.toRecount) == 0 && p.tree.overflowed.Swap(false) {
-				for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) { // maybe nobody writes there any more
+				for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) { // no later write may repeat a dropped request
 					err = errors.Join(err, p.splitCrowded(ctx, prefix))
 				}
 			}
@@ -41,8 +41,8 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 	}
 }
 
-// thin counts the leaf of a prefix anew if that is due, and splits it, and the leaves that come of it, until none is
-// crowded.
+// splitCrowded recounts the leaf that contains prefix, if that leaf is crowded or unsure. It splits a crowded leaf, and
+// repeats this for the new leaves until none is crowded.
 func (p *Pebble) splitCrowded(ctx context.Context, prefix uint64) error {
 	// Bound: a leaf is split no deeper than maxDepth.
 	for open := []uint64{prefix}; len(open) > 0 && ctx.Err() == nil; {
@@ -65,16 +65,20 @@ func (p *Pebble) splitCrowded(ctx context.Context, prefix uint64) error {
 	return nil
 }
 
-// recounted is what was found in a block.
+// recounted is the result of recounting a leaf.
 type recounted struct {
 	span    span
 	sum     kv.Summary
-	corrupt int   // records that cannot be read
-	off     delta // what the tree was wrong by
+	corrupt int   // number of unreadable records and blocks
+	off     delta // the correction that was applied to the tree
 }
 
-// recount reads the leaf of a prefix while others write, corrects its sums, and splits it if it is crowded. Its sums
-// are wrong when a record in it has turned out to be corrupt.
+// recount reads the records of the leaf that contains prefix, corrects the leaf's sums, and splits the leaf if it is
+// crowded. The sums need a correction when a record has become corrupt.
+//
+// Writes continue during the read. recount pauses commits only twice. During the first pause, it opens an iterator,
+// which sees a snapshot, and starts to collect the deltas of later commits. During the second pause, it adds those
+// deltas to the sums of the snapshot, and compares the result with the tree.
 func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	t := &p.tree
 	t.recounts.Lock()
@@ -142,11 +146,11 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	return found, nil
 }
 
-// correct changes sums without a record, with all lanes held.
+// correct applies a correction to the tree and to its journal. The caller holds all lanes.
 func (p *Pebble) correct(off delta) error {
 	p.tree.root.add(site{}, off)
 	if p.space.full.Load() {
-		return nil // and again after the next start
+		return nil // no space for the journal; after a restart, the correction may have to be made again
 	}
 	b := p.db.NewBatch()
 	err := p.tree.journal(b, []delta{off})
@@ -156,7 +160,7 @@ func (p *Pebble) correct(off delta) error {
 	return errors.Join(err, b.Close())
 }
 
-// ask has a leaf read, unless that is going to happen anyway.
+// ask queues a leaf for a recount, unless the leaf is already queued.
 func (t *treeState) ask(leaf due) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -171,14 +175,14 @@ func (t *treeState) ask(leaf due) {
 	}
 }
 
-// answered notes that a leaf is about to be read: what is written from now on may have to be read again.
+// answered records that a leaf has left the queue, so that later writes can queue it again.
 func (t *treeState) answered(leaf due) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.asked, leaf.at)
 }
 
-// setUnsure notes what is corrupt in a leaf.
+// setUnsure replaces the list of corrupt data in a leaf. If the list is empty, the leaf is no longer unsure.
 func (t *treeState) setUnsure(at site, where []damage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -200,7 +204,8 @@ func (t *treeState) isUnsure(at site) bool {
 	return ok
 }
 
-// knows reports whether what lies at the beginning of a damage is known to be corrupt; if not, it is from now on.
+// markCorrupt adds d to the corrupt data of a leaf, unless the start of d is already known to be corrupt. It reports
+// whether the start was already known.
 func (t *treeState) markCorrupt(at site, d damage) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -212,8 +217,9 @@ func (t *treeState) markCorrupt(at site, d damage) bool {
 	return false
 }
 
-// exclude takes what turned out to be corrupt out of the tree, as far as it lies in the leaf where it begins. It is in
-// there no more when exclude returns.
+// exclude handles corrupt data that a read has found. It adds the data to the list of lost spans, and requests the
+// salvage of a corrupt block. It also recounts the leaf in which the data starts, so that the leaf's sums no longer
+// include the unreadable records. Repair then sees that the replicas differ.
 func (p *Pebble) exclude(d damage) {
 	p.recordDamage(d)
 	if d.block {

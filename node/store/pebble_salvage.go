@@ -16,20 +16,21 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A block of a table that cannot be read is cut out of the store. As long as it is there, no iterator passes it: what
-// other tables have among its keys is not listed either, and what is written there anew stays unseen; compactions of
-// the table fail; each attempt to read the block costs 100 ms.
+// Salvage removes a corrupt table block from the database. As long as the block exists, no iterator can pass it.
+// Records of other tables in the block's key range are then not listed, and neither are new writes to that range. In
+// addition, compactions of the table fail, and an attempt to read the block can cost 100 ms.
 //
-// What can be read among its keys is collected into a table that takes the place of all that was there, in one step.
-// Before, the stretch goes on record as lost.
+// Salvage first adds the block's key range to the list of lost spans. It then writes the readable records of that range
+// to a new table, which atomically replaces everything in the range.
 
-// salvageBackoff is how long damage that could not be cut out is left alone.
+// salvageBackoff is how long the store waits after a failed salvage before it attempts another.
 const salvageBackoff = 10 * time.Minute
 
-// metaDamage is a block, if there is one, somewhere in what the store keeps for itself, before the records.
+// metaDamage stands for a possibly corrupt block anywhere in the metadata, which sorts before the records.
 var metaDamage = damage{from: string([]byte{recordSpace}), block: true}
 
-// askSalvage has a block that cannot be read cut out, unless enough of them wait already: then it is found again.
+// askSalvage queues a corrupt block for salvage. If the queue is full, it drops the request, because a later read finds
+// the block again.
 func (t *treeState) askSalvage(d damage) {
 	select {
 	case t.toSalvage <- d:
@@ -37,7 +38,7 @@ func (t *treeState) askSalvage(d damage) {
 	}
 }
 
-// salvage cuts out a block that cannot be read, if it is still there.
+// salvage removes a corrupt block, if the block still exists, and recounts the affected leaves of the hash tree.
 func (p *Pebble) salvage(d damage) error {
 	began := time.Now()
 	if p.space.full.Load() || began.Before(p.salvageAfter) {
@@ -54,7 +55,7 @@ func (p *Pebble) salvage(d damage) error {
 	p.opts.Log.Warn().Hex("from", found.start).Hex("to", found.end).Int("kept", kept).Dur("took", time.Since(began)).
 		Msg("removed a corrupt block from an SSTable; the block's records will be fetched from other replicas")
 	if found.start[0] == metaSpace {
-		if err := p.checkpoint(); err != nil { // the tree in memory is whole
+		if err := p.checkpoint(); err != nil { // the tree in memory is intact
 			return err
 		}
 	}
@@ -62,7 +63,7 @@ func (p *Pebble) salvage(d damage) error {
 	if !ok {
 		return nil
 	}
-	// Bound: the leaves that the stretch touches.
+	// Bound: the leaves that overlap the removed range.
 	for prefix, last := prefixOf(ids.first), prefixOf(ids.last); ; {
 		r, err := p.recount(prefix)
 		if err != nil {
@@ -74,15 +75,16 @@ func (p *Pebble) salvage(d damage) error {
 	}
 }
 
-// stretch is a range of disk keys, without end.
+// keySpan is a range of disk keys. It includes start and excludes end.
 type keySpan struct{ start, end []byte }
 
-// span returns the identifiers of the records that a stretch may hold, if it may hold any.
+// span returns the ring positions of the records that s can contain. It reports false if s contains only metadata.
 func (s keySpan) span() (ids span, ok bool) {
 	return span{idOf(s.start), idOf(s.end)}, s.end[0] > metaSpace && !bytes.Equal(s.end, []byte{recordSpace})
 }
 
-// idOf returns the identifier in a disk key; below and above all records that is the first and the last one.
+// idOf returns the ring position in a disk key. For a key that sorts before or after all records, it returns the lowest
+// or highest position.
 func idOf(diskKey []byte) (id ring.ID) {
 	switch {
 	case diskKey[0] > recordSpace:
@@ -93,8 +95,8 @@ func idOf(diskKey []byte) (id ring.ID) {
 	return id
 }
 
-// cutOut replaces what lies around a block that cannot be read by what can be read of it. It returns nil if the block
-// is there no more.
+// cutOut replaces the range around a corrupt block with the readable records of that range. It returns the range and
+// the number of records kept. The range is nil if the block no longer exists.
 func (p *Pebble) cutOut(d damage) (found *keySpan, kept int, err error) {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte{metaSpace}, UpperBound: []byte{recordSpace + 1}})
 	if err != nil {
@@ -115,7 +117,7 @@ func (p *Pebble) cutOut(d damage) (found *keySpan, kept int, err error) {
 			return nil, 0, err
 		}
 	}
-	if err := p.db.Flush(); err != nil { // most of it, before others have to wait
+	if err := p.db.Flush(); err != nil { // flush most of the data before blocking all writes
 		return nil, 0, err
 	}
 	for i := range p.stripes { // in the order of lockStripes
@@ -146,9 +148,10 @@ func (p *Pebble) cutOut(d damage) (found *keySpan, kept int, err error) {
 	return found, kept, err
 }
 
-// invalidateMeta comes before the loss of something that the store keeps for itself, and is as durable: the next start
-// makes the index anew, and the tree too, unless there is a checkpoint by then. What is on record as lost cannot be
-// made anew, nor can promises, so they are written again.
+// invalidateMeta durably prepares for the removal of a block that may hold metadata. It deletes the marker of the time
+// index and the tree's checkpoint, so that the next start rebuilds the index, and also the tree unless a new checkpoint
+// exists by then. The list of lost spans and the promises cannot be rebuilt from the records, so invalidateMeta
+// rewrites them from memory.
 func (p *Pebble) invalidateMeta() error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
@@ -165,17 +168,18 @@ func (p *Pebble) invalidateMeta() error {
 	return errors.Join(err, b.Close())
 }
 
-// edges finds out where a block that cannot be read begins and ends. An iterator that comes from the left meets it
-// right behind the last key of its table that can be read, and one from the right before the first one, or, as it looks
-// a key ahead, before the second: there, the table can be cut.
+// edges finds the boundaries of a corrupt block. A forward iterator fails just after the table's last readable key
+// before the block. A backward iterator fails just before the first readable key after the block, or before the second,
+// because it reads one key ahead. The table can be cut at those keys.
 type edges struct {
 	it  *pebble.Iterator
-	gap int // two records are about 2^gap apart
+	gap int // adjacent records are about 2^gap apart
 }
 
-// around returns where a block lies that an iterator met right behind the key before from. It begins with a key that
-// can be read, if there is one. Each attempt to read the block takes 100 ms, so those to get around it go ever farther.
-// If they get behind the next damaged block as well, what lies between the two is lost with them.
+// around returns the range of the corrupt block that an iterator met at the disk key from, or nil if the block no
+// longer exists. The range starts with a readable key, if there is one. An attempt to read the block can cost 100 ms,
+// so around probes at doubling distances. If a probe also skips the next corrupt block, the range covers both blocks,
+// and the records between them are lost too.
 func (e edges) around(from []byte) *keySpan {
 	start := e.before(from)
 	if start == nil {
@@ -198,8 +202,8 @@ func (e edges) around(from []byte) *keySpan {
 	return &keySpan{start, end}
 }
 
-// before returns the last key that can be read before the block, or what lies before all keys; nil if there is no such
-// block any more.
+// before returns the last readable key before the block, or the lowest possible key if there is none. It returns nil if
+// the block no longer exists.
 func (e edges) before(from []byte) (start []byte) {
 	for k := e.gap; ; k++ {
 		target := []byte{metaSpace}
@@ -218,12 +222,12 @@ func (e edges) before(from []byte) (start []byte) {
 		case start != nil:
 			return start
 		case len(target) == 1:
-			return target // there is nothing before it
+			return target // no readable key precedes the block
 		}
 	}
 }
 
-// seekAfter moves the iterator behind the block; it reports false if there is nothing.
+// seekAfter moves the iterator to a readable key after the block. It reports false if it finds none.
 func (e edges) seekAfter(at ring.ID) bool {
 	if at.IsZero() && e.it.SeekGE([]byte{recordSpace}) {
 		return true
@@ -240,9 +244,9 @@ func (e edges) seekAfter(at ring.ID) bool {
 	return false
 }
 
-// keysWithin returns the keys of all tables in a stretch, as far as they can be read, and checks that the tables can be
-// cut at its ends: Pebble does not, and would lose all of a table that lies before, or behind, an end that it cannot
-// read.
+// keysWithin returns the readable keys of all tables in the range from start to end. It also verifies that each table
+// is readable at both ends of the range. Pebble does not check this when it cuts a table, and would discard the whole
+// part of the table beyond an unreadable end.
 func (p *Pebble) keysWithin(start, end []byte) (keys [][]byte, err error) {
 	levels, err := p.db.SSTables(pebble.WithKeyRangeFilter(start, end))
 	if err != nil {
@@ -279,7 +283,7 @@ func (p *Pebble) keysOf(table *pebble.SSTableInfo, start, end []byte, keys [][]b
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = it.Close() }() // what it has met was said before
+	defer func() { _ = it.Close() }() // its error has already been handled
 	if bytes.Compare(table.Smallest.UserKey, start) < 0 && it.SeekLT(start, 0) == nil && it.Error() != nil {
 		return nil, errCorruptEdge
 	}
@@ -304,7 +308,8 @@ func (p *Pebble) keysOf(table *pebble.SSTableInfo, start, end []byte, keys [][]b
 	return keys, nil
 }
 
-// replaceWithin replaces all that is in a stretch by what can be read of these keys.
+// replaceWithin atomically replaces everything in the range from start to end with the readable records of the given
+// keys. It returns the number of records kept.
 func (p *Pebble) replaceWithin(start, end []byte, keys [][]byte) (kept int, err error) {
 	path := p.fs.PathJoin(p.dir, "salvage.sst")
 	file, err := p.fs.Create(path, compactionCategory)
@@ -312,7 +317,7 @@ func (p *Pebble) replaceWithin(start, end []byte, keys [][]byte) (kept int, err 
 		return 0, err
 	}
 	defer func() {
-		if failed := p.fs.Remove(path); !errors.Is(failed, fs.ErrNotExist) { // what was taken in is there no more
+		if failed := p.fs.Remove(path); !errors.Is(failed, fs.ErrNotExist) { // ingestion has removed the file, if it succeeded
 			err = errors.Join(err, failed)
 		}
 	}()

@@ -19,7 +19,7 @@ type ScrubReport struct {
 // during a scrub.
 func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scrub(ctx, 0) }
 
-// scrub is a Scrub that takes about as long as it is given.
+// scrub is like Scrub, but sleeps after each leaf so that the whole pass lasts about as long as take.
 func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, err error) {
 	for prefix := uint64(0); ; {
 		found, err := p.recount(prefix)
@@ -44,7 +44,7 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 	}
 }
 
-// scrubAlways scrubs, again and again.
+// scrubAlways scrubs continuously, with one pass per interval.
 func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 	for ctx.Err() == nil {
 		began := time.Now()

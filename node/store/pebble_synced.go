@@ -14,9 +14,8 @@ import (
 //
 //	0x00 'h' | through (20)  synced (28) | members | CRC-32C (4)
 //
-// The row is optional, and is not part of the data format: a build that does not know it ignores it. Such a build may
-// change the promise and leave the row behind. The checksum therefore covers the promise's key and row too, and a row
-// with a wrong checksum counts as absent.
+// The row is optional, and is not part of the data format, so a program may change the promise without updating the
+// row. The checksum therefore covers the promise's key and row too, and a row with a wrong checksum counts as absent.
 const syncedSpace = promiseSpace + 1
 
 func syncedKey(through ring.ID) []byte { return append([]byte{metaSpace, syncedSpace}, through[:]...) }

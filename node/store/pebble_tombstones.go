@@ -12,15 +12,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The tombstones of a Pebble, and the records that expire, have an index, ordered by time, so that nobody searches all
-// records for the old ones. It changes in the same batch as the records: what a crash leaves of these, it leaves of the
-// index.
+// The time index lists the tombstones and the expiring records in order of time, so that purging and expiry do not have
+// to scan all records. The index is updated in the same batch as the records, so the two agree after a crash.
 //
-//	0x00 'd'                        there is an index
+//	0x00 'd'                        marks that the index exists
 //	0x00 'd' time (8) | disk key    a tombstone with that version time
-//	0x00 'e' time (8) | disk key    a record that expires then
+//	0x00 'e' time (8) | disk key    a record with that expiry time
 //
-// A record that has become unreadable leaves its entry behind, which whoever meets it removes.
+// A record that has become corrupt leaves a stale entry behind. Tombstones and Expire delete such entries when they
+// find them.
 var indexKey = []byte{metaSpace, tombstoneSpace}
 
 const (
@@ -28,14 +28,14 @@ const (
 	expirySpace    byte = 'e'
 
 	indexOverhead   = 2 + 8
-	indexBatchBytes = 1 << 20 // in a commit, when the index is made
+	indexBatchBytes = 1 << 20 // size of one commit while the index is being built
 )
 
 func appendIndexKey(dst []byte, space byte, time uint64, diskKey []byte) []byte {
 	return append(appendMetaKey(dst, space, time), diskKey...)
 }
 
-// entryKey returns the entry of a record in the index, nil if it has none.
+// entryKey returns the record's key in the time index, or nil if the record needs no entry.
 func (h head) entryKey(diskKey []byte) []byte {
 	switch {
 	case h.tombstone:
@@ -46,7 +46,7 @@ func (h head) entryKey(diskKey []byte) []byte {
 	return nil
 }
 
-// index brings the index up to date with a record that takes the place of another one, or is removed.
+// index updates the time index for a record whose head changes from was to now. A zero head means no record.
 func (c *change) index(diskKey []byte, was, now head) error {
 	if entry := was.entryKey(diskKey); entry != nil {
 		c.counted(entry, -1)
@@ -96,7 +96,7 @@ func (p *Pebble) Tombstones(before uint64, after kv.Entry, limit int) (entries [
 	return entries, nil
 }
 
-// tombstones reads at most limit tombstones by their entries of the index.
+// tombstones returns up to limit tombstones from an iterator over the time index. It deletes stale entries.
 func (p *Pebble) tombstones(it *pebble.Iterator, limit int) (entries []kv.Entry, err error) {
 	for ok := it.First(); ok && len(entries) < limit; ok = it.Next() {
 		diskKey := it.Key()[indexOverhead:]
@@ -115,7 +115,8 @@ func (p *Pebble) tombstones(it *pebble.Iterator, limit int) (entries []kv.Entry,
 	return entries, it.Error()
 }
 
-// forgetEntry removes an entry of the index that stands for no record, unless it has come to stand for one.
+// forgetEntry deletes a stale entry from the time index. It first checks again under the stripe's lock, because a
+// concurrent write may have made the entry valid.
 func (p *Pebble) forgetEntry(entry []byte) error {
 	diskKey := entry[indexOverhead:]
 	c := p.lockStripes([]ring.ID{placeIn(diskKey)})
@@ -134,8 +135,9 @@ func (p *Pebble) forgetEntry(entry []byte) error {
 	return p.db.Delete(entry, pebble.NoSync)
 }
 
-// indexed reports whether an entry that was listed is still there: whoever has written the record since has removed it,
-// and counted that. The stripe of the record is locked.
+// indexed reports whether an entry is still in the time index. A write since the entry was listed may have deleted the
+// entry and decremented the counters, and the caller must not decrement them again. The caller holds the lock of the
+// record's stripe.
 func (p *Pebble) indexed(entry []byte) (bool, error) {
 	_, closer, err := p.db.Get(entry)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -147,8 +149,8 @@ func (p *Pebble) indexed(entry []byte) (bool, error) {
 	return true, closer.Close()
 }
 
-// openIndex counts the entries. A store without an index is read through, once; one with a damaged index, at each
-// start.
+// openIndex counts the entries of the time index. If the index is missing or corrupt, openIndex rebuilds it from the
+// records. A corrupt index is rebuilt at every start until salvage has removed the corrupt block.
 func (p *Pebble) openIndex() error {
 	switch err := p.countIndex(); {
 	case errors.Is(err, pebble.ErrNotFound):
@@ -161,7 +163,7 @@ func (p *Pebble) openIndex() error {
 	return p.buildIndex()
 }
 
-// countIndex counts the entries of the index. The error is pebble.ErrNotFound if there is none.
+// countIndex initializes the counters from the time index. It returns pebble.ErrNotFound if there is no index.
 func (p *Pebble) countIndex() error {
 	_, closer, err := p.db.Get(indexKey)
 	if err != nil {
@@ -178,7 +180,7 @@ func (p *Pebble) countIndex() error {
 	return errors.Join(err, closer.Close())
 }
 
-// buildIndex makes the index from the records, which nobody else reads or writes yet.
+// buildIndex builds the time index from the records. It runs only while the store opens, without concurrent access.
 func (p *Pebble) buildIndex() error {
 	began, found := time.Now(), change{}
 	if err := p.db.DeleteRange(indexKey, []byte{metaSpace, expirySpace + 1}, pebble.NoSync); err != nil {

@@ -15,15 +15,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The hash tree of a Pebble is in memory. On disk are a copy of it, the checkpoint, and a journal of the deltas since,
-// one key for each commit and in the same batch: what a crash leaves of the records, it leaves of the journal. See
-// docs/decisions/0007-hash-tree.md for the ways that were rejected.
+// A Pebble store keeps its hash tree in memory. The disk holds a checkpoint of the tree, and a journal of the deltas
+// since that checkpoint. Each commit adds one journal entry in the same batch as its records, so the journal and the
+// records agree after a crash. See docs/decisions/0007-hash-tree.md for the rejected alternatives.
 //
 //	0x00 'c'                          checkpoint: treeFormat | generation (8) | journal number (8) | CRC-32C of that and the tree (4)
 //	0x00 't' generation (8) page (4)  the stored form of the tree, in pages
 //	0x00 'j' number (8)               the deltas of a commit, each: first digits of the identifier (8) | sum (8) | count (4)
 //
-// integers big endian. A tree is its checkpoint and all deltas with numbers above that of the checkpoint.
+// All integers are big endian. The current tree is the checkpoint plus all journal entries with a higher number.
 var checkpointKey = []byte{metaSpace, 'c'}
 
 const (
@@ -31,58 +31,60 @@ const (
 	pageSpace  byte = 't'
 	entrySpace byte = 'j'
 	pageBytes       = 64 << 10
-	// minJournal is how many commits the journal has at least before the next checkpoint. A larger store has more: see
-	// journalLimit.
+	// minJournal is the minimum number of commits between two periodic checkpoints. See journalLimit.
 	minJournal = 1 << 16
-	// lanes spread the commits, of which all hold one for reading.
+	// laneCount is the number of lanes. Commits are spread over several locks so that they do not contend for one.
 	laneCount = 16
 )
 
-// treeState is the hash tree of a Pebble and what keeps it.
+// treeState is the hash tree of a Pebble store, and the state for maintaining it.
 //
-// A commit makes its records visible and adds its deltas while it holds a lane for reading. Whoever holds all lanes for
-// writing therefore sees a tree that agrees with the records, and may change its form.
+// A commit holds the read lock of one lane while it makes its records visible and adds its deltas. A goroutine that
+// holds the write locks of all lanes (see pause) therefore sees a tree that agrees with the records, and may change the
+// tree's shape.
 type treeState struct {
 	root       *block
 	lanes      [laneCount]lane
-	number     atomic.Uint64 // of the latest journal entry
-	saved      atomic.Uint64 // of the latest that the checkpoint has
-	recounts   sync.Mutex    // held by who counts a block anew: one at a time
-	watch      *watch        // what happens to the block that is being counted; changed with all lanes held
-	toRecount  chan due      // leaves that are to be read: to be split, or because they are unsure
-	overflowed atomic.Bool   // there were more than again has room for
-	due        chan struct{}
-	toSalvage  chan damage // blocks to be cut out
+	number     atomic.Uint64 // number of the latest journal entry
+	saved      atomic.Uint64 // number of the latest journal entry that the checkpoint includes
+	recounts   sync.Mutex    // serializes recounts
+	watch      *watch        // collects the deltas of the leaf being recounted; changed with all lanes held
+	toRecount  chan due      // leaves that are crowded or unsure
+	overflowed atomic.Bool   // a request was dropped because toRecount was full
+	// due signals that the journal is long enough for a checkpoint.
+	due       chan struct{}
+	toSalvage chan damage // corrupt table blocks
 
-	generation uint64 // of the checkpoint; changed by one goroutine
+	generation uint64 // of the current checkpoint; only one goroutine at a time writes checkpoints
 
 	mu    sync.Mutex
-	asked map[site]bool // leaves in again
-	// unsure are leaves in which something is corrupt, with where it is. Where a block of a table cannot be read, nothing
-	// tells what is in it: such a leaf is counted anew after writes there.
+	asked map[site]bool // the leaves that are in toRecount
+	// unsure maps each leaf that contains corrupt data to the location of that data. The contents of a corrupt block
+	// are unknown, so a write to such a leaf cannot tell which version it replaces. The leaf is therefore recounted
+	// after writes.
 	unsure  map[site][]damage
 	unsures atomic.Int32 // len(unsure)
 }
 
-// due is a leaf that is to be read.
+// due is a request to recount a leaf.
 type due struct {
-	prefix uint64 // of something in it
+	prefix uint64 // any prefix within the leaf
 	at     site
 }
 
-// damage is where records cannot be read: from a disk key on, and before another.
+// damage is an unreadable range of disk keys. It includes from and excludes after.
 type damage struct {
 	from, after string
-	block       bool // of a table, rather than one record
+	block       bool // true for a corrupt table block, false for a single corrupt record
 }
 
-// lane is a lock with a cache line to itself.
+// lane is a lock that is padded to fill a cache line.
 type lane struct {
 	sync.RWMutex
 	_ [64 - unsafe.Sizeof(sync.RWMutex{})%64]byte
 }
 
-// watch collects the deltas of a block while it is read.
+// watch collects the deltas that are committed to a leaf during its recount.
 type watch struct {
 	at     site
 	mu     sync.Mutex
@@ -101,7 +103,8 @@ func (t *treeState) resume() {
 	}
 }
 
-// add brings the tree up to date with a commit, whose lane is held.
+// add applies the deltas of a commit to the tree, and requests any recount or checkpoint that has become due. The
+// caller holds the commit's lane.
 func (t *treeState) add(deltas []delta) {
 	for _, d := range deltas {
 		leaf, at := t.root.add(site{}, d)
@@ -122,12 +125,12 @@ func (t *treeState) add(deltas []delta) {
 	}
 }
 
-// journalLimit is the length of the journal at which a checkpoint is due: in proportion to what a checkpoint writes, so
-// that neither costs more than a few bytes for each write, and reading the journal after a crash takes a fraction of
-// what reading the records would.
+// journalLimit returns the journal length at which a checkpoint is due. The limit is proportional to the size of a
+// checkpoint. Checkpoints therefore cost only a few bytes per write, and replaying the journal after a crash takes a
+// fraction of the time of reading all records.
 func (t *treeState) journalLimit() uint64 { return max(minJournal, uint64(t.root.count.Load())/8) }
 
-// journal adds deltas to a batch, under a number of their own.
+// journal adds a journal entry with the given deltas to a batch.
 func (t *treeState) journal(b *pebble.Batch, deltas []delta) error {
 	op := b.SetDeferred(len(checkpointKey)+8, len(deltas)*deltaBytes)
 	appendMetaKey(op.Key[:0], entrySpace, t.number.Add(1))
@@ -152,7 +155,7 @@ func appendMetaKey(dst []byte, space byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, metaSpace, space), number)
 }
 
-// openTree reads the tree from the disk. A store without one, or with a damaged one, is read through, once.
+// openTree loads the tree from disk. If the stored tree is missing or corrupt, openTree rebuilds it from the records.
 func (p *Pebble) openTree() error {
 	p.tree.toRecount, p.tree.due = make(chan due, 1024), make(chan struct{}, 1)
 	p.tree.asked, p.tree.unsure = make(map[site]bool), make(map[site][]damage)
@@ -169,8 +172,8 @@ func (p *Pebble) openTree() error {
 	return p.buildTree()
 }
 
-// readTree reads checkpoint and journal. known is false if there is no checkpoint, or a damaged one, about which the
-// error says more.
+// readTree loads the checkpoint and replays the journal. The result known is false if the checkpoint is missing or
+// unreadable. A missing checkpoint is not an error.
 func (p *Pebble) readTree() (known bool, err error) {
 	p.tree.root = new(block)
 	note, closer, err := p.db.Get(checkpointKey)
@@ -187,7 +190,7 @@ func (p *Pebble) readTree() (known bool, err error) {
 	return known, err
 }
 
-// loadTree reads the checkpoint.
+// loadTree loads the checkpoint that note, the value of checkpointKey, describes.
 func (p *Pebble) loadTree(note []byte) error {
 	if len(note) != 1+8+8+4 || note[0] != treeFormat {
 		return fmt.Errorf("%w: its checkpoint %x is invalid", errTree, note)
@@ -214,7 +217,8 @@ func (p *Pebble) loadTree(note []byte) error {
 	return err
 }
 
-// replayJournal adds what was committed since the checkpoint, if there is a checkpoint to add it to.
+// replayJournal finds the number of the latest journal entry. If a checkpoint has been loaded (known), it also applies
+// the entries after the checkpoint to the tree.
 func (p *Pebble) replayJournal(known bool) error {
 	began, entries := time.Now(), 0
 	err := p.eachMeta(appendMetaKey(nil, entrySpace, 0), []byte{metaSpace, entrySpace + 1}, func(key, value []byte) error {
@@ -235,7 +239,7 @@ func (p *Pebble) replayJournal(known bool) error {
 	return err
 }
 
-// eachMeta visits the store's own keys in a range.
+// eachMeta visits the metadata keys from lower up to, but excluding, upper.
 func (p *Pebble) eachMeta(lower, upper []byte, visit func(key, value []byte) error) error {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
@@ -250,19 +254,19 @@ func (p *Pebble) eachMeta(lower, upper []byte, visit func(key, value []byte) err
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-// buildTree makes the tree from the records, which nobody else reads or writes yet.
+// buildTree builds the tree from the records. It runs only while the store opens, without concurrent access.
 func (p *Pebble) buildTree() error {
 	began := time.Now()
 	var build treeBuilder
 	err := p.scan(place{}, ring.ID{}.Prev(), func(id ring.ID, key []byte, h head) bool {
 		build.add(deltaOf(id, key, kv.Version{}, h.version))
 		return true
-	}, p.recordDamage) // whoever reads it next will have its leaf counted anew
+	}, p.recordDamage) // the next read of the corrupt data triggers a recount of its leaf
 	if err != nil {
 		return err
 	}
 	p.tree.root = &build.root
-	// What is left of a journal that could not be read is of another tree, and its numbers are not known.
+	// Delete the old journal. It belongs to the previous tree, and if it is corrupt, its highest number is unknown.
 	if err := p.db.DeleteRange(appendMetaKey(nil, entrySpace, 0), []byte{metaSpace, entrySpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}
@@ -272,10 +276,11 @@ func (p *Pebble) buildTree() error {
 	return p.checkpoint()
 }
 
-// checkpoint writes the tree, and empties the journal.
+// checkpoint writes the tree to disk, and deletes the previous checkpoint and the journal entries that the new one
+// includes.
 func (p *Pebble) checkpoint() error {
 	t := &p.tree
-	t.recounts.Lock() // a leaf that is being counted must stay one
+	t.recounts.Lock() // joinAll must not merge a leaf that is being recounted
 	t.pause()
 	t.root.joinAll()
 	stored, number := t.root.append(nil), t.number.Load()
@@ -285,7 +290,7 @@ func (p *Pebble) checkpoint() error {
 	note := binary.BigEndian.AppendUint64([]byte{treeFormat}, generation)
 	note = binary.BigEndian.AppendUint64(note, number)
 	note = binary.BigEndian.AppendUint32(note, checksum(note, stored))
-	// Pages of a checkpoint that a crash cut short.
+	// Delete any pages that a crash during an earlier checkpoint has left behind.
 	if err := p.db.DeleteRange(appendMetaKey(nil, pageSpace, generation), []byte{metaSpace, pageSpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}
@@ -305,7 +310,7 @@ func (p *Pebble) checkpoint() error {
 		b.Delete(oldCountKey, nil),
 	)
 	if err == nil {
-		// The log is one sequence: where this is, the pages are.
+		// No sync is needed. The log is sequential, so if this batch survives a crash, the pages before it do too.
 		err = b.Commit(pebble.NoSync)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
@@ -316,5 +321,5 @@ func (p *Pebble) checkpoint() error {
 	return nil
 }
 
-// oldCountKey is where stores without a hash tree kept their number of records.
+// oldCountKey holds the number of records in data format 1, which has no hash tree.
 var oldCountKey = []byte{metaSpace, 'n'}

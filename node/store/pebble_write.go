@@ -17,16 +17,17 @@ import (
 
 const (
 	stripeCount = 1024
-	// chunkRecords bounds how many records, and so stripes, one commit covers: a large batch of a transfer must not keep
-	// the small ones of clients waiting for as long as its version checks take.
+	// chunkRecords limits the number of records in one commit, and thus the number of stripes that it locks. Otherwise
+	// a large batch from repair would block small client writes for the duration of all its version checks.
 	chunkRecords = 64
 
-	// Two syncs of the log begin so far apart for each record that waits for the disk, but never more than maxSyncApart.
+	// The interval between the starts of two log syncs is syncPerWrite for each record that is waiting for a sync, up
+	// to maxSyncApart. See syncPause.
 	syncPerWrite = 200 * time.Microsecond
 	maxSyncApart = 4 * time.Millisecond
 )
 
-// stripe serializes the writers of a key, and of whatever other keys fall to it.
+// stripe is a lock that serializes the writes of all keys that map to it.
 type stripe struct {
 	mu       sync.Mutex
 	unsynced atomic.Int64  // commits under this stripe that are visible and not synced yet
@@ -36,8 +37,8 @@ type stripe struct {
 // stripeOf uses the last bytes of an identifier, because the first bytes are similar for all keys of a server.
 func stripeOf(id ring.ID) uint16 { return binary.BigEndian.Uint16(id[len(id)-2:]) % stripeCount }
 
-// lockStripes begins a change of keys with these identifiers, at least one: it locks their stripes, in the one order
-// that all take.
+// lockStripes starts a change of the keys at the given ring positions, of which there must be at least one. It locks
+// their stripes in ascending order, so that concurrent changes cannot deadlock.
 func (p *Pebble) lockStripes(ids []ring.ID) *change {
 	numbers := make([]uint16, len(ids))
 	for i, id := range ids {
@@ -59,19 +60,19 @@ func unlock(stripes []*stripe) {
 	}
 }
 
-// change is one commit from the decision to the disk.
+// change is the state of one commit, from the version checks until the sync.
 type change struct {
 	stripes []*stripe
 	latch   *lane
 	batch   *pebble.Batch
-	deltas  []delta // of the hash tree
-	waits   bool    // it is committed, and its sync to be waited for
+	deltas  []delta // changes of the hash tree
+	waits   bool    // the batch is committed, and awaitSync must wait for its sync
 
-	tombstones, tombstoneBytes, leases int64 // more than before
+	tombstones, tombstoneBytes, leases int64 // changes of the store's counters
 }
 
-// commit makes the batch visible and gives it its place in the log. The stripes are locked before, and not any more
-// after.
+// commit appends the batch to the log and makes it visible, without waiting for a sync. The caller has locked the
+// change's stripes, and commit unlocks them.
 func (p *Pebble) commit(c *change) error {
 	defer unlock(c.stripes)
 	if c.batch.Empty() && !p.sawUnsynced(c) {
@@ -99,10 +100,11 @@ func (p *Pebble) commit(c *change) error {
 	return nil
 }
 
-// uncertain is the error of a commit that failed, also for want of room: what it was to store may be in the log.
+// uncertain wraps the error of a failed commit in kv.ErrStore, even if the cause is a full disk. The batch may be in
+// the log, whereas kv.ErrStoreFull alone would tell the caller that nothing was stored.
 func uncertain(err error) error { return fmt.Errorf("%w: %w", kv.ErrStore, err) }
 
-// publish makes the batch visible.
+// publish passes the batch to Pebble, which logs it and makes it visible.
 func (p *Pebble) publish(c *change) error {
 	if p.opts.Sync != SyncAlways {
 		if err := p.db.Apply(c.batch, pebble.NoSync); err != nil {
@@ -112,7 +114,8 @@ func (p *Pebble) publish(c *change) error {
 		return nil
 	}
 	if c.batch.Empty() {
-		// An empty commit has what was found before it in the log. See the package comment.
+		// The change has nothing to write, but its result may depend on an unsynced commit. Syncing an empty log record
+		// makes that commit durable. See the package comment.
 		if err := c.batch.LogData(nil, nil); err != nil {
 			return err
 		}
@@ -124,17 +127,18 @@ func (p *Pebble) publish(c *change) error {
 	if err := p.db.ApplyNoSyncWait(c.batch, pebble.Sync); err != nil {
 		return err
 	}
-	p.waiting.Add(int64(len(c.deltas))) // settle takes them off, which it is not asked to after an error
+	p.waiting.Add(int64(len(c.deltas))) // awaitSync subtracts them; it is not called after an error
 	return nil
 }
 
-// leans reports whether what was found under the stripes may not be synced yet. Without SyncAlways, nothing ever counts
-// as unsynced.
+// sawUnsynced reports whether the change may have read a record that is not synced yet. It is always false in modes
+// other than SyncAlways.
 func (p *Pebble) sawUnsynced(c *change) bool {
 	return slices.ContainsFunc(c.stripes, func(s *stripe) bool { return s.unsynced.Load() > 0 })
 }
 
-// settle waits for the disk.
+// awaitSync waits until a committed change is synced, if the change requires that, and releases its batch. A failed
+// sync is fatal, unless the store is closing.
 func (p *Pebble) awaitSync(c *change) error {
 	if c.waits {
 		watch := p.watchDisk()
@@ -154,18 +158,18 @@ func (p *Pebble) awaitSync(c *change) error {
 	return c.batch.Close()
 }
 
-// syncPause is called after each sync of the log, and returns how long the next one waits for company. A sync costs as
-// much CPU as some writes, which on a busy machine then wait longer for a processor than they do here. A slow disk has
-// them wait for each other anyway.
+// syncPause returns how long Pebble should delay the next log sync, so that more writes can share it. Pebble calls
+// syncPause after each sync. A sync costs as much CPU time as several writes, so on a busy machine, frequent syncs
+// delay writes more than this pause does. On a slow disk, the pause is zero, because the sync itself took longer.
 func (p *Pebble) syncPause() time.Duration {
 	apart := min(time.Duration(p.waiting.Load())*syncPerWrite, maxSyncApart)
 	now := time.Now().UnixNano()
-	pause := min(max(apart-time.Duration(now-p.syncBegan.Load()), 0), apart) // also if the clock was set
+	pause := min(max(apart-time.Duration(now-p.syncBegan.Load()), 0), apart) // the bounds also guard against a jump of the clock
 	p.syncBegan.Store(now + int64(pause))
 	return pause
 }
 
-// awaitSyncAll waits for all changes; the error is that of the first one that failed.
+// awaitSyncAll waits for all changes, and returns the error of the first that failed.
 func (p *Pebble) awaitSyncAll(changes []*change) error {
 	var failed error
 	for _, c := range changes {
@@ -198,8 +202,9 @@ func (p *Pebble) Replace(records []kv.Record, stored []kv.Version) ([]bool, erro
 	return done, nil
 }
 
-// write stores, of the records of each key, what choose makes of the version that is there; nil leaves it as it is.
-// admit says whether there is room for so many bytes.
+// write implements Apply and Replace. For each key, it passes the key's records and its stored version to choose, and
+// stores the record that choose returns. If choose returns nil, the key stays unchanged. The function admit decides
+// whether there is space for the records.
 func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose func(same []slot, was kv.Version) *kv.Record) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -236,7 +241,7 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 	return errors.Join(failed, p.awaitSyncAll(changes))
 }
 
-// writeChunk commits what is chosen of a part of the records.
+// writeChunk commits the chosen records among slots as one batch, without waiting for the sync.
 func (p *Pebble) writeChunk(records []kv.Record, slots []slot, choose func(same []slot, was kv.Version) *kv.Record) (*change, error) {
 	ids := make([]ring.ID, len(slots))
 	for i := range slots {
@@ -254,7 +259,7 @@ func (p *Pebble) writeChunk(records []kv.Record, slots []slot, choose func(same 
 	return c, nil
 }
 
-// fill puts what is chosen of the records into the batch of a change.
+// fill reads the stored version of each key, and adds the chosen records to the change's batch.
 func (p *Pebble) fill(c *change, records []kv.Record, slots []slot, choose func(same []slot, was kv.Version) *kv.Record) error {
 	stored := &newReader{p: p}
 	diskKey := make([]byte, 0, 64)
@@ -278,7 +283,7 @@ func (p *Pebble) fill(c *change, records []kv.Record, slots []slot, choose func(
 	return errors.Join(err, stored.finish())
 }
 
-// put encodes a record straight into a batch.
+// put encodes a record directly into a batch's buffer, which avoids a copy.
 func put(b *pebble.Batch, diskKey []byte, r *kv.Record) error {
 	op := b.SetDeferred(len(diskKey), encodedBytes(r))
 	copy(op.Key, diskKey)
@@ -313,7 +318,7 @@ func (p *Pebble) Drop(entries []kv.Entry) (int, error) {
 	return dropped, nil
 }
 
-// dropChunk deletes those of the records that still have the given version.
+// dropChunk commits the deletion of each record that still has the version in its entry.
 func (p *Pebble) dropChunk(entries []kv.Entry) (*change, error) {
 	ids := make([]ring.ID, len(entries))
 	for i := range entries {

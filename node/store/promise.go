@@ -8,12 +8,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// On disk, a promise lies under the end of its arc. Its value is, integers big endian and lengths as varints,
+// The disk key of a promise contains the end of its key range. Its value is
 //
 //	format 1 | start of the arc (20) | promised, settled, filled (28 each) | group | before | CRC-32C (4)
 //
-// where a ballot is epoch (8) and owner (20), a group the number of its members, and a member its process (20), birth
-// (8), and address with its length. The checksum covers the disk key too.
+// A ballot consists of the epoch (8) and the owner (20). A replica set (group, before) consists of the number of
+// replicas, followed by each replica's server ID (20), birth (8), address length and address. Counts and lengths are
+// varints, and other integers are big endian. The checksum also covers the disk key.
 const (
 	promiseFormat byte = 1
 	memberBytes        = len(ring.ID{}) + 8
@@ -45,7 +46,7 @@ func appendGroup(dst []byte, group []kv.Member) []byte {
 	return dst
 }
 
-// decodePromise reads what encodePromise returns. The error wraps kv.ErrCorrupt.
+// decodePromise parses the output of encodePromise. The error wraps kv.ErrCorrupt.
 func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	end := len(raw) - checksumBytes
 	if len(diskKey) != 2+len(ring.ID{}) || end < 0 || checksum(diskKey, raw[:end]) != binary.BigEndian.Uint32(raw[end:]) {
@@ -64,7 +65,8 @@ func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	return d, nil
 }
 
-// promiseReader reads the parts of a promise. Once short, all that it returns is zero.
+// promiseReader parses the fields of a promise. If the input is too short, it sets short, and all further reads return
+// zero values.
 type promiseReader struct {
 	rest  []byte
 	short bool
@@ -80,7 +82,8 @@ func (r *promiseReader) take(n int) []byte {
 	return part
 }
 
-// length reads a number of things that take at least so many bytes each.
+// length reads a count of elements that occupy at least each bytes apiece. It sets short if that many elements cannot
+// fit in the remaining input.
 func (r *promiseReader) length(each int) int {
 	v, n := binary.Uvarint(r.rest)
 	if r.short || n <= 0 || v > uint64((len(r.rest)-n)/each) {

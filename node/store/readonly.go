@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// lockForReading refuses a data directory that a process uses, and keeps it from being used until it is closed. It changes
-// nothing: where there is no lock, as in a backup, it makes none.
+// lockForReading rejects a data directory that is in use, and prevents its use until the result is closed. It changes
+// nothing on disk, so it does not create a missing lock file, as in a backup.
 func lockForReading(path string) (io.Closer, error) {
 	lock, err := os.Open(filepath.Join(path, lockName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -23,7 +23,7 @@ func lockForReading(path string) (io.Closer, error) {
 	}
 	err = lockFile(lock, syscall.LOCK_SH)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.ENOLCK) {
-		err = nil // nor can a process lock it there, and without that none uses it
+		err = nil // a server could not lock this directory either, so none is using it
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -31,13 +31,13 @@ func lockForReading(path string) (io.Closer, error) {
 	return lock, nil
 }
 
-// readFS is a file system for a store that is only read: Pebble would write its lock anew even then. The lock of the
-// data directory does for both.
+// readFS is the file system for a read-only store. It skips Pebble's lock, because Pebble would rewrite its lock file
+// even in read-only mode. The data directory's lock already protects the store.
 type readFS struct{ vfs.FS }
 
 func (readFS) Lock(string) (io.Closer, error) { return nopCloser{}, nil }
 
-// nothing is there to be closed.
+// nopCloser is an io.Closer that does nothing.
 type nopCloser struct{}
 
 func (nopCloser) Close() error { return nil }

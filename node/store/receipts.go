@@ -19,7 +19,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// AllowReceipts durably raises the directory to data format 7, so that releases which cannot read kv.Receipts refuse
+// AllowReceipts durably raises the directory to data format 7, so that a program that cannot read kv.Receipts refuses
 // to open it. It must succeed before the store writes a record with receipts; see PebbleOptions.BeforeReceipts. After
 // the first success, it returns at once.
 func (d *Dir) AllowReceipts() error {
@@ -127,7 +127,7 @@ func removeReceipts(ctx context.Context, dir string, read *atomic.Int64) (err er
 	return errors.Join(err, failed, closeWalked(it), p.db.LogData(nil, pebble.Sync))
 }
 
-// refuseStreams fails if the store holds a stream, which older releases would neither serve nor export.
+// refuseStreams fails if the store holds a stream, because data format 6 does not support streams.
 func (p *Pebble) refuseStreams(ctx context.Context, it *pebble.Iterator, lower []byte, last ring.ID) error {
 	const maxNamed = 5
 	var named [][]byte

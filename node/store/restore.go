@@ -37,7 +37,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err != nil {
 		return err
 	}
-	made := filepath.Clean(to) // the first of all that are missing
+	made := filepath.Clean(to) // the topmost directory that the restore creates, or else the target
 	for above := filepath.Dir(made); ; above = filepath.Dir(above) {
 		if _, err := os.Stat(above); !errors.Is(err, fs.ErrNotExist) {
 			break
@@ -64,16 +64,16 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err == nil {
 		err = copyFile(filepath.Join(from, clockName), filepath.Join(to, clockName), copied)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = nil // it has given no version
+			err = nil // the server has never assigned a version
 		}
 	}
-	if err == nil { // last: without it, this is no data directory
+	if err == nil { // written last, so that an incomplete restore is not a data directory
 		err = replaceFile(filepath.Join(to, identityName), identity)
 	}
 	if err == nil && os.Geteuid() == 0 && uid != 0 {
 		err = chownTree(made, uid, gid)
 	}
-	if err != nil { // leave the directory empty, so that it can be tried again
+	if err != nil { // leave the directory empty, so that the restore can be retried
 		for _, name := range []string{recordsName, clockName, identityName} {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(to, name)))
 		}
@@ -82,13 +82,13 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	return nil
 }
 
-// ownerFor returns who is to own what root restores: whoever has the directory, or else the one that it is in, or is to
-// be made in; 0 if that is root, too.
+// ownerFor returns the user and group that should own the files that root restores to the directory to. That is the
+// directory's owner. If the directory is missing or belongs to root, it is the owner of the nearest existing parent.
 func ownerFor(to string) (uid, gid int) {
 	for path := filepath.Clean(to); ; path = filepath.Dir(path) {
 		info, err := os.Stat(path)
 		if err != nil && path != filepath.Dir(path) {
-			continue // it is not there yet, or the copy is going to fail
+			continue // the path does not exist yet, or the copy is going to fail anyway
 		}
 		if err != nil {
 			return 0, 0
@@ -99,7 +99,7 @@ func ownerFor(to string) (uid, gid int) {
 	}
 }
 
-// give makes somebody the owner of a directory and of what a restore has put into it.
+// chownTree changes the owner of a directory and of everything in it, except lost+found.
 func chownTree(made string, uid, gid int) error {
 	return filepath.WalkDir(made, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {

@@ -15,9 +15,10 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// space watches the room on the file system of a store, and decides when writes are refused. It is full, with
-// hysteresis, from when the free space falls below the reserve, or an operation meets a full disk, until there is a
-// quarter more than the reserve and the ballast is back.
+// space monitors the free space on a store's file system, and decides when to reject writes. The store becomes full
+// when the free space falls below the reserve, or when a file operation fails for lack of space. To avoid flapping, it
+// stays full until the free space is 25% above the reserve. If the disk had run out of space, the ballast file must
+// also have been re-created.
 type space struct {
 	fs      vfs.FS
 	dir     string
@@ -26,32 +27,34 @@ type space struct {
 	log     zerolog.Logger
 	start   time.Time
 
-	free    atomic.Uint64 // at the last look
-	looked  atomic.Int64  // when that was, since start
-	written atomic.Int64  // since then
+	free    atomic.Uint64 // free bytes at the last refresh
+	looked  atomic.Int64  // time of the last refresh, in nanoseconds since start
+	written atomic.Int64  // bytes passed to admit since the last refresh
 	full    atomic.Bool
 	opening atomic.Bool
 	closing atomic.Bool
 
-	noTables atomic.Int64 // time since start until which no table is begun
+	noTables atomic.Int64 // no new table is created before this time, in nanoseconds since start
 
-	garbage atomic.Bool   // tables have what was deleted or replaced
-	reclaim chan struct{} // asks for the room that it takes
+	garbage atomic.Bool   // the tables may contain deleted or overwritten records
+	reclaim chan struct{} // wakes reclaimAlways
 
 	mu        sync.Mutex
-	held      uint64 // bytes of ballast
-	exhausted bool   // the disk was entirely full since the last time that writes were accepted
+	held      uint64 // current size of the ballast file
+	exhausted bool   // the disk has run out of space since writes were last accepted
 }
 
 const (
 	ballastName = "ballast"
-	// unknownSpace is the free space of a file system, one in memory, that cannot tell.
+	// unknownSpace stands for the free space of a file system that cannot report it, such as one in memory.
 	unknownSpace uint64 = math.MaxUint64
-	// refreshEvery bounds the age of what is known about the free space, and so what another program can take unnoticed.
+	// refreshEvery is the maximum age of the cached free space. It limits how much space another program can consume
+	// before the store notices.
 	refreshEvery = 100 * time.Millisecond
-	// spacePollInterval is the time between two attempts of an operation that found the disk full.
+	// spacePollInterval is the time between retries of an operation that failed for lack of space.
 	spacePollInterval = 20 * time.Millisecond
-	// tableDelay is how long no table is begun after one could not be written: Pebble tries again at once.
+	// tableDelay is how long the creation of tables is delayed after writing a table has failed. Without the delay,
+	// Pebble would retry in a tight loop.
 	tableDelay = time.Second
 )
 
@@ -69,7 +72,8 @@ func newSpace(fs vfs.FS, dir string, opts PebbleOptions) *space {
 
 func (s *space) ballastPath() string { return s.fs.PathJoin(s.dir, ballastName) }
 
-// opened ends the opening, during which any operation may use the ballast and none waits.
+// opened is called once the database is open, and adjusts the ballast file to its configured size. While the database
+// is opening, any operation may use the ballast's space, and no operation waits for space.
 func (s *space) opened() error {
 	s.opening.Store(false)
 	s.mu.Lock()
@@ -87,10 +91,10 @@ func (s *space) opened() error {
 	return nil
 }
 
-// close makes operations that wait for room fail instead.
+// close makes operations fail instead of waiting for space.
 func (s *space) close() { s.closing.Store(true) }
 
-// admit returns an error that wraps kv.ErrStoreFull if n more bytes are not to be written now.
+// admit accounts for a write of n bytes. If the store is full, it returns an error that wraps kv.ErrStoreFull.
 func (s *space) admit(n int) error {
 	if written := s.written.Add(int64(n)); written >= int64(s.reserve/8) || s.stale() {
 		s.tryRefresh()
@@ -102,8 +106,8 @@ func (s *space) admit(n int) error {
 		kv.ErrStoreFull, s.dir, s.free.Load()>>20, max(s.resume()>>20, 1))
 }
 
-// admitMove is like admit for records that have been decided already, and are moved by elections and reads: they get
-// the reserve, but for the last quarter of it.
+// admitMove is like admit, but for records that are already committed and that an election or a read copies to this
+// replica. Those records may use three quarters of the reserve.
 func (s *space) admitMove(n int) error {
 	err := s.admit(n)
 	if err == nil || s.free.Load() >= s.reserve/4+uint64(s.written.Load()) && s.admitDrop() == nil {
@@ -112,7 +116,8 @@ func (s *space) admitMove(n int) error {
 	return err
 }
 
-// admitDrop is like admit for what only needs room in the log, which the ballast guarantees, and gives back more.
+// admitDrop is like admit, but for changes such as deletes, which need only space in the log and free more than they
+// use. The ballast guarantees that space, so admitDrop fails only after the disk has run out of space.
 func (s *space) admitDrop() error {
 	err := s.admit(0)
 	if err == nil {
@@ -126,9 +131,9 @@ func (s *space) admitDrop() error {
 	return nil
 }
 
-// left is told that something was deleted or replaced, which still takes room.
+// noteGarbage records that a record was deleted or overwritten, and so occupies space that can be reclaimed.
 func (s *space) noteGarbage() {
-	if !s.garbage.Load() { // most of the time it is known, and whoever writes does not disturb the others
+	if !s.garbage.Load() { // usually already set; skipping the store avoids cache-line contention
 		s.garbage.Store(true)
 	}
 	if s.full.Load() {
@@ -139,11 +144,11 @@ func (s *space) noteGarbage() {
 func (s *space) askReclaim() {
 	select {
 	case s.reclaim <- struct{}{}:
-	default: // somebody has asked
+	default: // a request is already pending
 	}
 }
 
-// stillFull looks whether writes are refused.
+// stillFull refreshes the free space, and reports whether the store still rejects writes.
 func (s *space) stillFull() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +156,8 @@ func (s *space) stillFull() bool {
 	return s.full.Load()
 }
 
-// freeBytes returns the free space, at most refreshEvery old; 0 if the file system cannot tell.
+// freeBytes returns the free space, which is about refreshEvery old at most. It returns 0 if the file system cannot
+// report its free space.
 func (s *space) freeBytes() int64 {
 	if s.stale() {
 		s.tryRefresh()
@@ -172,7 +178,7 @@ func (s *space) stale() bool {
 	return time.Since(s.start)-time.Duration(s.looked.Load()) >= refreshEvery
 }
 
-// tryRefresh looks at the file system, unless another goroutine does already.
+// tryRefresh calls refresh, unless another goroutine holds the lock.
 func (s *space) tryRefresh() {
 	if s.mu.TryLock() {
 		defer s.mu.Unlock()
@@ -180,10 +186,11 @@ func (s *space) tryRefresh() {
 	}
 }
 
-// resume is the free space at which writes are accepted again.
+// resume returns the free space at which a full store accepts writes again.
 func (s *space) resume() uint64 { return s.reserve + s.reserve/4 }
 
-// look brings everything up to date with the file system. s.mu is held.
+// refresh reads the free space from the file system, re-creates the ballast file if there is enough space, and updates
+// whether the store is full. The caller holds s.mu.
 func (s *space) refresh() {
 	s.looked.Store(int64(time.Since(s.start)))
 	s.written.Store(0)
@@ -225,7 +232,8 @@ func (s *space) setFull(why string) {
 	}
 }
 
-// ranOut is told of an operation that met a full disk. It gives up the ballast and reports whether there was any.
+// ranOut handles an operation that failed for lack of space. It marks the store as full and deletes the ballast file.
+// It reports whether that has freed any space.
 func (s *space) ranOut() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,20 +251,21 @@ func (s *space) ranOut() bool {
 	return true
 }
 
-// tableRanOut is told of a table that met a full disk. Pebble gives back what it has written of it.
+// tableRanOut handles a flush or compaction that failed for lack of space. Pebble deletes the partial table.
 func (s *space) tableRanOut() {
 	s.setFull("there is no disk space for a flush or compaction; rejecting writes")
 	s.noTables.Store(int64(time.Since(s.start) + tableDelay))
 }
 
-// awaitTable waits until another table may be tried. Deletes use the room meanwhile.
+// awaitTable waits until a new table may be created. In the meantime, deletes can use the remaining space.
 func (s *space) awaitTable() {
 	for time.Since(s.start) < time.Duration(s.noTables.Load()) && !s.closing.Load() {
 		time.Sleep(spacePollInterval)
 	}
 }
 
-// inflate makes the ballast file. Its bytes do not compress, for the sake of file systems that would.
+// createBallast writes the ballast file. The contents are pseudorandom, so that the file also occupies its full size on
+// a file system with compression.
 func (s *space) createBallast() error {
 	f, err := s.fs.Create(s.ballastPath(), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -289,7 +298,7 @@ func (s *space) deleteBallast() error {
 	return nil
 }
 
-// isNoSpace reports an error of the file system for lack of room.
+// isNoSpace reports whether err means that the disk is full or a quota is exceeded.
 func isNoSpace(err error) bool {
 	return err != nil && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT))
 }

@@ -8,15 +8,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// spaceFS is a file system whose operations do not fail for lack of room, where that would be the end of Pebble: the
-// log and the manifest. They take the ballast, and if that is not enough they wait. A flush may take the ballast as
-// well, because writes under way wait for it when the memtables are full; but it can be repeated, so it may fail. A
-// compaction can wait for better times: it leaves the ballast to the others, and gives back what it has written when it
-// fails. After either, no table is begun for a while. A backup, which is elsewhere, fails at once: whoever wants it can
-// be told.
+// spaceFS is a file system that handles a full disk according to the purpose of each file.
 //
-// vfs.OnDiskFull is Pebble's own way to do this; it tries an operation just once more, which is lost if another program
-// is quicker to take what the ballast gave up, and it gives the ballast to the first that asks.
+// Pebble cannot continue after a failed write to its log or manifest. Those writes therefore delete the ballast file,
+// and wait for space if that is not enough. A flush may also delete the ballast file, because writes in flight wait for
+// the flush when all memtables are full. However, a flush can be retried, so it fails instead of waiting. A compaction
+// is not urgent, so it fails without touching the ballast, and Pebble deletes its partial output. After a failed flush
+// or compaction, no table is created for tableDelay. A backup fails at once, because its caller can report the error.
+//
+// Pebble's vfs.OnDiskFull is not sufficient. It retries an operation only once, which fails if another program takes
+// the freed space first. It also gives the ballast's space to whichever operation fails first.
 type spaceFS struct {
 	vfs.FS
 	space *space
@@ -29,11 +30,11 @@ type spaceFile struct {
 	use use
 }
 
-// use is what a file is for.
+// use is the purpose of a file.
 type use uint8
 
 const (
-	forLog use = iota // the log, the manifest, and whatever else is small
+	forLog use = iota // the log, the manifest, and other small files
 	forFlush
 	forCompaction
 	forBackup
@@ -54,7 +55,7 @@ func (f *spaceFS) useOf(name string, category vfs.DiskWriteCategory) use {
 // Unwrap implements vfs.FS.
 func (f *spaceFS) Unwrap() vfs.FS { return f.FS }
 
-// try runs an operation until it does not fail for lack of room, or may.
+// try runs op. If op fails for lack of space, try retries it or returns the error, depending on the file's use.
 func (f *spaceFS) try(use use, op func() error) error {
 	for {
 		err := op()

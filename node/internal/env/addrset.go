@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// AddrSet is a set of addresses, nearly always empty. Many tasks read it at once, and none needs a lock.
+// AddrSet is a set of addresses that is almost always empty. It is copied on write, so readers need no lock.
 type AddrSet struct{ list atomic.Pointer[[]string] }
 
-// all returns the addresses in the order in which they were put in. The caller must not change the list.
+// all returns the addresses in insertion order. The caller must not modify the slice.
 func (s *AddrSet) all() []string {
 	if list := s.list.Load(); list != nil {
 		return *list
@@ -16,11 +16,12 @@ func (s *AddrSet) all() []string {
 	return nil
 }
 
+// Has reports whether addr is in the set.
 func (s *AddrSet) Has(addr string) bool { return slices.Contains(s.all(), addr) }
 
-// Set puts an address into the set, or takes it out. It reports whether that changes the set.
+// Set adds addr to the set if in is true, and otherwise removes it. It reports whether the set has changed.
 func (s *AddrSet) Set(addr string, in bool) bool {
-	// Bound: another task has changed the set each time around.
+	// Bound: the loop repeats only if another task has changed the set.
 	for {
 		was := s.list.Load()
 		list := slices.Clone(s.all())

@@ -20,14 +20,14 @@ func (e *Env) Agreed() (now time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// RecheckClock has the clock compared with those of other servers soon. It does not block.
+// RecheckClock schedules a comparison of the local clock with the clocks of other servers. It does not block.
 func (e *Env) RecheckClock() {
 	if k, ok := e.Runtime.(timekeeper); ok {
 		k.Recheck()
 	}
 }
 
-// RingTime is Process.RingTime.
+// RingTime implements Process.RingTime.
 func (e *Env) RingTime() kv.RingTime {
 	agreed, ok := e.Agreed()
 	if !ok {

@@ -11,12 +11,18 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has the calls of this process to other processes: each call has a deadline, and a process that does not
-// answer is remembered as suspected.
+// This file wraps RPCs to other servers. It gives each RPC a deadline, and marks a peer that fails to respond as
+// suspected. There are two kinds of RPC:
+//
+// A ring RPC belongs to the Chord protocol. The peer responds from memory without waiting for a third server, and a
+// retry is harmless. A ring RPC that times out is therefore good evidence that the peer is down.
+//
+// A data RPC reads or writes records. Its latency depends on the peer's disk and load, so a timeout alone is not
+// evidence that the peer is down.
 
-// CallRing runs f, a ring call: the peer answers it without waiting for a third node, and repeating it does no harm.
-// The first attempt has the deadline that the peer's round trips suggest, the second twice that, the last RingTimeout:
-// one message that is lost or late is no reason to take a peer for dead.
+// CallRing runs f, which makes a ring RPC, and retries it after a timeout. The first attempt's timeout is FirstTimeout,
+// the second's is twice that, and the last's is Config.RingTimeout. Only a timeout of the last attempt makes the peer
+// suspected, so one lost or delayed message does not mark a server as failed.
 func (e *Env) CallRing(ctx context.Context, to ring.Ref, f func(ctx context.Context) error) error {
 	hurried := e.FirstTimeout(to)
 	for _, timeout := range [...]time.Duration{hurried, 2 * hurried} {
@@ -27,19 +33,21 @@ func (e *Env) CallRing(ctx context.Context, to ring.Ref, f func(ctx context.Cont
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return err
 		}
-		if e.Suspected(to) { // another call to this peer has waited for all of RingTimeout meanwhile
+		if e.Suspected(to) { // a concurrent RPC has meanwhile found the peer to be down
 			return e.NotAsked(to)
 		}
 	}
 	return e.Timed(ctx, to, e.Config.RingTimeout, f)
 }
 
-// FirstTimeout returns how long the first attempt of a ring call waits for a peer's answer: the mean of its round trips
-// plus four deviations, or plus MinTimeout if that is more, because where all answers take equally long a little more
-// is nothing unusual. It is at most half of RingTimeout; but if MinTimeout is more than that half, it is all of
-// RingTimeout.
+// FirstTimeout returns the timeout for the first attempt of a ring RPC. That is the peer's mean round-trip time plus a
+// margin of four mean deviations. The margin is at least Config.MinTimeout, because on a very steady network, a small
+// delay would otherwise count as a timeout.
+//
+// The result is at most half of Config.RingTimeout. If MinTimeout exceeds that half, the result is RingTimeout, so that
+// CallRing makes only one attempt.
 func (e *Env) FirstTimeout(to ring.Ref) time.Duration {
-	d := e.Config.RingTimeout / 2 // for a peer whose round trips are not known
+	d := e.Config.RingTimeout / 2 // the default, if no round trip has been measured
 	if known := e.RoundTrips.Of(to.Addr); known != 0 {
 		d = known.Mean() + max(4*known.Dev(), e.Config.MinTimeout)
 	}
@@ -49,7 +57,8 @@ func (e *Env) FirstTimeout(to ring.Ref) time.Duration {
 	return min(d, e.Config.RingTimeout/2)
 }
 
-// Timed runs f, a ring call to the node to, with a deadline, and notes how long the round trip took.
+// Timed makes one attempt of a ring RPC with the given timeout, and records the round-trip time if the RPC succeeds. A
+// timeout that is shorter than Config.RingTimeout does not make the peer suspected.
 func (e *Env) Timed(ctx context.Context, to ring.Ref, timeout time.Duration, f func(ctx context.Context) error) error {
 	began := e.Steady()
 	err := e.within(ctx, timeout, f)
@@ -65,10 +74,10 @@ func (e *Env) Timed(ctx context.Context, to ring.Ref, timeout time.Duration, f f
 	return e.judge(to, err)
 }
 
-// within runs f with a deadline. It runs f again if the call ended long after its deadline: then this process stood
-// still, which says nothing about the peer.
+// within runs f with a timeout. If f times out and returns long after its deadline, this server must have been paused.
+// Such a timeout says nothing about the peer, so within runs f again.
 func (e *Env) within(ctx context.Context, timeout time.Duration, f func(ctx context.Context) error) error {
-	// Bound: the deadline of ctx, or this process has stood still each time around.
+	// Bound: the deadline of ctx. The loop repeats only if this server was paused during the attempt.
 	for {
 		began := e.Steady()
 		callCtx, cancel := e.Runtime.WithTimeout(ctx, timeout)
@@ -80,7 +89,7 @@ func (e *Env) within(ctx context.Context, timeout time.Duration, f func(ctx cont
 	}
 }
 
-// Call runs f, a call about records to the node to, with a deadline.
+// Call runs f, which makes a data RPC, with the given timeout.
 func (e *Env) Call(ctx context.Context, to ring.Ref, timeout time.Duration, f func(ctx context.Context) error) error {
 	callCtx, cancel := e.Runtime.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -91,8 +100,8 @@ func (e *Env) Call(ctx context.Context, to ring.Ref, timeout time.Duration, f fu
 	return e.JudgeRecords(to, timeout, err)
 }
 
-// judge draws the conclusions from the result of a call that had all the time it needs: a peer that did not answer
-// becomes suspected.
+// judge updates the set of suspected peers from the result of an RPC that had its full timeout. A successful RPC clears
+// the suspicion, and an unreachable peer becomes suspected. judge returns err, and adds ErrUnreachable to a timeout.
 func (e *Env) judge(to ring.Ref, err error) error {
 	if err == nil {
 		e.Suspects.Drop(to.Addr)
@@ -107,9 +116,9 @@ func (e *Env) judge(to ring.Ref, err error) error {
 	return err
 }
 
-// JudgeRecords is judge for a call about records. How long such a call takes depends on the peer's disk and on its
-// other work, and a lost message is not sent again. So a late answer alone makes no peer suspected: a ring call asks
-// the peer whether it is there at all.
+// JudgeRecords is like judge, but for a data RPC. A data RPC can time out because the peer is busy, or because a single
+// message was lost. A timeout therefore does not make the peer suspected. Instead, JudgeRecords starts a ring RPC in
+// the background, which finds out whether the peer is alive. At most one such check runs at a time.
 func (e *Env) JudgeRecords(to ring.Ref, timeout time.Duration, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return e.judge(to, err)
@@ -123,8 +132,8 @@ func (e *Env) JudgeRecords(to ring.Ref, timeout time.Duration, err error) error 
 	return errors.Join(kv.ErrUnreachable, err)
 }
 
-// deadlines hands out contexts that end after Timeout, or up to a sixteenth later. The calls of the data path share
-// these contexts: a timer for each call would cost as much as the rest of the call.
+// deadlines provides contexts that end after Timeout, or up to a sixteenth of Timeout later. RPCs on the data path
+// share these contexts, because a timer per RPC would cost as much as the rest of the RPC.
 type deadlines struct {
 	Timeout time.Duration
 	current atomic.Pointer[sharedContext]
@@ -132,32 +141,32 @@ type deadlines struct {
 
 type sharedContext struct {
 	context.Context
-	until time.Time // calls that begin before this time may use the context
+	until time.Time // RPCs that start before this time may use the context
 }
 
-// Get returns a shared context, which also ends when the process stops.
+// Get returns a shared context. The context also ends when the server stops.
 func (d *deadlines) Get(e *Env) context.Context {
 	now := e.Steady()
 	c := d.current.Load()
 	if c == nil || !now.Before(c.until) || now.Before(c.until.Add(-d.Timeout/16)) { // the last: the clock was set back
-		ctx, _ := e.Runtime.WithTimeout(e.Context, d.Timeout+d.Timeout/16) // ends by itself
+		ctx, _ := e.Runtime.WithTimeout(e.Context, d.Timeout+d.Timeout/16) // the timeout releases the context
 		c = &sharedContext{ctx, now.Add(d.Timeout / 16)}
 		d.current.Store(c)
 	}
 	return c.Context
 }
 
-// Suspected reports whether the process that hosts a node failed to answer lately.
+// Suspected reports whether the server that hosts a virtual node has recently failed to respond.
 func (e *Env) Suspected(ref ring.Ref) bool {
 	return e.Suspects.Count.Load() > 0 && e.Suspects.Has(ref.Addr, e.Steady())
 }
 
-// NotAsked returns the error of a call that is not made, because the process that it would go to is suspected.
+// NotAsked returns the error for an RPC that is not sent because the peer is suspected.
 func (e *Env) NotAsked(to ring.Ref) error {
 	return fmt.Errorf("%w: the request was not sent, because %s has failed to respond within the last %v", kv.ErrUnreachable, to.Addr, e.Config.SuspectTime)
 }
 
-// SuspectsLast returns the nodes in the same order, but those of suspected processes at the end.
+// SuspectsLast moves the virtual nodes of suspected servers to the end of the list, and otherwise keeps the order.
 func (e *Env) SuspectsLast(refs []ring.Ref) []ring.Ref {
 	if e.Suspects.Count.Load() == 0 {
 		return refs
@@ -165,11 +174,11 @@ func (e *Env) SuspectsLast(refs []ring.Ref) []ring.Ref {
 	return kv.MoveLast(refs, e.Suspected)
 }
 
-// ErrNotSoon is the error of a call to a peer that may be alive, but takes longer than its answers usually do.
+// ErrNotSoon means that a peer is taking longer than usual to respond. The peer may still be alive.
 var ErrNotSoon = errors.New("the peer is taking longer than usual to respond")
 
-// CallSoon is CallRing for a caller that can ask another peer instead: it makes one attempt, and fails with ErrNotSoon
-// if the answer is unusually late.
+// CallSoon is like CallRing, but for a caller that can ask another peer instead. It makes only the first attempt, and
+// returns ErrNotSoon if that attempt times out.
 func (e *Env) CallSoon(ctx context.Context, to ring.Ref, f func(ctx context.Context) error) error {
 	timeout := e.FirstTimeout(to)
 	if timeout == e.Config.RingTimeout {
@@ -177,13 +186,14 @@ func (e *Env) CallSoon(ctx context.Context, to ring.Ref, f func(ctx context.Cont
 	}
 	err := e.Timed(ctx, to, timeout, f)
 	if errors.Is(err, context.DeadlineExceeded) {
-		e.RoundTrips.Observe(to.Addr, timeout) // the peer may have become slower, and no other call would find that out
+		// Count the timeout as a sample. If the peer has become slower, no successful RPC may ever show that.
+		e.RoundTrips.Observe(to.Addr, timeout)
 		err = fmt.Errorf("%w: %w", ErrNotSoon, err)
 	}
 	return err
 }
 
-// Ask is Call, with the deadline ReplicaTimeout, for a call that returns an answer.
+// Ask is like Call, but for an RPC that returns a result. The timeout is Config.ReplicaTimeout.
 func Ask[T any](ctx context.Context, e *Env, to ring.Ref, f func(ctx context.Context) (T, error)) (answer T, err error) {
 	err = e.Call(ctx, to, e.Config.ReplicaTimeout, func(ctx context.Context) error {
 		answer, err = f(ctx)

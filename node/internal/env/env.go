@@ -10,48 +10,48 @@ import (
 	"github.com/chordkv/chord/ring/peertable"
 )
 
-// Env is what all rooms of a process share: its identity and settings, its time, randomness and tasks, and its way to
-// call other processes.
+// Env holds what all packages of a server share: its identity and settings, its Runtime, and its RPCs to other servers.
 type Env struct {
-	// The fields that every call reads come first: if one program runs very many processes, each Env is far away in
-	// memory, and a call costs as much as the cache lines that it touches.
+	// The fields that every RPC reads come first, so that they share cache lines. In a simulation of very many servers,
+	// an Env is rarely in the CPU cache, and the cost of an RPC is dominated by cache misses.
 	Config          *kv.Config
-	Phase           atomic.Int32  // Outside to Gone
+	Phase           atomic.Int32  // one of the phases below
 	rule            atomic.Uint32 // the ring.Placement
-	Yield           func()        // kv.Yielder's, nil if the Runtime is none
+	Yield           func()        // nil unless the Runtime is a kv.Yielder
 	Address         string
 	Peers           kv.Peers
 	Runtime         kv.Runtime
 	RoundTrips      peertable.RoundTrips
-	Context         context.Context // of all work that the process does of its own accord; it ends with the process
+	Context         context.Context // for background work; ends when the server stops
 	Stop            context.CancelFunc
-	Suspects        Lapsing // processes that failed to answer lately
+	Suspects        Lapsing // servers that have recently failed to respond
 	Pace            pace
 	Identity        kv.Identity
 	Events          *kv.Events
 	Began           time.Time
-	RecordDeadlines deadlines    // of calls that read or write records at members
-	verifying       atomic.Bool  // a ring call is asking a process that was late with records whether it is there
-	Ring            neighborhood // package overlay's part
+	RecordDeadlines deadlines    // shared contexts for data RPCs to replicas
+	verifying       atomic.Bool  // JudgeRecords is checking whether a peer is alive
+	Ring            neighborhood // implemented by package overlay
 }
 
-// neighborhood is what the calls of this package need of package overlay.
+// neighborhood holds the callbacks into package overlay, which this package must not import.
 type neighborhood interface {
-	// Suspect remembers that a peer did not answer, and has the nodes of this process act on that.
+	// Suspect records that a peer has failed to respond, and lets the local virtual nodes route around it.
 	Suspect(peer ring.Ref, err error)
-	// CallNeighbors asks a peer for its neighbors; this package only wants to know whether the peer answers.
+	// CallNeighbors asks a peer for its neighbors. This package uses it only to check that the peer is alive.
 	CallNeighbors(ctx context.Context, peer ring.Ref) (ring.View, error)
 }
 
-// The phases of a process, in order.
+// The phases of a server, in order.
 const (
 	Outside int32 = iota // not a member of a ring yet
 	Joined
-	Leaving // about to stop, and maybe to start again: it still serves, but drops no records
-	Closing // out of the ring: it serves what it owns until other processes own that
+	Leaving // about to stop, and may restart: still serves, but drops no records
+	Closing // out of the ring: serves its key ranges until other servers own them
 	Gone    // left or stopped: serves nothing
 )
 
+// Init initializes a zero Env.
 func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, rt kv.Runtime, events *kv.Events) {
 	e.Config, e.Identity, e.Address, e.Peers, e.Runtime, e.Events = cfg, id, addr, peers, rt, events
 	e.RecordDeadlines.Timeout = cfg.ReplicaTimeout
@@ -62,7 +62,7 @@ func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, 
 	e.Context, e.Stop = context.WithCancel(context.Background())
 }
 
-// Steady returns the time of the clock that nobody sets, or of the wall clock if the Runtime is no kv.Steadier.
+// Steady reads the monotonic clock. If the Runtime is not a kv.Steadier, it reads the wall clock instead.
 func (e *Env) Steady() time.Time {
 	if s, ok := e.Runtime.(kv.Steadier); ok {
 		return s.Steady()
@@ -70,13 +70,13 @@ func (e *Env) Steady() time.Time {
 	return e.Runtime.Now()
 }
 
-// Addr is Process.Addr.
+// Addr implements Process.Addr.
 func (e *Env) Addr() string { return e.Address }
 
-// Ready is Process.Ready.
+// Ready implements Process.Ready.
 func (e *Env) Ready() bool { return e.Phase.Load() == Joined }
 
-// Present returns ErrNotReady unless the process serves calls of other processes.
+// Present returns ErrNotReady unless the server is in a phase in which it serves RPCs.
 func (e *Env) Present() error {
 	if phase := e.Phase.Load(); phase == Outside || phase == Gone {
 		return kv.ErrNotReady
@@ -84,9 +84,11 @@ func (e *Env) Present() error {
 	return nil
 }
 
-// Need returns how many of all members of a group have to answer an operation: at LevelQuorum a majority, or the
-// configured quorum if that is more, but never more than there are. A configured quorum that is no majority of N
-// guarantees nothing: it counts as LevelOne.
+// Need returns how many replicas must respond to an operation. The argument quorum is the configured quorum (see
+// Quorum), and all is the size of the replica set.
+//
+// At LevelQuorum, the result is a majority or the configured quorum, whichever is larger, but at most all. A configured
+// quorum that is not a majority of Config.Replicas guarantees nothing, so it counts as LevelOne.
 func (e *Env) Need(l kv.Level, quorum, all int) int {
 	switch {
 	case l == kv.LevelOne || l == kv.LevelQuorum && quorum > 0 && 2*quorum <= e.Config.Replicas:
@@ -98,7 +100,7 @@ func (e *Env) Need(l kv.Level, quorum, all int) int {
 	}
 }
 
-// Quorum returns the configured number of answers for an operation, 0 for a majority of the group.
+// Quorum returns the configured read or write quorum for an operation. Zero means a majority of the replica set.
 func (e *Env) Quorum(op *kv.Op) int {
 	if op.Reads() {
 		return e.Config.ReadQuorum
@@ -106,13 +108,13 @@ func (e *Env) Quorum(op *kv.Op) int {
 	return e.Config.WriteQuorum
 }
 
-// Placement is Process.Placement.
+// Placement implements Process.Placement.
 func (e *Env) Placement() ring.Placement { return ring.Placement(e.rule.Load()) }
 
-// SetPlacement is Process.SetPlacement.
+// SetPlacement implements Process.SetPlacement.
 func (e *Env) SetPlacement(rule ring.Placement) { e.rule.Store(uint32(rule)) }
 
-// Placing returns the rule by which keys get their places on the ring. Errors: ErrNotReady if the process has none yet.
+// Placing returns the rule that maps keys to ring positions, or ErrNotReady if the server does not know it yet.
 func (e *Env) Placing() (ring.Placement, error) {
 	rule := e.Placement()
 	if rule == ring.Unplaced {
@@ -121,7 +123,7 @@ func (e *Env) Placing() (ring.Placement, error) {
 	return rule, nil
 }
 
-// PlaceOf returns the place of a key on the ring. Errors: ErrNotReady.
+// PlaceOf returns a key's ring position, or ErrNotReady if the server does not know its ring's placement yet.
 func (e *Env) PlaceOf(key []byte) (ring.ID, error) {
 	rule, err := e.Placing()
 	if err != nil {

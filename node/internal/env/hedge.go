@@ -7,15 +7,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Late returns how long to wait for the answers of all of these peers before another peer is asked too. That should be
-// the 95th percentile [Dean, Barroso: The Tail at Scale, CACM 2013]: then one request in twenty is sent twice, and the
-// slowest of many waits no longer than that. RoundTrips knows no percentiles, but mean and mean deviation bound them:
-// of exponentially distributed times 4 % are more than three deviations longer than the mean, of normally distributed
-// ones 1 %, of any others a sixth at most, because half of what deviates is longer. At least HedgeDelay more than the
-// mean has to pass, because where all answers take equally long a little more is nothing unusual.
+// Late returns how long to wait for responses from the given peers before sending a hedged request to another peer.
+//
+// The ideal delay is the 95th percentile of the latency [Dean, Barroso: The Tail at Scale, CACM 2013], because then
+// only one request in twenty is sent twice. RoundTrips tracks no percentiles, so Late uses the mean plus three mean
+// deviations. That delay is exceeded by 4% of exponentially distributed latencies, by 1% of normally distributed
+// latencies, and by at most a sixth in any distribution. The margin above the mean is at least Config.HedgeDelay,
+// because on a very steady network, a small delay would otherwise trigger a hedged request.
 func (e *Env) Late(with []ring.Ref) (d time.Duration) {
 	for _, r := range with {
-		after := e.Config.RingTimeout / 2 // for a peer whose round trips are not known
+		after := e.Config.RingTimeout / 2 // the default, if no round trip has been measured
 		if known := e.RoundTrips.Of(r.Addr); known != 0 {
 			after = known.Mean() + max(3*known.Dev(), e.Config.HedgeDelay)
 		}
@@ -24,28 +25,31 @@ func (e *Env) Late(with []ring.Ref) (d time.Duration) {
 	return min(d, e.Config.RingTimeout)
 }
 
-// Await runs f on a task of its own, and waits until f has called wake or ctx has ended. It returns the error of ctx.
+// Await runs f in a new task, and waits until f calls wake or ctx ends. In the latter case, it returns ctx's error.
 func (e *Env) Await(ctx context.Context, f func(wake func())) error {
 	return e.Runtime.Await(ctx, func(wake func()) { e.Runtime.Go(func() { f(wake) }) })
 }
 
-// Hedge is Runtime.Gather for up to n calls of which any need are enough. It begins need calls, the last of them on the
-// caller's task. It begins another call when one has failed, and whenever patience has passed.
+// Hedge makes up to n calls, of which any need successful calls are enough. It starts need calls at once, and runs the
+// last of them in the caller's task. It starts one more call whenever a call fails, and whenever patience elapses.
 //
-// It hands the result of each call to done. The end has come when done returns true, when all calls that have begun
-// have ended and no other begins, or when patience has passed after the last of the n calls began. The task that finds
-// this out calls then, once. That Hedge returns means nothing: the call on the caller's task may be a late one.
+// Hedge passes the result of each call to done, which runs under a lock and must not block. The operation is over when
+// done returns true, when no call is left in flight, or when patience elapses after all n calls have started. The task
+// that detects this calls then, exactly once.
+//
+// The return of Hedge says nothing about the operation. The call in the caller's task may end before or after the
+// operation is over.
 func (e *Env) Hedge(n, need int, patience time.Duration, call func(i int) error, done func(i int, err error) (enough bool), then func()) {
 	if n == 0 || need == 0 {
 		then()
 		return
 	}
-	// The first calls count as begun before they are: on a busy processor the timer may fire, or one of these calls may
-	// end, before the last one begins, and would begin that one a second time.
+	// Count the first calls as started before starting any of them. Otherwise the timer or a failed call could start
+	// one of them a second time.
 	first := min(n, need)
 	h := hedge{n: n, begun: first, open: first}
 	run := func(i int) {
-		// Bound: each turn begins another of n calls, or is the last.
+		// Bound: each iteration except the last starts another of the n calls.
 		for more := true; more; {
 			var over bool
 			if i, more, over = h.end(i, call(i), done); over {

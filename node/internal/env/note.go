@@ -7,7 +7,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Turn returns the turn at which an operation on a key at this place begins, 0 if operations there are not noted.
+// Turn returns the logical time at which an operation on a key at the given ring position starts. It returns 0 if the
+// consistency checker does not trace that position (see kv.Notes).
 func (e *Env) Turn(place ring.ID) uint64 {
 	if notes := e.Events.Notes; notes != nil && notes.Chosen(place) {
 		return notes.Turn()
@@ -15,11 +16,11 @@ func (e *Env) Turn(place ring.ID) uint64 {
 	return 0
 }
 
-// Saw notes the answer to an operation that began at a turn, if the answer shows a version that was in effect since
-// then.
+// Saw traces the response to an operation that started at the logical time began. It traces only a response that shows
+// a version that was current at some moment since then.
 func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err error) {
 	if began == 0 || op.Kind == kv.OpTxn || op.Kind == kv.OpProgram || e.Need(op.Level, e.Config.ReadQuorum, 2) < 2 || e.Need(op.Level, e.Config.WriteQuorum, 2) < 2 {
-		return // one answer alone guarantees nothing that could be checked
+		return // a response from a single replica guarantees nothing that could be checked
 	}
 	n := kv.Note{By: e.Address, Begin: began, Place: place, Key: op.Key, Version: r.Version}
 	var refused *kv.ConditionError
@@ -41,8 +42,8 @@ func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err erro
 	e.Events.Notes.Note(n)
 }
 
-// Gave notes the version that an owner has given to a write, with the turn at which the owner began: a repetition of
-// the request could show the version before this note is taken.
+// Gave traces the version that an owner has assigned to a write. The trace event carries the logical time at which the
+// owner started the write, because a retry of the request may show the version to a client before Gave is called.
 func (e *Env) Gave(began uint64, r *kv.Record, kind kv.NoteKind, found kv.Version) {
 	if began == 0 {
 		return
@@ -57,7 +58,7 @@ func (e *Env) Gave(began uint64, r *kv.Record, kind kv.NoteKind, found kv.Versio
 	e.Events.Notes.Note(n)
 }
 
-// known returns the value, or an empty one for nil: in a note nil means that the value is not known.
+// known converts a nil value to an empty value, because in a kv.Note, nil means that the value is unknown.
 func known(value []byte) []byte {
 	if value == nil {
 		return []byte{}

@@ -6,28 +6,27 @@ import (
 	"time"
 )
 
-// pace slows the transfers that a process makes of its own accord, for repair, sweep and leave, so that clients do not
-// have to wait behind them.
+// pace throttles background transfers of records (for repair, sweeps and leaving), so that they do not delay clients.
 type pace struct {
-	Served atomic.Uint64 // operations of clients so far
-	seen   atomic.Uint64 // Served when Env.Busy looked last
-	Busy   atomic.Int64  // Unix time in ns at which Env.Busy last found that clients had been served since its look before
-	paid   atomic.Int64  // Unix time in ns until which the transfers so far take at Config.RepairRate
+	Served atomic.Uint64 // number of client operations so far
+	seen   atomic.Uint64 // the value of Served at the previous call of Env.Busy
+	Busy   atomic.Int64  // when Env.Busy last found new client operations, in Unix nanoseconds
+	paid   atomic.Int64  // when the transfers so far would end at Config.RepairRate, in Unix nanoseconds
 }
 
 const (
-	// While there are clients, a process pauses after each batch of records for restShare times as long as the two
-	// processes have worked on the batch. When a process has gone, many others repair at the same time, each of them
-	// Config.RepairArcs arcs, and some of them may share a machine.
+	// While clients are active, a server pauses after each batch of records, for restShare times as long as it and its
+	// peer worked on the batch. The factor is large because many repairs run at once after a server is removed. Each
+	// remaining server repairs Config.RepairArcs key ranges in parallel, and servers may share a machine.
 	restShare = 19
-	// While there are clients, a batch is only smallBatch of what it can be, so that no client waits for long behind
-	// it. The farther away the peer, the larger the batch, up to a full one from farPeer on: many small ones would take
-	// for ever.
+	// While clients are active, a batch is limited to the fraction smallBatch of its maximum size, so that it does not
+	// delay a client for long. Small batches make a transfer to a distant peer very slow, so the fraction grows with
+	// the round-trip time, and reaches 1 at farPeer.
 	smallBatch = 1. / 4
 	farPeer    = 50 * time.Millisecond
 )
 
-// Busy reports whether the process has served clients within the last RingTimeout.
+// Busy reports whether the server has served a client within the last Config.RingTimeout.
 func (e *Env) Busy() bool {
 	now := e.Began.Add(e.Steady().Sub(e.Began)).UnixNano()
 	if served := e.Pace.Served.Load(); e.Pace.seen.Swap(served) != served {
@@ -37,12 +36,13 @@ func (e *Env) Busy() bool {
 	return now-e.Pace.Busy.Load() <= int64(e.Config.RingTimeout)
 }
 
-// Portion is the part of Config.BatchRecords and BatchBytes that one batch may have.
+// Portion is the fraction of Config.BatchRecords and Config.BatchBytes that one batch may use.
 type Portion float64
 
+// Of scales a limit by the fraction. The result is at least 1.
 func (f Portion) Of(most int) int { return max(1, int(float64(f)*float64(most))) }
 
-// Portion returns how large a batch may be that is exchanged with a peer to which a message and its answer take travel.
+// Portion returns the allowed size of a batch for a peer whose round-trip time is travel.
 func (e *Env) Portion(travel time.Duration) Portion {
 	if !e.Busy() {
 		return 1
@@ -50,8 +50,9 @@ func (e *Env) Portion(travel time.Duration) Portion {
 	return Portion(min(max(smallBatch, float64(travel)/float64(farPeer)), 1))
 }
 
-// Rest pauses after a batch of records, as long as Config.RepairRate and the clients ask for. The batch had bytes bytes
-// and took took; for work of that time a process worked on it, and for the remainder it was on its way.
+// Rest pauses after a batch of records, for as long as Config.RepairRate and the priority of clients require. The
+// argument took is the batch's total duration, work is that duration without the network latency, and bytes is the
+// batch's size.
 func (e *Env) Rest(ctx context.Context, took, work time.Duration, bytes int) error {
 	wait := max(e.Pace.debt(e.Began.Add(e.Steady().Sub(e.Began)), bytes, e.Config.RepairRate), e.PauseForClients(max(took, restShare*work)))
 	if wait <= 0 {
@@ -60,8 +61,8 @@ func (e *Env) Rest(ctx context.Context, took, work time.Duration, bytes int) err
 	return e.Runtime.Sleep(ctx, wait)
 }
 
-// PauseForClients returns how long background work pauses for the sake of clients: 0 if there are none, else wish, but
-// RingTimeout at most.
+// PauseForClients returns how long background work should pause in favor of clients. The result is 0 if no client is
+// active. Otherwise it is wish, capped at Config.RingTimeout.
 func (e *Env) PauseForClients(wish time.Duration) time.Duration {
 	if !e.Busy() {
 		return 0
@@ -69,14 +70,14 @@ func (e *Env) PauseForClients(wish time.Duration) time.Duration {
 	return min(wish, e.Config.RingTimeout)
 }
 
-// debt adds a batch to the transfers so far. It returns how long all of these still take at a rate in bytes per second,
-// 0 if rate is 0, which stands for no limit.
+// debt accounts for a batch, and returns how long the caller must wait to stay within rate, in bytes per second. A rate
+// of 0 means no limit.
 func (c *pace) debt(now time.Time, bytes, rate int) time.Duration {
 	if rate == 0 {
 		return 0
 	}
 	cost := int64(float64(bytes) / float64(rate) * float64(time.Second))
-	// Bound: another task has added a batch each time around.
+	// Bound: the loop repeats only if another task has accounted for a batch.
 	for {
 		old := c.paid.Load()
 		until := max(old, now.UnixNano()) + cost

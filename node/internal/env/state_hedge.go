@@ -2,25 +2,25 @@ package env
 
 import "sync"
 
-// hedge is the state of the calls of one Env.Hedge.
+// hedge is the state of one call of Env.Hedge.
 type hedge struct {
 	mu    sync.Mutex
-	n     int    // how many calls there may be
-	begun int    // calls 0 to begun-1 have begun
-	open  int    // how many of these have not ended
-	over  bool   // Hedge has ended: later results do not count
+	n     int    // maximum number of calls
+	begun int    // calls 0 to begun-1 have started
+	open  int    // number of calls in flight
+	over  bool   // the operation is over, so later results are ignored
 	stop  func() // cancels the timer
 }
 
-// next counts the next call as begun, and returns its number. The caller holds mu.
+// next counts the next call as started, and returns its index. The caller holds mu.
 func (h *hedge) next() (i int) {
 	h.begun++
 	h.open++
 	return h.begun - 1
 }
 
-// end notes that the call ended has ended with err, and hands that to done. If more is true, the caller has to begin
-// call i. If over is true, Hedge has ended; only one caller of end and late is told so.
+// end records the result of the call with the index ended, and passes that result to done. If more is true, the caller
+// must start call i. If over is true, the operation is over. Only one call of end or late returns a true over.
 func (h *hedge) end(ended int, err error, done func(i int, err error) (enough bool)) (i int, more, over bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -36,7 +36,7 @@ func (h *hedge) end(ended int, err error, done func(i int, err error) (enough bo
 	return 0, false, h.over
 }
 
-// late notes that patience has passed. It returns the same as end.
+// late records that the hedging delay has elapsed. Its results mean the same as those of end.
 func (h *hedge) late() (i int, more, over bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -51,7 +51,7 @@ func (h *hedge) late() (i int, more, over bool) {
 	}
 }
 
-// arm takes the function that stops the timer, and calls it at once if Hedge has ended.
+// arm stores the function that stops the timer. If the operation is already over, arm stops the timer at once.
 func (h *hedge) arm(stop func()) {
 	h.mu.Lock()
 	h.stop = stop

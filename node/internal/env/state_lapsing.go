@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Lapsing is a set of addresses, each of which is in it until a time. It is nearly always empty, and then a call costs
-// one look at Count.
+// Lapsing is a set of addresses, each with an expiry time. The set is almost always empty, and a lookup then costs only
+// one atomic load of Count.
 type Lapsing struct {
 	Count atomic.Int32 // len(until)
 	mu    sync.Mutex
 	until map[string]time.Time
-	last  time.Time // when the last address leaves the set
+	last  time.Time // the latest expiry time
 }
 
-// Add puts an address into the set until a time. It reports whether the address was not in the set before.
+// Add adds an address that expires at the time until. It reports whether the address was absent or expired before.
 func (l *Lapsing) Add(addr string, now, until time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,7 +33,7 @@ func (l *Lapsing) Add(addr string, now, until time.Time) bool {
 	return !ok || !now.Before(old)
 }
 
-// Drop takes an address out of the set.
+// Drop removes an address from the set.
 func (l *Lapsing) Drop(addr string) {
 	if l.Count.Load() == 0 {
 		return
@@ -44,7 +44,7 @@ func (l *Lapsing) Drop(addr string) {
 	l.Count.Store(int32(len(l.until)))
 }
 
-// Has reports whether an address is in the set.
+// Has reports whether an address is in the set and has not expired.
 func (l *Lapsing) Has(addr string, now time.Time) bool {
 	if l.Count.Load() == 0 {
 		return false
@@ -59,7 +59,7 @@ func (l *Lapsing) Has(addr string, now time.Time) bool {
 	return ok && now.Before(until)
 }
 
-// All returns the addresses that are in the set, sorted.
+// All returns the addresses that have not expired, sorted.
 func (l *Lapsing) All(now time.Time) (addrs []string) {
 	if l.Count.Load() == 0 {
 		return nil

@@ -5,24 +5,29 @@ import (
 	"sync/atomic"
 )
 
-// Latch keeps plain writes and the first conditional operation on a key apart. An owner sends the record of a plain
-// write to all members at once, its own store among them. If a conditional operation has given the key a History since
-// the write read the key, that record would overwrite it with one without the History. So an operation that is about to
-// give a key its History first waits until the plain writes that have begun are in the owner's store. Plain writes that
-// would begin meanwhile, or find a History, are decided on what is in the owner's store, as conditional operations are.
+// Latch is like a reader-writer lock for tasks. Plain (unconditional) writes share it, and a fence excludes them.
 //
-// A range has a latch, too, by which an election lets the writes of the range end first.
+// The latch protects a key's History, with which an owner deduplicates retries. An owner sends the record of a plain
+// write to all replicas in parallel, including its own store. If a conditional operation gave the key a History after
+// the plain write had read the key, that record would erase the History, and a retry of the operation could be applied
+// twice. An operation that is about to give a key its first History therefore raises a fence, and waits until the plain
+// writes in flight have reached the owner's store. A plain write that meets a fence, or finds a History, takes the path
+// of conditional operations, which goes through the owner's store first.
+//
+// Each key range also has a latch, with which an election waits for the range's writes in flight.
 type Latch struct {
-	Underway atomic.Int32 // plain writes that have begun and are not in the owner's store yet
-	Begun    atomic.Int32 // plain writes that have begun so far
-	Fences   atomic.Int32 // operations, or elections, that let no plain write begin at the moment
+	Underway atomic.Int32 // plain writes that have started and are not in the owner's store yet
+	Begun    atomic.Int32 // total number of calls of Enter
+	Fences   atomic.Int32 // operations and elections that currently block new plain writes
 	mu       sync.Mutex
-	waiting  []func() // to be called when Underway is 0
-	_        [16]byte // fills the cache line: a plain write changes the latch twice
+	waiting  []func() // called when Underway reaches 0
+	_        [16]byte // pads to a cache line, because each plain write modifies the latch twice
 }
 
-// Enter begins a plain write. It reports false if there is a fence: then the write has to be decided on what is in the
-// owner's store.
+// Enter starts a plain write. It reports false if a fence is raised, and the caller must then not call Leave.
+//
+// Enter increments Underway before it reads Fences, and a fence is raised before Quiet reads Underway. Of a concurrent
+// write and fence, at least one therefore sees the other.
 func (l *Latch) Enter() bool {
 	l.Underway.Add(1)
 	l.Begun.Add(1)
@@ -33,7 +38,7 @@ func (l *Latch) Enter() bool {
 	return false
 }
 
-// Leave ends a plain write: it is in the owner's store, or never will be.
+// Leave ends a plain write. Call it once the write is in the owner's store, or can no longer reach that store.
 func (l *Latch) Leave() {
 	if l.Underway.Add(-1) > 0 || l.Fences.Load() == 0 {
 		return
@@ -47,8 +52,8 @@ func (l *Latch) Leave() {
 	}
 }
 
-// Quiet calls wake, at once or later, when no plain write is under way. The caller must have added a fence, or writes
-// could go on beginning for ever.
+// Quiet calls wake as soon as no plain write is in flight, which may be immediately. It may call wake twice. The caller
+// must have raised a fence, because otherwise new writes could keep starting forever.
 func (l *Latch) Quiet(wake func()) {
 	l.mu.Lock()
 	l.waiting = append(l.waiting, wake)

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Jitter returns d, give or take a quarter, to spread the periodic work of many processes.
+// Jitter returns a random duration within 25% of d, so that the periodic tasks of different servers do not align.
 func (e *Env) Jitter(d time.Duration) time.Duration {
 	return d*3/4 + time.Duration(e.Runtime.Uint64()%uint64(d/2+1))
 }
 
-// Every runs f after first, and then again and again until the process stops. Each time f returns how long to wait
-// until the next time. All waits are jittered.
+// Every runs f after the delay first, and then repeatedly until the server stops. Each call of f returns the delay
+// until the next call. All delays are jittered.
 func (e *Env) Every(first time.Duration, f func(ctx context.Context) (next time.Duration)) {
 	if e.Context.Err() != nil {
 		return
@@ -24,16 +24,16 @@ func (e *Env) Every(first time.Duration, f func(ctx context.Context) (next time.
 	})
 }
 
-// Alarm is the time at which After runs a function next, nil if it is not going to. Of several timers only the one that
-// was set for this time runs it.
+// Alarm holds the time at which After will next run a function, or nil if no run is scheduled. After does not cancel a
+// timer that an earlier time supersedes. Instead, a timer runs the function only if the Alarm still holds its time.
 type Alarm = atomic.Pointer[time.Time]
 
-// After runs f after d, jittered, unless the alarm is set for an earlier time already: so a caller that asks again and
-// again does not put f off.
+// After runs f after the jittered delay d, unless the alarm is already set for an earlier time. Repeated calls can
+// therefore bring f forward, but never postpone it.
 func (e *Env) After(a *Alarm, d time.Duration, f func(ctx context.Context)) {
 	d = e.Jitter(d)
 	at := e.Steady().Add(d)
-	// Bound: another task has set the alarm each time around.
+	// Bound: the loop repeats only if another task has changed the alarm.
 	for set := false; !set; {
 		next := a.Load()
 		if e.Context.Err() != nil || next != nil && !at.Before(*next) {

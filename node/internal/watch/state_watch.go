@@ -9,41 +9,41 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// MaxPrefixWatches bounds the watches of prefixes in a process: each may have a batch of keys in memory, and each write
-// is compared with all their prefixes.
+// MaxPrefixWatches limits the number of prefix watches on a server. Each of them may buffer a batch of keys, and every
+// write is compared with all their prefixes.
 const MaxPrefixWatches = 256
 
-// Watches are the open watches of a process.
+// Watches is the registry of a server's open watches. Mu also protects the fields of each Watch.
 type Watches struct {
 	Mu       sync.Mutex
 	ByKey    map[string][]*Watch
-	keys     int // how many watches ByKey has
+	keys     int // number of watches in ByKey
 	Prefixes []*Watch
 }
 
-// Watch is one call of Process.Watch or Process.WatchPrefix. It waits while wake is set.
+// Watch is the state of one call of Process.Watch or Process.WatchPrefix.
 type Watch struct {
 	in      *Watches
-	pending bool          // something was stored, or the neighbors changed, while it did not wait
-	wake    func()        // ends the wait; nil: it does not wait
-	changes changes       // only of the watch of a key
-	Untold  prefixChanges // only of the watch of a prefix
+	pending bool          // a change has occurred while the watch was not sleeping
+	wake    func()        // ends the sleep; nil if the watch is not sleeping
+	changes changes       // used only by key watches
+	Untold  prefixChanges // used only by prefix watches
 }
 
-// untold has the changes that the watch of a prefix has not told its client yet, as far as there is capacity for them.
+// prefixChanges is a bounded buffer of the changes that a prefix watch has not reported to its client yet.
 type prefixChanges struct {
 	prefix   string
-	capacity int // how many keys Entries may have
-	bytes    int // how many bytes of keys there is still capacity for
+	capacity int // maximum length of Entries
+	bytes    int // remaining capacity for keys, in bytes
 
 	Entries []kv.Entry
 	at      map[string]int // the index of each key in Entries
-	lost    bool           // there was no capacity, and changes were forgotten: the watch has to list all keys again
-	moved   bool           // the process has got other neighbors, or the watch is new
+	lost    bool           // the buffer has overflowed, so the watch must list all keys again
+	moved   bool           // the server's neighbors have changed, or the watch is new
 }
 
-// note remembers that a record was stored. If there is no capacity, it forgets all that it had remembered, and begins
-// again with this record. It copies the key, which may be a part of a long message.
+// note buffers a stored record. If the buffer is full, note first discards its contents and sets lost. It copies the
+// key, so that the buffer does not keep a large message in memory.
 func (u *prefixChanges) note(e kv.Entry) {
 	if i, ok := u.at[string(e.Key)]; ok {
 		if e.Version.Newer(u.Entries[i].Version) {
@@ -69,7 +69,7 @@ func sizeOf(entries []kv.Entry) (bytes int) {
 	return bytes
 }
 
-// Add begins a watch of a key.
+// Add registers a watch of a key.
 func (w *Watches) Add(key string) *Watch {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -79,7 +79,7 @@ func (w *Watches) Add(key string) *Watch {
 	return watch
 }
 
-// Count returns how many watches are open; w may be nil.
+// Count returns the numbers of open watches. The receiver may be nil.
 func (w *Watches) Count() (n kv.Watches) {
 	if w == nil {
 		return n
@@ -89,6 +89,7 @@ func (w *Watches) Count() (n kv.Watches) {
 	return kv.Watches{Keys: w.keys, Prefixes: len(w.Prefixes)}
 }
 
+// Remove unregisters a watch that Add has returned.
 func (w *Watches) Remove(key string, watch *Watch) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -101,8 +102,8 @@ func (w *Watches) Remove(key string, watch *Watch) {
 	}
 }
 
-// AddPrefix begins a watch of a prefix, which may remember up to capacity changed keys, with up to bytes bytes
-// together. It returns nil if there are MaxPrefixWatches already.
+// AddPrefix registers a watch of a prefix. The watch buffers at most capacity changed keys, whose total size is at most
+// bytes. AddPrefix returns nil if MaxPrefixWatches are already open.
 func (w *Watches) AddPrefix(prefix string, capacity, bytes int) *Watch {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -114,14 +115,15 @@ func (w *Watches) AddPrefix(prefix string, capacity, bytes int) *Watch {
 	return watch
 }
 
+// RemovePrefix unregisters a watch that AddPrefix has returned.
 func (w *Watches) RemovePrefix(watch *Watch) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
 	w.Prefixes = slices.DeleteFunc(w.Prefixes, func(other *Watch) bool { return other == watch })
 }
 
-// Sleep begins a wait, which a change ends by a call of wake. It reports false, and begins no wait, if there was a
-// change since the last wait.
+// Sleep registers wake to be called at the next change. If a change has occurred since the previous sleep, Sleep
+// reports false instead, and the caller must not wait.
 func (watch *Watch) Sleep(wake func()) bool {
 	watch.in.Mu.Lock()
 	defer watch.in.Mu.Unlock()
@@ -133,17 +135,17 @@ func (watch *Watch) Sleep(wake func()) bool {
 	return true
 }
 
-// StopWaiting ends a wait that something else than wake may have ended. The next wait is told of any change from then
-// on.
+// StopWaiting cancels a sleep that may have ended for another reason, such as a timeout. A change after this call makes
+// the next Sleep report false.
 func (watch *Watch) StopWaiting() {
 	watch.in.Mu.Lock()
 	defer watch.in.Mu.Unlock()
 	watch.wake = nil
 }
 
-// Take returns the changes that the client was not told yet, whether some were forgotten for lack of capacity, and
-// whether the process may have got other neighbors. Without askLost, it keeps the answer about lost changes for a later
-// call.
+// Take empties the buffer of a prefix watch, and returns the changes in it. It also reports whether the buffer has
+// overflowed (lost), and whether the server's neighbors may have changed (moved). If askLost is false, Take leaves the
+// overflow to be reported by a later call.
 func (watch *Watch) Take(askLost bool) (entries []kv.Entry, lost, moved bool) {
 	watch.in.Mu.Lock()
 	defer watch.in.Mu.Unlock()
@@ -158,8 +160,8 @@ func (watch *Watch) Take(askLost bool) (entries []kv.Entry, lost, moved bool) {
 	return entries, lost, moved
 }
 
-// Stir marks all watches that n stored records concern, and returns the functions that wake those that wait. The caller
-// calls them. stored returns record i.
+// Stir notifies the watches that match any of n stored records. The function stored returns record i. Stir returns the
+// wake functions of the sleeping watches, which the caller must call.
 func (w *Watches) Stir(n int, stored func(i int) kv.Entry) (wakes []func()) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -181,8 +183,8 @@ func (w *Watches) Stir(n int, stored func(i int) kv.Entry) (wakes []func()) {
 	return wakes
 }
 
-// StirAll marks all watches, because the neighbors of the process, and so what it owns, have changed. It returns the
-// same as Stir.
+// StirAll notifies all watches that the server's neighbors have changed, so it may own different keys. Like Stir, it
+// returns wake functions.
 func (w *Watches) StirAll() (wakes []func()) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -198,7 +200,8 @@ func (w *Watches) StirAll() (wakes []func()) {
 	return signal(w.Prefixes, wakes)
 }
 
-// signal marks watches, and appends to wakes the functions that wake those that wait.
+// signal notifies the given watches. It appends the wake function of each sleeping watch to wakes, and marks each other
+// watch as pending.
 func signal(all []*Watch, wakes []func()) []func() {
 	for _, watch := range all {
 		if watch.wake == nil {

@@ -2,15 +2,16 @@ package watch
 
 import "github.com/chordkv/chord/node/kv"
 
-// A watch normally learns of a change when the local store takes a record, and then needs a quorum read, because the
-// record may never reach a quorum. If the change is a write of this server, the write's own acknowledgments prove as
-// much. The watch therefore sleeps until that write ends, and reports its record without sending any message.
+// A watch normally learns of a change when the local store writes a record. The watch then needs a quorum read, because
+// the record may never reach a quorum. But if this server itself coordinates the write, the write's acknowledgments
+// prove that a quorum has the record. The watch therefore sleeps until that write ends, and then reports the record
+// without sending any message.
 
-// changes is what has happened to a watched key since the watch last called Acknowledged.
+// changes records what has happened to a watched key since the watch last called Acknowledged.
 type changes struct {
-	writes       int        // of this server, in flight
+	writes       int        // writes in flight that this server coordinates
 	deferred     bool       // a record was stored during those writes, and the watch has not been woken yet
-	stored       kv.Version // the newest version that the local store has taken
+	stored       kv.Version // the newest version that the local store has written
 	unexplained  bool       // the value has expired, or the key may have another owner
 	acknowledged kv.Record  // the newest record that a quorum has acknowledged
 }
@@ -21,7 +22,8 @@ type Writes struct {
 	watches []*Watch
 }
 
-// BeginWrites defers the wake-ups of the watches of n keys until the caller calls End. key returns key i. w may be nil.
+// BeginWrites defers the wake-ups of the watches of n keys until the caller calls End. The function key returns key i.
+// The receiver may be nil.
 func (w *Watches) BeginWrites(n int, key func(i int) []byte) Writes {
 	if w == nil {
 		return Writes{}
@@ -52,7 +54,7 @@ func (w Writes) Acknowledge(r *kv.Record) {
 	}
 }
 
-// End ends the writes, whatever their outcome. It returns the same as Stir.
+// End ends the writes, whatever their outcome. Like Stir, it returns wake functions.
 func (w Writes) End() (wakes []func()) {
 	if len(w.watches) == 0 {
 		return nil
@@ -78,8 +80,8 @@ func (watch *Watch) Acknowledged() (kv.Record, bool) {
 	return c.acknowledged, !c.unexplained && !c.stored.IsZero() && c.stored == c.acknowledged.Version
 }
 
-// note records that the local store has taken a version, which is zero for an expiry. It reports whether the watch must
-// wake now.
+// note records that the local store has written a version. A zero version stands for an expiry. The result reports
+// whether the watch must wake now.
 func (c *changes) note(stored kv.Version) (wake bool) {
 	if stored.Newer(c.stored) {
 		c.stored = stored
