@@ -49,7 +49,7 @@ func (p *Process) Backup(ctx context.Context, patience time.Duration, take, disc
 		if why == nil || waiting.Err() == nil {
 			why = err
 		}
-		if p.env.Runtime.Sleep(waiting, backupPoll) != nil {
+		if err := p.env.Runtime.Sleep(waiting, backupPoll); err != nil {
 			break
 		}
 	}

@@ -94,7 +94,8 @@ func (a *Assembly) gather(
 		if err := cmp.Or(each(answers), err); err != nil {
 			return nil, err
 		}
-		if base = a.started(base); base != nil {
+		base = a.started(base)
+		if base != nil {
 			return base, nil
 		}
 		if a.provisional && a.complete() {

@@ -283,7 +283,8 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 		case len(l.Addrs) == 0:
 			err = l.Nobody
 		default:
-			if err = s.reason(); len(s.waiting) > 0 {
+			err = s.reason()
+			if len(s.waiting) > 0 {
 				retry = minRetry // the ring is about to come back
 			}
 		}

@@ -66,7 +66,8 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 			return fmt.Errorf("leave: %w", err)
 		}
 	}
-	if !p.stepOut(ctx) {
+	wasMember := p.stepOut(ctx)
+	if !wasMember {
 		return fmt.Errorf("leave: %w", ErrNotReady)
 	}
 	if alone || p.replica == nil || mutant.LeaveBare.On() {
@@ -111,7 +112,8 @@ func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, l
 		if possible {
 			lastPossible = now
 		}
-		if err := p.env.Runtime.Sleep(ctx, wait); err != nil || now.Sub(lastPossible) > patience {
+		err := p.env.Runtime.Sleep(ctx, wait)
+		if err != nil || now.Sub(lastPossible) > patience {
 			err = cmp.Or(err, ErrUnreachable)
 			missed := p.unreachableReplicas(waits)
 			if len(missed) == 0 {
@@ -124,7 +126,7 @@ func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, l
 }
 
 // replaceable reports whether a majority of the replica set in d responds. It also stores the replica sets that the
-// responses contain. An owner tells this server only once that the server has been replaced, and that message may have
+// responses contain. An owner sends only one message to say that this server was replaced, and that message may have
 // been lost.
 func (p *Process) replaceable(ctx context.Context, d Promise) bool {
 	return kv.Most(d.Group, func(m Member) bool {

@@ -22,7 +22,7 @@ import (
 //
 // StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {
-	p.healthState.active.Store(false) // otherwise checkStore would take the positions back once the store is healthy
+	p.health.active.Store(false) // otherwise checkStore would take the positions back once the store is healthy
 	return p.stepAside(ctx)
 }
 
@@ -35,11 +35,15 @@ func (p *Process) stepAside(ctx context.Context) error {
 	}
 	// Bound: the deadline of ctx. The loop also ends when no neighbor responds.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
-		if !p.announce(ctx) {
+		heard := p.announce(ctx)
+		if !heard {
 			return errlike.New(ErrUnreachable, "hand off key ranges: no other server in the ring responds")
 		}
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, wait)
-		for len(p.owner.Ranges.All()) > 0 && p.env.Runtime.Await(waiting, p.owner.Ranges.Await) == nil {
+		for len(p.owner.Ranges.All()) > 0 {
+			if err := p.env.Runtime.Await(waiting, p.owner.Ranges.Await); err != nil {
+				break
+			}
 		}
 		cancel()
 		if len(p.owner.Ranges.All()) == 0 {

@@ -143,7 +143,9 @@ func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 	// are too few to have held all replicas of a write. An acknowledged write is assumed to be on two servers, whatever
 	// the number of replicas, unless Config.WriteQuorum is set.
 	write := cmp.Or(p.env.Config.WriteQuorum, 2)
-	enough := h.j.Expect > 0 && len(list) >= h.j.Expect || empty == len(missing) && empty < write
+	expectedPresent := h.j.Expect > 0 && len(list) >= h.j.Expect
+	fewLost := empty == len(missing) && empty < write
+	enough := expectedPresent || fewLost
 	var why error
 	switch waits, ready := h.a.others(list); {
 	case len(missing) > 0 && enough && rest < p.env.Config.Grace:

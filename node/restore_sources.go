@@ -34,7 +34,8 @@ func (h *recreation) backupsOf(ctx context.Context, list []Candidate) ([]backup,
 	p := h.j.Process
 	backups := make([]backup, len(list))
 	for i, c := range list {
-		if backups[i].Candidate = c; c.Process.Process == p.env.Identity.Process {
+		backups[i].Candidate = c
+		if c.Process.Process == p.env.Identity.Process {
 			backups[i].followed, backups[i].confirmed = h.j.Legacy.Followed, h.j.Legacy.Confirmed
 			continue
 		}

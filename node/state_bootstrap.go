@@ -60,7 +60,8 @@ func (a *Assembly) Tell(h *Hello) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	h.Expect, h.Was = a.expect, a.old
-	if h.Gathered = a.base; a.base == nil {
+	h.Gathered = a.base
+	if a.base == nil {
 		h.Gathered, h.Wanted = slices.Clone(a.known), slices.Clone(a.wanted)
 		h.Followed, h.Confirmed = a.followed, a.confirmed
 	}
@@ -158,7 +159,14 @@ func (a *Assembly) hash(list []Candidate) uint64 {
 // agree decides whether this server agrees to start the ring with the known servers, and records the decision in its
 // own entry. It returns the hash of the list if the server agrees, and otherwise 0. The caller holds mu.
 func (a *Assembly) agree() (list uint64) {
-	if list = a.hash(a.known); a.old.IsZero() && (a.provisional || a.yields || len(a.known) < a.expect) || !a.old.IsZero() && list != a.ready {
+	list = a.hash(a.known)
+	var agrees bool
+	if a.old.IsZero() {
+		agrees = !a.provisional && !a.yields && len(a.known) >= a.expect
+	} else {
+		agrees = list == a.ready
+	}
+	if !agrees {
 		list = 0
 	}
 	if at, found := slices.BinarySearchFunc(a.known, a.self, compareCandidates); found {

@@ -28,36 +28,46 @@ const healthyFor = 10 * time.Second
 
 // checkStoreAfter schedules a check of the store in about d, unless an earlier check is scheduled. A store that is not
 // a Strainer is checked only after it has rejected a write.
-func (p *Process) checkStoreAfter(d time.Duration) { p.env.After(&p.healthState.next, d, p.checkStore) }
+func (p *Process) checkStoreAfter(d time.Duration) { p.env.After(&p.health.next, d, p.checkStore) }
 
 // checkStore steps aside if the store has become unhealthy, and takes the positions back if it has recovered.
 func (p *Process) checkStore(ctx context.Context) {
-	r := &p.healthState
-	if !r.busy.CompareAndSwap(false, true) {
+	health := &p.health
+	if !health.busy.CompareAndSwap(false, true) {
 		return
 	}
-	defer r.busy.Store(false)
-	strain, now := p.replica.Strained(), p.env.Steady()
+	defer health.busy.Store(false)
+	strain := p.replica.Strained()
+	now := p.env.Steady()
 	switch {
-	case r.active.Load():
-		if strain != nil || r.well.IsZero() {
-			r.well = now
+	case health.active.Load():
+		if strain != nil || health.well.IsZero() {
+			health.well = now
 		}
 		// A server that is left alone in the ring resumes even with an unhealthy store, because other servers may be
 		// waiting to join through it.
-		if (strain == nil && now.Sub(r.well) >= healthyFor || p.ring.Solitary()) && r.active.CompareAndSwap(true, false) {
+		recovered := strain == nil && now.Sub(health.well) >= healthyFor
+		if !recovered && !p.ring.Solitary() {
+			break
+		}
+		wasActive := health.active.CompareAndSwap(true, false) // StepAside may have cleared it
+		if wasActive {
 			p.reportHealth(nil)
 			_ = p.takeBack(ctx) // stabilization will link the remaining nodes later
 		}
-	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load() && p.othersAreHealthy(ctx):
-		r.well = time.Time{}
-		r.active.Store(true)
+	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load():
+		othersHealthy := p.othersAreHealthy(ctx)
+		if !othersHealthy {
+			break
+		}
+		health.well = time.Time{}
+		health.active.Store(true)
 		p.reportHealth(strain)
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, p.env.Config.ReplicaTimeout)
 		defer cancel()
 		_ = p.stepAside(waiting) // after a timeout, the remaining ranges still get new owners later
 	}
-	if _, tells := p.replica.Store.(Strainer); tells || strain != nil || r.active.Load() {
+	if _, tells := p.replica.Store.(Strainer); tells || strain != nil || health.active.Load() {
 		p.checkStoreAfter(p.env.Config.RingTimeout / 4)
 	}
 }

@@ -75,7 +75,9 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 		case known && h.Cluster == own:
 			s.waiting = append(s.waiting, h)
 		default:
-			if h.Expect > 0 && h.Expect == j.Expect || known && h.Was == own {
+			bootstrapping := h.Expect > 0 && h.Expect == j.Expect
+			recreating := known && h.Was == own
+			if bootstrapping || recreating {
 				s.founders++
 			}
 			s.errs = append(s.errs, fmt.Errorf("%s: %w", g.Asked, ErrNotReady))
@@ -117,7 +119,17 @@ func (j *Joiner) mayBegin(l Lookout, s survey) bool {
 // The argument waited is true if unresponsive servers have had enough time to respond.
 func (j *Joiner) mayResume(s survey, waited bool) bool {
 	own, known := j.Around.Cluster()
-	if !known || own.IsZero() || s.tlsMismatch > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {
+	if !known || own.IsZero() {
+		return false
+	}
+	// Servers that are up but reject this server's TLS settings may be a running ring.
+	if s.tlsMismatch > 0 {
+		return false
+	}
+	// A server with configured seeds must have found another waiting server, because otherwise a network fault may be
+	// the reason that nobody responds. A server that is still bootstrapping counts too. In that case, this server was
+	// the first to learn that all founders agreed, and crashed before it told any of them.
+	if len(j.Seeds) > 0 && len(s.waiting)+s.founders == 0 {
 		return false
 	}
 	ahead := 0

@@ -67,7 +67,8 @@ func checkFileList(dir string) (missing []string, listed bool, err error) {
 		return nil, false, fmt.Errorf("read %s: %w", filesName, err)
 	}
 	for _, f := range all {
-		switch info, err := os.Stat(filepath.Join(dir, filepath.FromSlash(f.Name))); {
+		info, err := os.Stat(filepath.Join(dir, filepath.FromSlash(f.Name)))
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			missing = append(missing, f.Name+" is missing")
 		case err != nil:

@@ -135,7 +135,9 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 		return at, false
 	}
 	n := int(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(len(at.shard.buckets)) >> 32)
-	at.bucket, at.first, at.slot = &at.shard.buckets[n], n*bucketSlots, -1
+	at.bucket = &at.shard.buckets[n]
+	at.first = n * bucketSlots
+	at.slot = -1
 	if generation := c.generation.Load(); at.bucket.generation != generation {
 		*at.bucket = bucket{generation: generation}
 	}
@@ -218,7 +220,9 @@ func (at *cacheCursor) set(h head, body []byte) {
 	if h.expires != 0 {
 		state |= slotExpires
 	}
-	at.bucket.fingerprints[at.slot], at.bucket.versions[at.slot], at.bucket.states[at.slot] = at.fingerprint, h.version, state
+	at.bucket.fingerprints[at.slot] = at.fingerprint
+	at.bucket.versions[at.slot] = h.version
+	at.bucket.states[at.slot] = state
 	if entry = at.entry(); entry != nil {
 		binary.LittleEndian.PutUint16(entry[6:], uint16(len(body)-versionBytes))
 		copy(entry[entryHeader:], body[:versionOffset])
@@ -228,7 +232,9 @@ func (at *cacheCursor) set(h head, body []byte) {
 
 func (at *cacheCursor) remove() {
 	if at.slot >= 0 {
-		at.bucket.fingerprints[at.slot], at.bucket.states[at.slot], at.slot = 0, 0, -1
+		at.bucket.fingerprints[at.slot] = 0
+		at.bucket.states[at.slot] = 0
+		at.slot = -1
 	}
 }
 
@@ -251,7 +257,8 @@ func (at *cacheCursor) victim() int {
 func (s *cacheShard) append(slot, size int) (offset int) {
 	if s.next+size > len(s.records) {
 		s.evictBefore(s.end)
-		s.next, s.oldest, s.end = 0, 0, s.next
+		s.end = s.next
+		s.next, s.oldest = 0, 0
 	}
 	offset = s.next
 	s.next += size

@@ -117,7 +117,8 @@ func (c *clockFile) end(upTo time.Time) error {
 	}
 	if c.file != nil { // replaceFile is about to unlink the open file
 		err := c.file.Close()
-		if c.file = nil; err != nil {
+		c.file = nil
+		if err != nil {
 			return storeError("close "+c.path, err)
 		}
 	}

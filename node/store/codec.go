@@ -199,6 +199,8 @@ func decodeParts(diskKey, raw []byte) (head, fields, error) {
 	}
 	h, p, ok := decodeBody(raw[:end])
 	flags := raw[1] &^ flagReceipts
+	unknownFlags := flags&^(flagTombstone|flagManifest) != 0
+	badTombstone := h.tombstone && (flags != flagTombstone || len(p.value) > 0)
 	switch {
 	case !ok:
 		return corrupt("the record (%d bytes, format %d) is too short for its fields", len(raw), raw[0])
@@ -210,7 +212,7 @@ func decodeParts(diskKey, raw []byte) (head, fields, error) {
 		return corrupt("a record in format %d must have flags or a data type, but this record has neither", raw[0])
 	case h.expires < 0, raw[0] == expiryFormat && h.expires == 0:
 		return corrupt("invalid expiry time %d", h.expires)
-	case flags&^(flagTombstone|flagManifest) != 0 || h.tombstone && (flags != flagTombstone || len(p.value) > 0):
+	case unknownFlags || badTombstone:
 		return corrupt("flags %02x are invalid for a record with a %d-byte value", raw[1], len(p.value))
 	}
 	if err := kv.History(p.history).Check(); err != nil {
@@ -242,7 +244,8 @@ func decodeBody(raw []byte) (h head, p fields, ok bool) {
 			return h, fields{}, false
 		}
 		n := int(binary.BigEndian.Uint16(value))
-		if value = value[lengthBytes:]; len(value) < n {
+		value = value[lengthBytes:]
+		if len(value) < n {
 			return h, fields{}, false
 		}
 		p.history, value = value[:n], value[n:]
@@ -252,7 +255,8 @@ func decodeBody(raw []byte) (h head, p fields, ok bool) {
 			return h, fields{}, false
 		}
 		n := binary.BigEndian.Uint32(value)
-		if value = value[receiptsLengthBytes:]; uint64(len(value)) < uint64(n) {
+		value = value[receiptsLengthBytes:]
+		if uint64(len(value)) < uint64(n) {
 			return h, fields{}, false
 		}
 		p.receipts, value = value[:n], value[n:]

@@ -25,7 +25,8 @@ type damageFS struct {
 
 // note records that the file at path is corrupt.
 func (f *damageFS) note(path string) {
-	if _, known := f.damaged.LoadOrStore(filepath.Base(path), true); !known {
+	_, known := f.damaged.LoadOrStore(filepath.Base(path), true)
+	if !known {
 		f.count.Add(1)
 	}
 }
@@ -44,7 +45,8 @@ func (f *damageFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 
 // Remove implements vfs.FS.
 func (f *damageFS) Remove(name string) error {
-	if _, known := f.damaged.LoadAndDelete(filepath.Base(name)); known {
+	_, known := f.damaged.LoadAndDelete(filepath.Base(name))
+	if known {
 		f.count.Add(-1)
 	}
 	return f.FS.Remove(name)

@@ -191,8 +191,12 @@ func (d *Dir) load(opts DirOptions) error {
 		d.id.Format = max(d.id.Format, identityFormat)
 	}
 	err = d.save(d.id)
-	if isNoSpace(err) && os.Remove(filepath.Join(d.RecordsPath(), ballastName)) == nil {
-		err = d.save(d.id)
+	if isNoSpace(err) {
+		// Free the ballast's space and retry. If there is no ballast file, report the full disk.
+		removeErr := os.Remove(filepath.Join(d.RecordsPath(), ballastName))
+		if removeErr == nil {
+			err = d.save(d.id)
+		}
 	}
 	if err != nil {
 		return err
@@ -269,7 +273,9 @@ func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
 		return fmt.Errorf("data directory %s belongs to cluster %x, not %x", d.path, was, cluster)
 	}
 	return d.update(func(id *identity) {
-		id.Cluster, id.Placement, id.Format = cluster, placement, max(id.Format, identityFormat)
+		id.Cluster = cluster
+		id.Placement = placement
+		id.Format = max(id.Format, identityFormat)
 	})
 }
 
@@ -313,7 +319,9 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	}
 	err = d.update(func(id *identity) { // also syncs the directory, which makes the rename durable
 		id.LastAlive, id.Contact = now.UTC(), nil
-		id.Cluster, id.Placement, id.Format = hexID{}, ring.BySHA256, max(id.Format, identityFormat)
+		id.Cluster = hexID{}
+		id.Placement = ring.BySHA256
+		id.Format = max(id.Format, identityFormat)
 	})
 	return path, errors.Join(err, d.forgetFounders())
 }

@@ -48,7 +48,8 @@ type diskTable struct {
 
 // ReadAt implements vfs.File.
 func (t *diskTable) ReadAt(b []byte, offset int64) (int, error) {
-	if readCached(t.File, b, offset) {
+	cached := readCached(t.File, b, offset)
+	if cached {
 		return len(b), nil
 	}
 	_ = t.Prefetch(offset, int64(len(b))) // best effort: without the prefetch, the read only takes longer

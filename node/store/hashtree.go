@@ -202,21 +202,23 @@ func (b *block) joinAll() {
 // digest calls read, which must add the records of that part to sum.
 func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error) error {
 	whole := at.span()
-	if whole.last.Less(in.first) || in.last.Less(whole.first) || b.count.Load() == 0 {
+	disjoint := whole.last.Less(in.first) || in.last.Less(whole.first)
+	if disjoint || b.count.Load() == 0 {
 		return nil
 	}
-	first, last := !whole.first.Less(in.first), !in.last.Less(whole.last)
-	if first && last {
+	coversFirst := !whole.first.Less(in.first)
+	coversLast := !in.last.Less(whole.last)
+	if coversFirst && coversLast {
 		sum.Count += uint64(b.count.Load())
 		sum.Hash += b.hash.Load()
 		return nil
 	}
 	kids := b.kids.Load()
 	if kids == nil {
-		if !first {
+		if !coversFirst {
 			whole.first = in.first
 		}
-		if !last {
+		if !coversLast {
 			whole.last = in.last
 		}
 		return read(whole)

@@ -77,7 +77,7 @@ func (l leaf) before(at place) bool {
 		return l.prefix < prefix
 	}
 	c := l.place.Compare(at.id)
-	return c < 0 || c == 0 && bytes.Compare(l.key(), at.key) < 0
+	return c < 0 || (c == 0 && bytes.Compare(l.key(), at.key) < 0)
 }
 
 // after reports whether the item sorts after at.
@@ -86,5 +86,5 @@ func (l leaf) after(at place) bool {
 		return l.prefix > prefix
 	}
 	c := l.place.Compare(at.id)
-	return c > 0 || c == 0 && bytes.Compare(l.key(), at.key) > 0 // every key sorts after a nil key
+	return c > 0 || (c == 0 && bytes.Compare(l.key(), at.key) > 0) // every key sorts after a nil key
 }

@@ -51,7 +51,8 @@ func (f *paceFS) Unwrap() vfs.FS { return f.FS }
 func (f *paceFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f.note(name)
 	file, err := f.FS.Create(name, category)
-	if err != nil || category != flushCategory && category != compactionCategory {
+	isTable := category == flushCategory || category == compactionCategory
+	if err != nil || !isTable {
 		return file, err
 	}
 	return &pacedFile{File: file, fs: f, flush: category == flushCategory}, nil

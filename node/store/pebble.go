@@ -168,7 +168,8 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			if p.dirty.Swap(false) {
+			dirty := p.dirty.Swap(false)
+			if dirty {
 				p.syncLog()
 			}
 		}
@@ -263,7 +264,8 @@ func (p *Pebble) Close() error {
 	p.stop()
 	p.helpers.Wait()
 	var err error
-	if p.broken.Load() == nil && p.space.admit(0) == nil && p.tree.number.Load() != p.tree.saved.Load() {
+	journalHasEntries := p.tree.number.Load() != p.tree.saved.Load()
+	if p.Writable() == nil && journalHasEntries {
 		err = p.checkpoint()
 	}
 	p.space.close()

@@ -130,7 +130,8 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 		if kind == pebble.InternalKeyKindSet {
 			body := bodyOf(raw)
 			h, _, _ := decodeBody(body) // the caller has just encoded it
-			if wasRead := at.absent() || at.entry() != nil; !wasRead && int64(len(body)) > roomPerRecord {
+			wasRead := at.absent() || at.entry() != nil
+			if !wasRead && int64(len(body)) > roomPerRecord {
 				body = nil
 			}
 			at.set(h, body)

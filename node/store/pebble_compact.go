@@ -85,7 +85,12 @@ func (c *compactions) grant() {
 		if !free {
 			return
 		}
-		if waiting, _ := c.db.GetWaitingCompaction(); !waiting || !c.db.Schedule(c) {
+		waiting, _ := c.db.GetWaitingCompaction()
+		if !waiting {
+			return
+		}
+		started := c.db.Schedule(c)
+		if !started {
 			return
 		}
 		c.mu.Lock()

@@ -35,7 +35,8 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 			break
 		}
 		var c *change
-		if c, err = p.expireChunk(chunk); c != nil {
+		c, err = p.expireChunk(chunk)
+		if c != nil {
 			changes = append(changes, c)
 			for _, entry := range chunk {
 				keys = append(keys, userKey(entry[indexOverhead:]))

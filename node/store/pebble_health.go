@@ -91,7 +91,8 @@ func (s *syncs) time(sync func() error) error {
 	err := sync()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	took, i := s.clock.stop()-began, slices.Index(s.began, began)
+	took := s.clock.stop() - began
+	i := slices.Index(s.began, began)
 	s.began = slices.Delete(s.began, i, i+1)
 	s.judge(took)
 	if took < slowSync {
@@ -128,7 +129,8 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 			began := p.syncs.clock.start()
 			p.syncLog()
 			took := p.syncs.clock.stop() - began
-			if quick++; took >= slowSync {
+			quick++
+			if took >= slowSync {
 				quick = 0
 			}
 		}

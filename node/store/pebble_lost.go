@@ -103,7 +103,8 @@ func (p *Pebble) recordLost(s span) error {
 	})
 	spans = append(spans, s)
 	p.lost.spans.Store(&spans)
-	if err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil)); err == nil && !p.space.full.Load() {
+	err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
+	if err == nil && !p.space.full.Load() {
 		err = b.Commit(pebble.Sync)
 	}
 	return errors.Join(err, b.Close())
@@ -140,7 +141,8 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 	if !slices.Contains(p.lost.all(), s) {
 		return p.usable()
 	}
-	met, sound := p.lost.met.Load(), true
+	met := p.lost.met.Load()
+	sound := true
 	err := p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, head) bool { return true }, func(d damage) {
 		sound = false
 		if d.block {

@@ -121,7 +121,8 @@ func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 			return nil, nil, err
 		}
 	}
-	if r.it.SeekPrefixGE(key) {
+	found := r.it.SeekPrefixGE(key)
+	if found {
 		if value, err := r.it.ValueAndErr(); err == nil {
 			return value, r, nil
 		}
@@ -357,7 +358,8 @@ func skipCorrupt(it *pebble.Iterator, id, last ring.ID, gap int) bool {
 		if target.Less(id) || last.Less(target) {
 			return false
 		}
-		if it.SeekGE(appendDiskKey(nil, target, nil)) {
+		found := it.SeekGE(appendDiskKey(nil, target, nil))
+		if found {
 			return true
 		}
 		if it.Error() == nil {

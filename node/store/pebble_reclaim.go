@@ -43,7 +43,8 @@ func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 	}
 	p.space.garbage.Store(false)
 	for i := range pieces {
-		if !p.space.stillFull() || ctx.Err() != nil {
+		full := p.space.stillFull()
+		if !full || ctx.Err() != nil {
 			p.space.garbage.Store(true)
 			return from
 		}

@@ -23,15 +23,14 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 		case next := <-p.tree.toRecount:
 			p.tree.answered(next)
 			err = p.splitCrowded(ctx, next.prefix)
-			if len(p.tree.toRecount) == 0 && p.tree.overflowed.Swap(false) {
-				for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) { // no later write may repeat a dropped request
-					err = errors.Join(err, p.splitCrowded(ctx, prefix))
-				}
+			if len(p.tree.toRecount) == 0 {
+				err = errors.Join(err, p.splitOverflowed(ctx))
 			}
 		case d := <-p.tree.toSalvage:
 			err = p.salvage(d)
 		case <-p.tree.due:
-			if !p.space.full.Load() && p.tree.number.Load()-p.tree.saved.Load() >= p.tree.journalLimit() {
+			journalLength := p.tree.number.Load() - p.tree.saved.Load()
+			if !p.space.full.Load() && journalLength >= p.tree.journalLimit() {
 				err = p.checkpoint()
 			}
 		}
@@ -39,6 +38,19 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 			p.opts.Log.Error().Err(err).Msg("hash tree maintenance failed")
 		}
 	}
+}
+
+// splitOverflowed splits all crowded leaves if a request for a recount was dropped. Only a write repeats such a request,
+// and the leaf may never be written again.
+func (p *Pebble) splitOverflowed(ctx context.Context) (err error) {
+	dropped := p.tree.overflowed.Swap(false)
+	if !dropped {
+		return nil
+	}
+	for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) {
+		err = errors.Join(err, p.splitCrowded(ctx, prefix))
+	}
+	return err
 }
 
 // splitCrowded recounts the leaf that contains prefix, if that leaf is crowded or unsure. It splits a crowded leaf, and
@@ -227,7 +239,8 @@ func (p *Pebble) exclude(d damage) {
 	}
 	prefix := prefixOf(ring.ID([]byte(d.from[1:keyOverhead])))
 	_, at := p.tree.root.leaf(site{}, prefix)
-	if p.tree.markCorrupt(at, d) {
+	known := p.tree.markCorrupt(at, d)
+	if known {
 		return
 	}
 	if _, err := p.recount(prefix); err != nil {

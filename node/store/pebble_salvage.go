@@ -69,7 +69,8 @@ func (p *Pebble) salvage(d damage) error {
 		if err != nil {
 			return err
 		}
-		if prefix = prefixOf(r.span.last) + 1; prefix == 0 || prefix > last {
+		prefix = prefixOf(r.span.last) + 1
+		if prefix == 0 || prefix > last {
 			return nil
 		}
 	}
@@ -229,16 +230,20 @@ func (e edges) before(from []byte) (start []byte) {
 
 // seekAfter moves the iterator to a readable key after the block. It reports false if it finds none.
 func (e edges) seekAfter(at ring.ID) bool {
-	if at.IsZero() && e.it.SeekGE([]byte{recordSpace}) {
-		return true
+	if at.IsZero() { // the block may hold only metadata, so try the first record
+		found := e.it.SeekGE([]byte{recordSpace})
+		if found {
+			return true
+		}
 	}
 	for k := e.gap; k < ring.Bits; k++ {
 		target := at.Add(ring.PowerOfTwo(k))
 		if target.Less(at) {
 			return false
 		}
-		if ok := e.it.SeekGE(appendDiskKey(nil, target, nil)); ok || e.it.Error() == nil {
-			return ok
+		found := e.it.SeekGE(appendDiskKey(nil, target, nil))
+		if found || e.it.Error() == nil {
+			return found
 		}
 	}
 	return false
@@ -284,11 +289,17 @@ func (p *Pebble) keysOf(table *pebble.SSTableInfo, start, end []byte, keys [][]b
 		return nil, err
 	}
 	defer func() { _ = it.Close() }() // its error has already been handled
-	if bytes.Compare(table.Smallest.UserKey, start) < 0 && it.SeekLT(start, 0) == nil && it.Error() != nil {
-		return nil, errCorruptEdge
+	if bytes.Compare(table.Smallest.UserKey, start) < 0 {
+		edge := it.SeekLT(start, 0)
+		if edge == nil && it.Error() != nil {
+			return nil, errCorruptEdge
+		}
 	}
-	if bytes.Compare(table.Largest.UserKey, end) >= 0 && it.SeekGE(end, 0) == nil && it.Error() != nil {
-		return nil, errCorruptEdge
+	if bytes.Compare(table.Largest.UserKey, end) >= 0 {
+		edge := it.SeekGE(end, 0)
+		if edge == nil && it.Error() != nil {
+			return nil, errCorruptEdge
+		}
 	}
 	for kv := it.SeekGE(start, 0); kv != nil && bytes.Compare(kv.K.UserKey, end) < 0; kv = it.Next() {
 		keys = append(keys, bytes.Clone(kv.K.UserKey))

@@ -38,7 +38,8 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 		if err := sleep(ctx, time.Duration(share*float64(take))); err != nil {
 			return r, err
 		}
-		if prefix = prefixOf(found.span.last) + 1; prefix == 0 {
+		prefix = prefixOf(found.span.last) + 1
+		if prefix == 0 {
 			return r, nil
 		}
 	}
@@ -48,7 +49,8 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 	for ctx.Err() == nil {
 		began := time.Now()
-		switch r, err := p.scrub(ctx, interval); {
+		r, err := p.scrub(ctx, interval)
+		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:

@@ -152,7 +152,8 @@ func (p *Pebble) indexed(entry []byte) (bool, error) {
 // openIndex counts the entries of the time index. If the index is missing or corrupt, openIndex rebuilds it from the
 // records. A corrupt index is rebuilt at every start until salvage has removed the corrupt block.
 func (p *Pebble) openIndex() error {
-	switch err := p.countIndex(); {
+	err := p.countIndex()
+	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
 		p.tree.askSalvage(metaDamage)

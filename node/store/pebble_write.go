@@ -173,7 +173,8 @@ func (p *Pebble) syncPause() time.Duration {
 func (p *Pebble) awaitSyncAll(changes []*change) error {
 	var failed error
 	for _, c := range changes {
-		if err := p.awaitSync(c); err != nil && failed == nil {
+		err := p.awaitSync(c)
+		if err != nil && failed == nil {
 			failed = uncertain(err)
 		}
 	}
@@ -233,7 +234,8 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 			n++ // the records of a key stay together
 		}
 		var c *change
-		if c, failed = p.writeChunk(records, slots[:n], choose); c != nil {
+		c, failed = p.writeChunk(records, slots[:n], choose)
+		if c != nil {
 			changes = append(changes, c)
 		}
 		slots = slots[n:]
@@ -275,7 +277,8 @@ func (p *Pebble) fill(c *change, records []kv.Record, slots []slot, choose func(
 				break
 			}
 		}
-		if r := choose(same, was.version); r != nil {
+		r := choose(same, was.version)
+		if r != nil {
 			c.deltas = append(c.deltas, deltaOf(id, key, was.version, r.Version))
 			err = errors.Join(put(c.batch, diskKey, r), c.index(diskKey, was, headOf(r)))
 		}

@@ -62,10 +62,11 @@ func downgrade(ctx context.Context, path string, read *atomic.Int64) (converted 
 	if err := checkOwner(info); err != nil {
 		return false, err
 	}
-	switch _, backup, err := checkFileList(path); {
-	case err != nil:
+	_, backup, err := checkFileList(path)
+	if err != nil {
 		return false, err
-	case backup:
+	}
+	if backup {
 		return false, errors.New("it is a backup; restore it, and then downgrade the restored directory")
 	}
 	lock, err := lockDir(path)
@@ -133,8 +134,11 @@ func (p *Pebble) refuseStreams(ctx context.Context, it *pebble.Iterator, lower [
 	var named [][]byte
 	streams := 0
 	err := p.walk(it, lower, last, func(_ ring.ID, key []byte, h head) bool {
-		if raw, _ := it.ValueAndErr(); !h.tombstone && raw[0] == formFormat && kv.Form(raw[headerBytes+8]) == kv.Stream {
-			if streams++; streams <= maxNamed {
+		raw, _ := it.ValueAndErr()
+		isStream := !h.tombstone && raw[0] == formFormat && kv.Form(raw[headerBytes+8]) == kv.Stream
+		if isStream {
+			streams++
+			if streams <= maxNamed {
 				named = append(named, bytes.Clone(key))
 			}
 		}

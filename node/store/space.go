@@ -96,7 +96,8 @@ func (s *space) close() { s.closing.Store(true) }
 
 // admit accounts for a write of n bytes. If the store is full, it returns an error that wraps kv.ErrStoreFull.
 func (s *space) admit(n int) error {
-	if written := s.written.Add(int64(n)); written >= int64(s.reserve/8) || s.stale() {
+	written := s.written.Add(int64(n))
+	if written >= int64(s.reserve/8) || s.stale() {
 		s.tryRefresh()
 	}
 	if !s.full.Load() {
@@ -110,10 +111,17 @@ func (s *space) admit(n int) error {
 // replica. Those records may use three quarters of the reserve.
 func (s *space) admitMove(n int) error {
 	err := s.admit(n)
-	if err == nil || s.free.Load() >= s.reserve/4+uint64(s.written.Load()) && s.admitDrop() == nil {
+	if err == nil {
 		return nil
 	}
-	return err
+	inLastQuarter := s.free.Load() < s.reserve/4+uint64(s.written.Load())
+	if inLastQuarter {
+		return err
+	}
+	if dropErr := s.admitDrop(); dropErr != nil {
+		return err
+	}
+	return nil
 }
 
 // admitDrop is like admit, but for changes such as deletes, which need only space in the log and free more than they
@@ -224,7 +232,8 @@ func (s *space) refresh() {
 }
 
 func (s *space) setFull(why string) {
-	if !s.full.Swap(true) {
+	wasFull := s.full.Swap(true)
+	if !wasFull {
 		s.log.Error().Str("dir", s.dir).Uint64("free", s.free.Load()).Uint64("reserve", s.reserve).Msg(why)
 		if s.garbage.Load() {
 			s.askReclaim()

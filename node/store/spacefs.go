@@ -63,8 +63,12 @@ func (f *spaceFS) try(use use, op func() error) error {
 			return err
 		}
 		opening := f.space.opening.Load()
-		if (use != forCompaction || opening) && f.space.ranOut() {
-			continue
+		mayUseBallast := use != forCompaction || opening
+		if mayUseBallast {
+			freed := f.space.ranOut()
+			if freed {
+				continue
+			}
 		}
 		if use != forLog && !opening {
 			f.space.tableRanOut()

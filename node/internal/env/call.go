@@ -83,7 +83,11 @@ func (e *Env) within(ctx context.Context, timeout time.Duration, f func(ctx cont
 		callCtx, cancel := e.Runtime.WithTimeout(ctx, timeout)
 		err := f(callCtx)
 		cancel()
-		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || e.Steady().Sub(began) < timeout+e.Config.RingTimeout/4 {
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return err
+		}
+		paused := e.Steady().Sub(began) >= timeout+e.Config.RingTimeout/4
+		if !paused {
 			return err
 		}
 	}
@@ -123,13 +127,21 @@ func (e *Env) JudgeRecords(to ring.Ref, timeout time.Duration, err error) error 
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return e.judge(to, err)
 	}
-	if timeout >= e.Config.RingTimeout && e.Context.Err() == nil && e.verifying.CompareAndSwap(false, true) {
-		e.Runtime.Go(func() {
-			defer e.verifying.Store(false)
-			_, _ = e.Ring.CallNeighbors(e.Context, to)
-		})
+	if timeout >= e.Config.RingTimeout && e.Context.Err() == nil {
+		e.verify(to)
 	}
 	return errors.Join(kv.ErrUnreachable, err)
+}
+
+// verify starts a ring RPC to a peer in the background, unless such a check is already running.
+func (e *Env) verify(peer ring.Ref) {
+	if !e.verifying.CompareAndSwap(false, true) {
+		return
+	}
+	e.Runtime.Go(func() {
+		defer e.verifying.Store(false)
+		_, _ = e.Ring.CallNeighbors(e.Context, peer)
+	})
 }
 
 // deadlines provides contexts that end after Timeout, or up to a sixteenth of Timeout later. RPCs on the data path
@@ -148,7 +160,9 @@ type sharedContext struct {
 func (d *deadlines) Get(e *Env) context.Context {
 	now := e.Steady()
 	c := d.current.Load()
-	if c == nil || !now.Before(c.until) || now.Before(c.until.Add(-d.Timeout/16)) { // the last: the clock was set back
+	// The current time can precede the creation of the context if the clock was set back.
+	usable := c != nil && now.Before(c.until) && !now.Before(c.until.Add(-d.Timeout/16))
+	if !usable {
 		ctx, _ := e.Runtime.WithTimeout(e.Context, d.Timeout+d.Timeout/16) // the timeout releases the context
 		c = &sharedContext{ctx, now.Add(d.Timeout / 16)}
 		d.current.Store(c)

@@ -53,7 +53,12 @@ const (
 
 // Init initializes a zero Env.
 func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, rt kv.Runtime, events *kv.Events) {
-	e.Config, e.Identity, e.Address, e.Peers, e.Runtime, e.Events = cfg, id, addr, peers, rt, events
+	e.Config = cfg
+	e.Identity = id
+	e.Address = addr
+	e.Peers = peers
+	e.Runtime = rt
+	e.Events = events
 	e.RecordDeadlines.Timeout = cfg.ReplicaTimeout
 	e.Began = e.Steady()
 	if y, ok := rt.(kv.Yielder); ok {
@@ -91,7 +96,9 @@ func (e *Env) Present() error {
 // quorum that is not a majority of Config.Replicas guarantees nothing, so it counts as LevelOne.
 func (e *Env) Need(l kv.Level, quorum, all int) int {
 	switch {
-	case l == kv.LevelOne || l == kv.LevelQuorum && quorum > 0 && 2*quorum <= e.Config.Replicas:
+	case l == kv.LevelOne:
+		return 1
+	case l == kv.LevelQuorum && quorum > 0 && 2*quorum <= e.Config.Replicas:
 		return 1
 	case l == kv.LevelAll:
 		return all

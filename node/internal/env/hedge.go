@@ -51,8 +51,10 @@ func (e *Env) Hedge(n, need int, patience time.Duration, call func(i int) error,
 	run := func(i int) {
 		// Bound: each iteration except the last starts another of the n calls.
 		for more := true; more; {
+			err := call(i)
 			var over bool
-			if i, more, over = h.end(i, call(i), done); over {
+			i, more, over = h.end(i, err, done)
+			if over {
 				h.disarm()
 				then()
 			}

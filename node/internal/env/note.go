@@ -19,7 +19,11 @@ func (e *Env) Turn(place ring.ID) uint64 {
 // Saw traces the response to an operation that started at the logical time began. It traces only a response that shows
 // a version that was current at some moment since then.
 func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err error) {
-	if began == 0 || op.Kind == kv.OpTxn || op.Kind == kv.OpProgram || e.Need(op.Level, e.Config.ReadQuorum, 2) < 2 || e.Need(op.Level, e.Config.WriteQuorum, 2) < 2 {
+	if began == 0 || op.Kind == kv.OpTxn || op.Kind == kv.OpProgram {
+		return
+	}
+	usesQuorums := e.Need(op.Level, e.Config.ReadQuorum, 2) >= 2 && e.Need(op.Level, e.Config.WriteQuorum, 2) >= 2
+	if !usesQuorums {
 		return // a response from a single replica guarantees nothing that could be checked
 	}
 	n := kv.Note{By: e.Address, Begin: began, Place: place, Key: op.Key, Version: r.Version}
@@ -30,7 +34,8 @@ func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err erro
 	case err != nil:
 		return
 	case op.Reads():
-		if n.Gone = !r.Found || r.Expires != 0; r.Found && !op.Bare {
+		n.Gone = !r.Found || r.Expires != 0
+		if r.Found && !op.Bare {
 			n.Value = known(r.Value)
 		}
 	case !r.Fresh:

@@ -29,7 +29,9 @@ const (
 // Busy reports whether the server has served a client within the last Config.RingTimeout.
 func (e *Env) Busy() bool {
 	now := e.Began.Add(e.Steady().Sub(e.Began)).UnixNano()
-	if served := e.Pace.Served.Load(); e.Pace.seen.Swap(served) != served {
+	served := e.Pace.Served.Load()
+	seen := e.Pace.seen.Swap(served)
+	if seen != served {
 		e.Pace.Busy.Store(now)
 		return true
 	}
@@ -54,7 +56,10 @@ func (e *Env) Portion(travel time.Duration) Portion {
 // argument took is the batch's total duration, work is that duration without the network latency, and bytes is the
 // batch's size.
 func (e *Env) Rest(ctx context.Context, took, work time.Duration, bytes int) error {
-	wait := max(e.Pace.debt(e.Began.Add(e.Steady().Sub(e.Began)), bytes, e.Config.RepairRate), e.PauseForClients(max(took, restShare*work)))
+	now := e.Began.Add(e.Steady().Sub(e.Began))
+	forRate := e.Pace.debt(now, bytes, e.Config.RepairRate)
+	forClients := e.PauseForClients(max(took, restShare*work))
+	wait := max(forRate, forClients)
 	if wait <= 0 {
 		return nil
 	}

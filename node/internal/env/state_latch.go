@@ -40,7 +40,8 @@ func (l *Latch) Enter() bool {
 
 // Leave ends a plain write. Call it once the write is in the owner's store, or can no longer reach that store.
 func (l *Latch) Leave() {
-	if l.Underway.Add(-1) > 0 || l.Fences.Load() == 0 {
+	remaining := l.Underway.Add(-1)
+	if remaining > 0 || l.Fences.Load() == 0 {
 		return
 	}
 	l.mu.Lock()

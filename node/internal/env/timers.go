@@ -36,13 +36,15 @@ func (e *Env) After(a *Alarm, d time.Duration, f func(ctx context.Context)) {
 	// Bound: the loop repeats only if another task has changed the alarm.
 	for set := false; !set; {
 		next := a.Load()
-		if e.Context.Err() != nil || next != nil && !at.Before(*next) {
+		alreadyEarlier := next != nil && !at.Before(*next)
+		if e.Context.Err() != nil || alreadyEarlier {
 			return
 		}
 		set = a.CompareAndSwap(next, &at)
 	}
 	e.Runtime.AfterFunc(d, func() {
-		if a.CompareAndSwap(&at, nil) && e.Context.Err() == nil {
+		current := a.CompareAndSwap(&at, nil)
+		if current && e.Context.Err() == nil {
 			f(e.Context)
 		}
 	})

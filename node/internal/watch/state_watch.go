@@ -53,7 +53,8 @@ func (u *prefixChanges) note(e kv.Entry) {
 	}
 	if len(u.Entries) == u.capacity || len(e.Key) > u.bytes {
 		u.bytes += sizeOf(u.Entries)
-		u.Entries, u.lost = nil, true
+		u.Entries = nil
+		u.lost = true
 		clear(u.at)
 	}
 	e.Key = slices.Clone(e.Key)
@@ -169,7 +170,8 @@ func (w *Watches) Stir(n int, stored func(i int) kv.Entry) (wakes []func()) {
 		e := stored(i)
 		ofKey := w.ByKey[string(e.Key)]
 		for j, watch := range ofKey {
-			if wake := watch.changes.note(e.Version); wake {
+			wakeNow := watch.changes.note(e.Version)
+			if wakeNow {
 				wakes = signal(ofKey[j:j+1], wakes)
 			}
 		}

@@ -62,7 +62,8 @@ func (w Writes) End() (wakes []func()) {
 	w.in.Mu.Lock()
 	defer w.in.Mu.Unlock()
 	for i, watch := range w.watches {
-		if watch.changes.writes--; watch.changes.deferred {
+		watch.changes.writes--
+		if watch.changes.deferred {
 			watch.changes.deferred = false
 			wakes = signal(w.watches[i:i+1], wakes)
 		}
@@ -77,7 +78,8 @@ func (watch *Watch) Acknowledged() (kv.Record, bool) {
 	defer watch.in.Mu.Unlock()
 	c := watch.changes
 	watch.changes = changes{writes: c.writes}
-	return c.acknowledged, !c.unexplained && !c.stored.IsZero() && c.stored == c.acknowledged.Version
+	newestIsAcknowledged := !c.stored.IsZero() && c.stored == c.acknowledged.Version
+	return c.acknowledged, newestIsAcknowledged && !c.unexplained
 }
 
 // note records that the local store has written a version. A zero version stands for an expiry. The result reports
