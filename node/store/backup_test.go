@@ -21,7 +21,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// TestBackup backs a store up while it is written to, and restores it.
+// TestBackup backs up a store during writes, and restores it.
 func TestBackup(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path, dirOptions())
@@ -40,7 +40,7 @@ func TestBackup(t *testing.T) {
 	waitFor(t, func() bool { return acknowledged.Load() > 500 })
 	least, now := acknowledged.Load(), start.Add(time.Hour)
 	backup, restored := filepath.Join(path, "backups", "today"), filepath.Join(t.TempDir(), "restored")
-	const secrets = "access.json" // of the ring, which a backup must not have
+	const secrets = "access.json" // the ring's secret, which a backup must not contain
 	if err := errors.Join(d.Keep(secrets, []byte("secret")), d.Backup(p, backup, now)); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestBackup(t *testing.T) {
 	if r.Identity.Process != d.Identity().Process || !r.LastAlive.Equal(now) || r.Corrupt != 0 || r.Tree != "" || copied.Load() == 0 {
 		t.Errorf("restored: %+v", r)
 	}
-	// What was written first is there, up to some record, and nothing else: the moment of the backup.
+	// The backup contains exactly the records that were written before some moment.
 	if r.Records < least || r.Records > acknowledged.Load() || r.Newest != version(int(r.Records)) {
 		t.Errorf("%d records up to %v, when %d were acknowledged before and %d in the end", r.Records, r.Newest, least, acknowledged.Load())
 	}
@@ -78,7 +78,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// A backup of which a file was not copied, or not to its end, is refused by the name of that.
+// A backup with a missing or truncated file is rejected, and the error names the file.
 func TestBackupThatIsNotWhole(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path, dirOptions())
@@ -132,7 +132,8 @@ func TestBackupThatIsNotWhole(t *testing.T) {
 	refused(all, "specify one of them, such as "+filepath.Join(all, "10.0.0.1_7400"))
 }
 
-// What root restores belongs to whom the directory belongs, or the one that it is made in, as a service is not root's.
+// Files that root restores belong to the owner of the target directory or its parent, because a service does not run as
+// root.
 func TestRestoreAsRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")
@@ -174,7 +175,7 @@ func TestRestoreAsRoot(t *testing.T) {
 	}
 }
 
-// A backup for which there is no room fails, and leaves nothing. It does not wait for room as the store itself does.
+// A backup on a full disk fails and leaves nothing behind. Unlike the store, it does not wait for space.
 func TestBackupOnFullDisk(t *testing.T) {
 	path := t.TempDir()
 	backup := filepath.Join(path, "backup")

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// benchStores runs a benchmark against a store in memory and one on the disk with the settings of production.
+// benchStores runs a benchmark against an in-memory store, and against a disk store with production settings.
 func benchStores(b *testing.B, bench func(b *testing.B, s kv.Store)) {
 	b.Run("memory", func(b *testing.B) { bench(b, store.NewMemory()) })
 	b.Run("pebble", func(b *testing.B) { bench(b, openPebble(b, b.TempDir(), store.DefaultPebbleOptions())) })
@@ -76,7 +76,7 @@ func BenchmarkApply(b *testing.B) {
 	})
 }
 
-// BenchmarkOverwrite is of records that are there, in small batches as they come from clients.
+// BenchmarkOverwrite overwrites existing records in small batches, as clients do.
 func BenchmarkOverwrite(b *testing.B) {
 	const n = 100_000
 	benchStores(b, func(b *testing.B, s kv.Store) {
@@ -128,7 +128,7 @@ func BenchmarkGet(b *testing.B) {
 	})
 }
 
-// BenchmarkDigest is of 100 000 records: all, and a part that is not a whole number of shards.
+// BenchmarkDigest digests 100,000 records: the whole ring, and a range that ends inside a shard.
 func BenchmarkDigest(b *testing.B) {
 	benchStores(b, func(b *testing.B, s kv.Store) {
 		prefill(b, s, 100_000)

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// The block cache gets its eighth of CacheBytes, whatever the memtables take.
+// The block cache gets its eighth of CacheBytes, regardless of the size of the memtables.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	testtier.FullOnly(t)
 	opts := smallOptions()
@@ -41,7 +41,7 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	}
 }
 
-// A put of a new key asks the Bloom filters, and does not read a block of every place where the key could be.
+// A put of a new key consults the Bloom filters, instead of reading a block of every table that could hold the key.
 func TestNewKeysReadNoBlocks(t *testing.T) {
 	opts := smallOptions()
 	opts.FS, opts.CacheBytes = vfs.NewMem(), 32<<20

@@ -12,8 +12,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// TestClockIsKept: a directory remembers the latest time that was noted, whichever of the two lines a power cut has
-// damaged since.
+// A directory keeps the latest saved mark, whichever of the two lines a power failure has corrupted since.
 func TestClockIsKept(t *testing.T) {
 	path := t.TempDir()
 	name := filepath.Join(path, "clock")
@@ -35,7 +34,7 @@ func TestClockIsKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if i > 0 { // a cut in the middle of the note
+		if i > 0 { // a power failure in the middle of the write
 			differs := 0
 			for differs < len(before) && before[differs] == after[differs] {
 				differs++
@@ -60,7 +59,7 @@ func TestClockIsKept(t *testing.T) {
 		}
 	}
 	end := start.Truncate(time.Millisecond).Add(time.Second)
-	for _, upTo := range []time.Time{end, end.Add(time.Second)} { // of which only the first changes anything
+	for _, upTo := range []time.Time{end, end.Add(time.Second)} { // only the first of these changes the mark
 		if err := d.EndClock(upTo); err != nil {
 			t.Fatal(err)
 		}
@@ -91,8 +90,7 @@ func TestClockIsKept(t *testing.T) {
 	}
 }
 
-// TestClockIsNotedByMany: who notes the time while others do returns when his is noted, and those of one time share the
-// write.
+// Each concurrent call of NoteClock returns only once its time is saved, and calls with the same time share one write.
 func TestClockIsNotedByMany(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path, dirOptions())

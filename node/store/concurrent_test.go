@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Writers of the same keys, each with its own versions, while others read, list and digest. Whatever was answered must
-// be there, and never go back.
+// Several goroutines write the same keys with different versions, while others read, list and digest. Every
+// acknowledged version must be stored, and a key's version must never decrease.
 func TestConcurrentWritersKeepTheNewest(t *testing.T) {
 	const writers, rounds, keyCount = 8, 200, 10
 	stores(t, func(t *testing.T, s kv.Store) {
@@ -46,7 +46,7 @@ func TestConcurrentWritersKeepTheNewest(t *testing.T) {
 				}
 			})
 		}
-		reading.Go(func() { // readers go forward only
+		reading.Go(func() { // a reader never sees a version decrease
 			var seen [keyCount]kv.Version
 			for {
 				select {
@@ -96,7 +96,7 @@ func raise(a *atomic.Uint64, to uint64) {
 	}
 }
 
-// While a Memory turns from one shard to many, nothing is lost or counted twice.
+// No record is lost or counted twice while a Memory grows from one shard to many.
 func TestConcurrentGrowth(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
 		const writers, each = 8, 250

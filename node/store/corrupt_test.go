@@ -23,8 +23,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Every bit of a stored record is covered by its checksum, and what fails it is never served, counts as absent
-// elsewhere, and is replaced by the next Apply, older or not.
+// The checksum covers every bit of a stored record. A corrupt record is never served, and counts as absent for the
+// other methods. The next Apply replaces it, even with an older version.
 func TestCorruptRecord(t *testing.T) {
 	for _, history := range []kv.History{"", kv.History("\x01" + strings.Repeat("h", 41))} {
 		for _, expires := range []int64{0, 7} {
@@ -56,7 +56,7 @@ func testCorruptRecord(t *testing.T, r kv.Record) {
 		flipped[bit/8] ^= 1 << (bit % 8)
 		spoilt = append(spoilt, flipped)
 	}
-	moved, err := s.Raw(store.DiskKey([]byte("other"))) // sound, but another key's
+	moved, err := s.Raw(store.DiskKey([]byte("other"))) // a valid record, but of another key
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func testCorruptRecord(t *testing.T, r kv.Record) {
 	waitFor(t, func() bool { return s.Stats().Records == 2 })
 }
 
-// TestCorruptRecordIsLoggedByItsPlace: neither the log nor an error, which others may log, has the key.
+// The key of a corrupt record appears neither in the log nor in the error, which the caller may log.
 func TestCorruptRecordIsLoggedByItsPlace(t *testing.T) {
 	var log bytes.Buffer // the store writes one line, in Get
 	opts := smallOptions()
@@ -118,8 +118,8 @@ func TestCorruptRecordIsLoggedByItsPlace(t *testing.T) {
 	}
 }
 
-// TestCorruptOwnData damages the first block of a table, in which the store has what it keeps for itself: the hash
-// tree, its journal, and the index of tombstones. They are made anew.
+// TestCorruptOwnData corrupts the first block of a table, which holds the store's metadata: the hash tree, its journal
+// and the time index. The store rebuilds them.
 func TestCorruptOwnData(t *testing.T) {
 	dir := t.TempDir()
 	s := openPebble(t, dir, smallOptions())
@@ -172,7 +172,7 @@ func TestCorruptOwnData(t *testing.T) {
 	}
 }
 
-// spoilTables overwrites a few bytes of each large table of a store that may be open.
+// spoilTables overwrites a few bytes in each large table of a store, which may be open.
 func spoilTables(t *testing.T, disk vfs.FS, at int64) {
 	t.Helper()
 	names, err := disk.List("records")
@@ -199,8 +199,8 @@ func spoilTables(t *testing.T, disk vfs.FS, at int64) {
 	}
 }
 
-// What the store keeps for itself can be spoilt while it runs, and nobody but Pebble may read it for long. It is cut
-// out, and whole after the next start, also if the power is cut before.
+// Metadata can become corrupt while the store runs, and only Pebble's compactions may ever read it. The store removes
+// the corrupt block, and the metadata is complete after the next start, even after a power failure.
 func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	disk, opts := newCutDisk(), smallOptions()
 	var met atomic.Bool
@@ -214,8 +214,8 @@ func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	if err := s.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, disk, 30_000)          // among the first quarter of the tombstones' index, which is a third of all there is
-	apply(t, s, tombstone("key-0", 6000)) // else there is nothing to compact
+	spoilTables(t, disk, 30_000)          // in the first quarter of the tombstone index, which is a third of the data
+	apply(t, s, tombstone("key-0", 6000)) // otherwise there is nothing to compact
 	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })
 	if _, err := s.Tombstones(math.MaxUint64, kv.Entry{}, len(records)); err != nil {
 		t.Error(err)
@@ -228,12 +228,12 @@ func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	wantTree(t, after, len(records))
 }
 
-// A table with a damaged block: what is in it counts as absent until it is written anew; all else is served.
+// The records of a corrupt block count as absent until they are rewritten. All other records of the table are served.
 func TestCorruptTable(t *testing.T) {
 	dir := t.TempDir()
 	records := ringOrder(1000)
 	rng := rand.NewChaCha8([32]byte{})
-	for i := range records { // few to a block: Pebble takes its time to look for the flipped bit, at every read
+	for i := range records { // few records per block, because Pebble searches for the flipped bit at every read
 		records[i].Value = make([]byte, 5000)
 		_, _ = rng.Read(records[i].Value) // never fails
 	}
@@ -269,7 +269,7 @@ func TestCorruptTable(t *testing.T) {
 	if len(lost) == 0 || len(lost) > len(records)/20 {
 		t.Fatalf("a damaged block took %d records", len(lost))
 	}
-	for _, r := range lost { // whoever leaves them out below has said so before
+	for _, r := range lost { // the range is listed as lost before any call below omits its records
 		if !slices.ContainsFunc(s.Lost(), func(arc ring.Arc) bool { return arc.Contains(r.Place) }) {
 			t.Fatalf("%v cannot be read, and is not in %v", r.Place, s.Lost())
 		}
@@ -282,7 +282,7 @@ func TestCorruptTable(t *testing.T) {
 	if n := int(sums[0].Count); err != nil || n > len(records)-len(lost) || n < len(records)-4*len(lost) {
 		t.Errorf("got digest %+v, %v of %d records; %d are lost", sums, err, len(records), len(lost))
 	}
-	for _, r := range lost { // an arc that ends in the damaged block
+	for _, r := range lost { // a key range that ends in the corrupt block
 		arc := ring.Arc{After: r.Place.Prev(), Through: r.Place}
 		entries, err := s.List(arc, kv.Cursor{}, 10)
 		sums, digestErr := s.Digest([]ring.Arc{arc})
@@ -298,7 +298,7 @@ func TestCorruptTable(t *testing.T) {
 			t.Fatalf("got %+v, %v, want %+v", got, ok, r)
 		}
 	}
-	waitFor(t, func() bool { // until the block is cut out, more may be missing there
+	waitFor(t, func() bool { // until the block is removed, more records may be missing there
 		for _, arc := range s.Lost() {
 			if err := s.Refilled(arc); err != nil && !errors.Is(err, kv.ErrCorrupt) {
 				t.Fatal(err)
@@ -311,8 +311,8 @@ func TestCorruptTable(t *testing.T) {
 	}
 }
 
-// TestDamagedLog: a store that a crash has left does not open when its log is damaged before the end, also the first
-// log of a new store: what came later was acknowledged, too.
+// After a crash, a store does not open if its log is corrupt before the end, because the later writes were acknowledged
+// too. This also holds for the first log of a new store.
 func TestDamagedLog(t *testing.T) {
 	dir := t.TempDir()
 	s := openPebble(t, dir, smallOptions())

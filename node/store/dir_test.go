@@ -98,7 +98,7 @@ func TestDirsDiffer(t *testing.T) {
 	}
 }
 
-// files returns the content of all files below a directory, but the lock's, whose presence tells nothing.
+// files returns the contents of all files under a directory, except the lock file, which is irrelevant.
 func files(t testing.TB, path string) string {
 	t.Helper()
 	var all bytes.Buffer
@@ -118,9 +118,8 @@ func files(t testing.TB, path string) string {
 	return all.String()
 }
 
-// A directory of an older format is one of the present one from the next start on: a program that knows no hash tree,
-// no history or no expiry must not write to it any more. But that of a member stays as it is until its ring has been
-// founded anew.
+// Opening a directory raises it to the current format, so that a program for an older format can no longer write to it.
+// The directory of a ring member keeps its format until the ring has been re-created.
 func TestDirIsBroughtUpToDate(t *testing.T) {
 	path := t.TempDir()
 	was, err := store.OpenDir(path, dirOptions())
@@ -179,7 +178,7 @@ func TestDirRefuses(t *testing.T) {
 		name  string
 		spoil func(t *testing.T, path string)
 		opts  func(*store.DirOptions)
-		want  []string // words of the error
+		want  []string // substrings of the error
 	}{
 		{"another cluster", nil, func(o *store.DirOptions) { o.Cluster = [16]byte{1} }, []string{"cluster 0500", "not 0100"}},
 		{"other vnodes", nil, func(o *store.DirOptions) { o.VNodes = 8 }, []string{"started with --vnodes 8", "Restart with --vnodes 4"}},
@@ -252,7 +251,7 @@ func TestDirRefusesOddPaths(t *testing.T) {
 	}
 }
 
-// A first start that was cut short leaves a directory that the next one takes.
+// The next start accepts a directory that an interrupted first start has left behind.
 func TestDirAfterStartCutShort(t *testing.T) {
 	path := t.TempDir()
 	for _, name := range []string{"lock", "chord.json.tmp"} {
@@ -267,8 +266,8 @@ func TestDirAfterStartCutShort(t *testing.T) {
 
 const holdDir = "CHORD_TEST_HOLD_DIR"
 
-// The directory is locked against other processes, and the error names the one that has it. The lock of a process that
-// was killed is gone.
+// The directory is locked against other processes, and the error names the lock's holder. Killing the holder releases
+// the lock.
 func TestDirIsLocked(t *testing.T) {
 	if path := os.Getenv(holdDir); path != "" { // the other process
 		openDir(t, path, dirOptions())
@@ -303,8 +302,7 @@ func TestDirIsLocked(t *testing.T) {
 	}
 }
 
-// TestSetAside: the records of a ring that was founded anew without the process are kept under another name, and the
-// process is in no cluster from then on, also after a restart.
+// SetAside keeps the old records under another name. The server then belongs to no cluster, even after a restart.
 func TestSetAside(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path, dirOptions())

@@ -19,11 +19,11 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// slowDisk is a file system whose tables take a millisecond to read, from the moment that somebody asks for it, as many
-// reads at a time as are asked for.
+// slowDisk is a file system on which table data becomes readable one millisecond after it is first requested. Any
+// number of reads can be in flight.
 type slowDisk struct {
 	vfs.FS
-	stuck         int64 // up to this offset they take a minute
+	stuck         int64 // reads up to this offset take a minute
 	waiting, most atomic.Int32
 }
 
@@ -57,8 +57,7 @@ func (t *slowTable) ReadAt(b []byte, offset int64) (int, error) {
 	return t.File.ReadAt(b, offset)
 }
 
-// However many read tables, few of them keep a processor by waiting for the disk in a system call, and none takes
-// longer for that.
+// Only a few of many concurrent table reads block in a system call, and that limit does not slow any read down.
 func TestReadersOfTablesTakeTurns(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		disk := &slowDisk{FS: vfs.NewMem()}
@@ -71,7 +70,7 @@ func TestReadersOfTablesTakeTurns(t *testing.T) {
 	})
 }
 
-// A disk that is stuck with some reads does not hold up the others.
+// Stuck reads do not hold up other reads.
 func TestReadersOfTablesDoNotWaitForStuckOnes(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		disk := &slowDisk{FS: vfs.NewMem(), stuck: 2}
@@ -81,8 +80,8 @@ func TestReadersOfTablesDoNotWaitForStuckOnes(t *testing.T) {
 	})
 }
 
-// readConcurrently reads a hundred parts of a table at the same time, and returns how long it took until all were there
-// that are not stuck.
+// readConcurrently reads 100 parts of a table concurrently, and returns the time until all reads that are not stuck
+// have completed.
 func readConcurrently(t *testing.T, disk *slowDisk, turns int) time.Duration {
 	t.Helper()
 	writeTable(t, disk.FS, "1.sst", make([]byte, 100))
@@ -112,7 +111,7 @@ func readConcurrently(t *testing.T, disk *slowDisk, turns int) time.Duration {
 	return took
 }
 
-// A table reads the same from the page cache, from the disk, and where it ends.
+// A read returns the same data from the page cache and from the disk, also at the end of a table.
 func TestReadsFromPageCacheAndDisk(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "1.sst")
 	content := make([]byte, 100_000)

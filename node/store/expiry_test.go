@@ -21,8 +21,8 @@ func lease(key, value string, n int, expires int64) kv.Record {
 	return r
 }
 
-// An expired record becomes a tombstone that says all but the value, and two replicas of which only one has made it one
-// have the same digest.
+// An expired record becomes a tombstone that keeps everything but the value. A replica that has done this has the same
+// digest as one that has not.
 func TestExpire(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
 		counted := lease("counted", "7", 3, 30)
@@ -52,12 +52,12 @@ func TestExpire(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}
-		// Neither form of a record takes the place of the other, and an older one neither.
+		// The record and its tombstone do not replace each other, and an older record replaces neither.
 		apply(t, s, lease("first", "v", 4, 10), put("first", "older", 3))
 		if got, _ := get(t, s, "first"); !got.Tombstone || got.Version != version(4) {
 			t.Errorf("got %+v", got)
 		}
-		// But the owner may put the whole record back where it was made one too early.
+		// But the owner may restore the full record on a replica that expired it too early.
 		if done, err := s.Replace([]kv.Record{lease("first", "v", 4, 10)}, []kv.Version{version(4)}); err != nil || !done[0] {
 			t.Error(done, err)
 		}
@@ -70,7 +70,7 @@ func TestExpire(t *testing.T) {
 	})
 }
 
-// Many at a time, with a limit that is no multiple of what goes into a commit, and over a restart.
+// Expire many records, across a restart, with a limit that is not a multiple of the commit size.
 func TestExpireMany(t *testing.T) {
 	opts := smallOptions()
 	opts.FS = vfs.NewMem()
@@ -98,7 +98,7 @@ func TestExpireMany(t *testing.T) {
 	}
 }
 
-// A record that is to expire and becomes unreadable is none any more, and its place in the index goes.
+// An expiring record that becomes corrupt counts as absent, and its index entry is deleted.
 func TestExpireCorrupt(t *testing.T) {
 	opts := smallOptions()
 	opts.FS = vfs.NewMem()
@@ -125,8 +125,8 @@ func TestExpireCorrupt(t *testing.T) {
 	}
 }
 
-// What somebody writes while Expire works is counted once: where too few seem to be there, nobody would look for the
-// last ones.
+// A write that is concurrent with Expire changes the count of expiring records only once. If the count were too low,
+// the last records would never expire.
 func TestExpireWhileOthersWrite(t *testing.T) {
 	opts := smallOptions()
 	opts.FS = vfs.NewMem()

@@ -13,10 +13,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// DiskKey returns where a Pebble keeps a record.
+// DiskKey returns the disk key of a record.
 func DiskKey(key []byte) []byte { return appendDiskKey(nil, ring.Hash(key), key) }
 
-// Raw returns what is under a disk key.
+// Raw returns the value of a disk key.
 func (p *Pebble) Raw(diskKey []byte) ([]byte, error) {
 	raw, closer, err := p.db.Get(diskKey)
 	if err != nil {
@@ -25,13 +25,13 @@ func (p *Pebble) Raw(diskKey []byte) ([]byte, error) {
 	return append([]byte(nil), raw...), closer.Close()
 }
 
-// SetRaw overwrites what is under a disk key, as if that had happened before the key was cached.
+// SetRaw overwrites the value of a disk key, as if that had happened before the key was cached.
 func (p *Pebble) SetRaw(diskKey, raw []byte) error {
 	defer p.cache.clear()
 	return p.db.Set(diskKey, raw, pebble.Sync)
 }
 
-// Checkpoint writes the hash tree down, as a long journal does.
+// Checkpoint writes a checkpoint of the hash tree.
 func (p *Pebble) Checkpoint() error { return p.checkpoint() }
 
 // Leaves returns the number of leaves of the hash tree.
@@ -48,7 +48,7 @@ func (b *block) leaves() (n int) {
 	return n
 }
 
-// SpoilTree overwrites a part of the checkpoint on disk; what names it, as in pebble_tree.go.
+// SpoilTree corrupts a part of the stored tree. The argument is the part's key prefix from pebble_tree.go.
 func (p *Pebble) SpoilTree(what byte) error {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte{metaSpace, what}, UpperBound: []byte{metaSpace, what + 1}})
 	if err != nil {
@@ -62,16 +62,16 @@ func (p *Pebble) SpoilTree(what byte) error {
 	return errors.Join(p.db.Set(it.Key(), value, pebble.Sync), it.Close())
 }
 
-// MakeOld makes the store one of format 1, which knew no hash tree.
+// MakeOld converts the store to data format 1, which has no hash tree.
 func (p *Pebble) MakeOld() error {
 	return errors.Join(p.db.DeleteRange([]byte{metaSpace}, []byte{metaSpace + 1}, pebble.Sync),
 		p.db.Set(oldCountKey, make([]byte, 8), pebble.Sync))
 }
 
-// SetFormat rewrites chord.json as one of another format.
+// SetFormat rewrites chord.json with another format number.
 func (d *Dir) SetFormat(format int) error { return d.update(func(id *identity) { id.Format = format }) }
 
-// Abandon ends the store as a crash does, without the last checkpoint of a Close.
+// Abandon closes the store without a final checkpoint, as a crash would.
 func (p *Pebble) Abandon() error {
 	p.stop()
 	p.helpers.Wait()
@@ -82,7 +82,7 @@ func (p *Pebble) Abandon() error {
 // Flush writes the memtables to tables.
 func (p *Pebble) Flush() error { return p.db.Flush() }
 
-// Compact rewrites all tables, without what was dropped.
+// Compact rewrites all tables, which discards dropped records.
 func (p *Pebble) Compact() error {
 	return p.db.Compact(context.Background(), []byte{metaSpace}, []byte{recordSpace + 1}, false)
 }
@@ -90,26 +90,26 @@ func (p *Pebble) Compact() error {
 // Shards returns the number of shards.
 func (m *Memory) Shards() int { return len(*m.table.Load()) }
 
-// EncodeRecord returns what a Pebble keeps under the DiskKey of a record.
+// EncodeRecord returns the disk value of a record.
 func EncodeRecord(r kv.Record) []byte {
 	dst := make([]byte, encodedBytes(&r))
 	encodeRecord(dst, DiskKey(r.Key), &r)
 	return dst
 }
 
-// DecodeRecord reads what EncodeRecord returns.
+// DecodeRecord parses the output of EncodeRecord.
 func DecodeRecord(diskKey, raw []byte) (kv.Record, error) { return decodeRecord(diskKey, raw) }
 
-// PromiseKey returns where a Pebble keeps the promise whose arc ends at a place.
+// PromiseKey returns the disk key of the promise whose key range ends at the given position.
 func PromiseKey(through ring.ID) []byte { return appendPromiseKey(nil, through) }
 
-// EncodePromise returns what a Pebble keeps there.
+// EncodePromise returns the disk value of a promise.
 func EncodePromise(d kv.Promise) []byte { return encodePromise(PromiseKey(d.Arc.Through), &d) }
 
-// DecodePromise reads what EncodePromise returns.
+// DecodePromise parses the output of EncodePromise.
 func DecodePromise(diskKey, raw []byte) (kv.Promise, error) { return decodePromise(diskKey, raw) }
 
-// Seal gives what lies under a disk key the checksum that belongs to it.
+// Seal gives a disk value the correct checksum for its disk key.
 func Seal(diskKey, raw []byte) {
 	if end := len(raw) - checksumBytes; end >= 0 {
 		binary.BigEndian.PutUint32(raw[end:], checksum(diskKey, raw[:end]))
@@ -122,10 +122,10 @@ func SoundBlock(b []byte) bool { return validBlock(b) }
 // SyncPause is the time from one sync of the log to the next.
 func (p *Pebble) SyncPause() time.Duration { return p.syncPause() }
 
-// NewDiskFS returns fs with so many turns for those who wait for tables.
+// NewDiskFS wraps fs in a diskFS that allows the given number of blocking reads.
 func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns) }
 
-// Invariants reports whether the stores panic when a place was forgotten.
+// Invariants reports whether the stores panic when a key's ring position is missing.
 const Invariants = invariants
 
 // SetRawBelowCache overwrites what is under a disk key, and leaves the cache as it is.

@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A directory says with whom its process founds a ring, and whether that has been done: then it belongs to another
-// cluster, with keys in the same places.
+// A directory stores the founders of its ring, and shows whether the bootstrap is complete. Once it is, the directory
+// has a new cluster ID and the same key placement.
 func TestFounders(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path, dirOptions())

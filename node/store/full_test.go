@@ -19,7 +19,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// fill writes until the disk has not a byte left.
+// fill writes until the disk is completely full.
 func fill(t testing.TB, dir string) (free func()) {
 	t.Helper()
 	name := filepath.Join(dir, "filler")
@@ -96,7 +96,7 @@ func TestSuddenlyFullDisk(t *testing.T) {
 		apply(t, s, put("before", "it was full", 1))
 		free := fill(t, disk)
 		waitFor(t, func() bool { return errors.Is(s.Writable(), kv.ErrStoreFull) })
-		for _, w := range writers { // each is refused, none hangs
+		for _, w := range writers { // every write is rejected, and none hangs
 			was := w.full.Load()
 			waitFor(t, func() bool { return w.full.Load() > was })
 		}
@@ -128,8 +128,8 @@ func TestSuddenlyFullDisk(t *testing.T) {
 	}
 }
 
-// Clients fill the disk themselves: writes end at the reserve, which has room for records that others have decided on.
-// Dropping makes room again. Whenever Pebble rewrites tables, that takes the reserve for a moment.
+// Clients fill the disk. Their writes stop at the reserve, which still has space for records that are already committed
+// elsewhere. Dropping records frees space. Pebble briefly uses the reserve whenever it rewrites tables.
 func TestReserveIsKept(t *testing.T) {
 	disk := smallDisk(t, "48m")
 	opts := diskOptions()
@@ -153,7 +153,7 @@ func TestReserveIsKept(t *testing.T) {
 	if err := s.Writable(); !errors.Is(err, kv.ErrStoreFull) {
 		t.Errorf("got %v, want a kv.ErrStoreFull", err)
 	}
-	waitFor(t, func() bool { // moved to this store, by elections and reads
+	waitFor(t, func() bool { // records that elections and reads copy to this store
 		if _, err := s.Apply([]kv.Record{put("new", strings.Repeat("v", 64<<10), 1)}); err == nil {
 			t.Fatal("a new record was stored in the reserve")
 		}
@@ -175,7 +175,7 @@ func TestReserveIsKept(t *testing.T) {
 	}
 }
 
-// A process that restarts on a disk without a free byte opens its data directory and its store, and serves reads.
+// A server that restarts on a completely full disk opens its data directory and its store, and serves reads.
 func TestOpenOnFullDisk(t *testing.T) {
 	disk := smallDisk(t, "32m")
 	path := filepath.Join(disk, "data")
@@ -204,10 +204,10 @@ func TestOpenOnFullDisk(t *testing.T) {
 	apply(t, s, put("k", "v", 1))
 }
 
-// fullFS is a disk on which writes fail for lack of space while full says so.
+// fullFS is a file system whose writes fail for lack of space while full is set.
 type fullFS struct {
 	vfs.FS
-	dir  string // where it does
+	dir  string // selects the files that fail
 	full atomic.Bool
 	met  atomic.Int64 // writes that failed
 }
@@ -239,8 +239,7 @@ func (f *fullFile) Write(p []byte) (int, error) {
 	return n, errors.Join(err, syscall.ENOSPC)
 }
 
-// Without a ballast, or when that is not enough, a write under way waits for room; it neither fails nor ends the
-// process.
+// If the ballast is missing or too small, a write in flight waits for space. It neither fails nor stops the server.
 func TestWriteInFlightWaitsForSpace(t *testing.T) {
 	disk := &fullFS{FS: vfs.NewMem()}
 	opts := smallOptions()
@@ -272,7 +271,7 @@ func TestWriteInFlightWaitsForSpace(t *testing.T) {
 	waitFor(t, func() bool { return s.Writable() == nil })
 }
 
-// A failed sync must not be repeated: the store reports it, and does nothing any more.
+// A failed sync must not be retried. The store reports the failure, and rejects all further calls.
 func TestFailedSyncEndsTheStore(t *testing.T) {
 	disk := &brokenFS{FS: vfs.NewMem()}
 	opts := smallOptions()
@@ -310,7 +309,7 @@ func second[T, U any](_ T, _ U, err error) error { return err }
 
 var errBroken = errors.New("broken disk")
 
-// brokenFS is a disk whose syncs fail while broken says so.
+// brokenFS is a file system whose syncs fail while broken is set.
 type brokenFS struct {
 	vfs.FS
 	broken atomic.Bool

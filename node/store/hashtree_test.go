@@ -22,7 +22,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// wantTree fails unless the hash tree is exactly what a scan of the records gives.
+// wantTree fails unless the hash tree exactly matches a scan of the records.
 func wantTree(t testing.TB, s *store.Pebble, records int) {
 	t.Helper()
 	if err := treeError(s); err != nil {
@@ -89,8 +89,8 @@ func churn(s kv.Store, rng *rand.Rand, n, rounds int, stopped *atomic.Bool) erro
 	return nil
 }
 
-// Whatever a power cut leaves of the records, the tree and the index by time are those of what it left: while leaves
-// are split, checkpoints are written, and records of the same blocks come and go.
+// After a power failure, the hash tree and the time index match the surviving records. The failure occurs while leaves
+// are split, checkpoints are written, and records in the same blocks are added and dropped.
 func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 	seeds := uint64(40)
 	if raced.Enabled {
@@ -145,7 +145,7 @@ func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 	}
 }
 
-// The tree is as deep as there are records, also where they all lie close to one another.
+// The depth of the tree follows the number of records, even if all their positions are close together.
 func TestTreeFollowsTheRecords(t *testing.T) {
 	opts := smallOptions()
 	opts.Sync, opts.FS = store.SyncNever, vfs.NewMem()
@@ -173,14 +173,14 @@ func TestTreeFollowsTheRecords(t *testing.T) {
 	wantTree(t, s, 100)
 }
 
-// A store that was closed, or abandoned, opens with the tree that it had: from the checkpoint and the journal. One
-// without a tree, or with a damaged one, is read through, and says so.
+// After Close or a crash, a store loads its tree from the checkpoint and the journal. If the tree is missing or
+// corrupt, the store rebuilds it and logs that.
 func TestTreeSurvivesRestart(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, test := range []struct {
 		name string
 		end  func(s *store.Pebble) error
-		log  string // what the next opening says
+		log  string // the expected log message of the next start
 	}{
 		{"closed", (*store.Pebble).Close, ""},
 		{"abandoned", (*store.Pebble).Abandon, "brought the hash tree up to date"},
@@ -232,15 +232,14 @@ func TestTreeSurvivesRestart(t *testing.T) {
 	}
 }
 
-// What the disk spoils leaves the tree when somebody reads it, or a scrub does, and comes back to it with the next
-// write.
+// A corrupt record leaves the tree when a read or a scrub finds it, and returns with the next write.
 func TestScrubFindsCorruption(t *testing.T) {
 	opts := smallOptions()
 	opts.FS, opts.ScrubInterval = vfs.NewMem(), 0
 	s := openPebble(t, "records", opts)
 	records := ringOrder(1000)
 	apply(t, s, records...)
-	waitFor(t, func() bool { return s.Leaves() == 16 }) // who splits them would find it first
+	waitFor(t, func() bool { return s.Leaves() == 16 }) // otherwise a split would find the corruption first
 	if err := s.SetRaw(store.DiskKey(records[3].Key), []byte("spoilt")); err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +258,8 @@ func TestScrubFindsCorruption(t *testing.T) {
 	wantTree(t, s, len(records))
 }
 
-// whenLogged is a log that does something at the first line with some words in it, before whoever logs it goes on.
+// whenLogged is a log that calls a function at the first line that contains some words, before the logging call
+// returns.
 type whenLogged struct {
 	words string
 	do    func()
@@ -273,8 +273,8 @@ func (w *whenLogged) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A checkpoint joins leaves that have become small. One that is being counted stays, or what is written meanwhile would
-// be in the sums twice.
+// A checkpoint merges leaves that have become small. It must not merge a leaf that is being recounted, because
+// concurrent writes would then be counted twice.
 func TestCheckpointWhileALeafIsCounted(t *testing.T) {
 	opts, log := smallOptions(), &whenLogged{words: "corrupt record"}
 	opts.FS, opts.Log = vfs.NewMem(), zerolog.New(log)
@@ -283,12 +283,13 @@ func TestCheckpointWhileALeafIsCounted(t *testing.T) {
 	apply(t, s, records...)
 	waitFor(t, func() bool { return s.Leaves() == 16 })
 	var drop []kv.Entry
-	for _, r := range records[:970] { // the last leaf: the scrub would come by again after any other
+	for _, r := range records[:970] {
 		drop = append(drop, kv.Entry{Place: r.Place, Key: r.Key, Version: r.Version})
 	}
 	if _, err := s.Drop(drop); err != nil {
 		t.Fatal(err)
 	}
+	// Corrupt a record in the last leaf. After any other leaf, the scrub would recount the merged leaf and hide the bug.
 	if err := s.SetRaw(store.DiskKey(records[990].Key), []byte("spoilt")); err != nil {
 		t.Fatal(err)
 	}
@@ -298,7 +299,7 @@ func TestCheckpointWhileALeafIsCounted(t *testing.T) {
 		select {
 		case err := <-done:
 			done <- err
-		case <-time.After(100 * time.Millisecond): // it waits, as it should
+		case <-time.After(100 * time.Millisecond): // the checkpoint waits, as it should
 		}
 		apply(t, s, records[969])
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// inspected makes a data directory of a process that is stopped, after change had its way with the store.
+// inspected creates the data directory of a stopped server, after calling change on its store.
 func inspected(t *testing.T, change func(p *store.Pebble)) string {
 	t.Helper()
 	path := t.TempDir()
@@ -43,7 +43,7 @@ func inspected(t *testing.T, change func(p *store.Pebble)) string {
 	return path
 }
 
-// contents returns all files below a directory with what is in them.
+// contents returns the contents of all files under a directory.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// fillToCapacity writes as clients do, until there is no room, and returns how many records there are then.
+// fillToCapacity writes as clients do until the store is full, and returns the number of records.
 func fillToCapacity(t *testing.T, s kv.Store, name string) (n int) {
 	t.Helper()
 	for ; s.Writable() == nil; n++ {
@@ -28,8 +28,8 @@ func fillToCapacity(t *testing.T, s kv.Store, name string) (n int) {
 	return n
 }
 
-// A store in memory refuses what is new when it is full, and takes it again when something was deleted. What others
-// have decided finds room for longer, deletes for longest, and reads go on.
+// A full in-memory store rejects new records, and accepts them again after deletes. It accepts replicated records for
+// longer than client writes, and deletes for longest. Reads keep working.
 func TestMemoryIsFull(t *testing.T) {
 	s := store.NewMemoryIn(store.NewCapacity(1 << 20))
 	n := fillToCapacity(t, s, "key")
@@ -59,7 +59,7 @@ func TestMemoryIsFull(t *testing.T) {
 	apply(t, s, put("again", "v", 1))
 }
 
-// Deletes of what is not there, which only take room, end as well.
+// Deletes of missing keys only consume memory, so they are eventually rejected too.
 func TestDeletesDoNotFillMemory(t *testing.T) {
 	s := store.NewMemoryIn(store.NewCapacity(1 << 20))
 	fillToCapacity(t, s, "key")
@@ -70,10 +70,10 @@ func TestDeletesDoNotFillMemory(t *testing.T) {
 	if !errors.Is(err, kv.ErrStoreFull) || !errors.Is(s.Deletable(), kv.ErrStoreFull) {
 		t.Errorf("got %v, want a kv.ErrStoreFull", err)
 	}
-	apply(t, store.NewMemory(), put("key", "v", 1)) // another store has room
+	apply(t, store.NewMemory(), put("key", "v", 1)) // another store has space
 }
 
-// While the machine is short of memory, there is room for deletes alone.
+// While the machine is low on memory, the store accepts only deletes.
 func TestShortOfMemory(t *testing.T) {
 	capacity := store.NewCapacity(1 << 20)
 	s := store.NewMemoryIn(capacity)
@@ -89,7 +89,7 @@ func TestShortOfMemory(t *testing.T) {
 	apply(t, s, put("other", "v", 1))
 }
 
-// Stores that share their room are full together, and one that is closed makes room for the others.
+// Stores that share a Capacity become full together, and closing one frees space for the others.
 func TestSharedCapacity(t *testing.T) {
 	capacity := store.NewCapacity(1 << 20)
 	a, b := store.NewMemoryIn(capacity), store.NewMemoryIn(capacity)
@@ -105,13 +105,12 @@ func TestSharedCapacity(t *testing.T) {
 	}
 }
 
-// What a store says that records take is what they take on the heap, to a tenth, whatever they are; and nothing when
-// they are gone.
+// For every kind of record, the reported memory is within 10% of the heap usage. It is zero once the records are gone.
 func TestMemoryIsMeasured(t *testing.T) {
 	testtier.FullOnly(t)
 	heap := func() int64 {
 		runtime.GC()
-		runtime.GC() // what had a finalizer
+		runtime.GC() // collects the objects that had finalizers
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)

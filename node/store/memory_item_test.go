@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Whoever has stored a record may use its bytes again, be the key short or long, and the store small or one of many
-// shards. What was read stays as it is when the key is written again.
+// The caller may reuse a record's buffers after storing it, for any key length and number of shards. A record that was
+// read does not change when the key is overwritten.
 func TestMemoryOwnsRecords(t *testing.T) {
 	m := store.NewMemory()
 	for i := range uint64(10_000) {

@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// clustered returns n records of which each second has one of three tags, and so lies close to many others.
+// clustered returns n records. Every second record has one of three hash tags, so its position is close to many others.
 func clustered(n int) []leaf {
 	leaves := make([]leaf, n)
 	for i := range leaves {
@@ -24,7 +24,7 @@ func clustered(n int) []leaf {
 	return leaves
 }
 
-// Pages have what was inserted and not deleted, in order, wherever it lies, and do not stay when they are nearly empty.
+// Pages contain exactly the leaves that were inserted and not deleted, in order. Nearly empty pages are merged.
 func TestPages(t *testing.T) {
 	var p pages
 	leaves, random := clustered(20_000), rand.New(rand.NewPCG(1, 2))
@@ -86,7 +86,7 @@ func BenchmarkPages(b *testing.B) {
 			for _, l := range leaves {
 				p.insert(l)
 			}
-			from := 0 // of each two leaves the one with a tag
+			from := 0 // selects the leaves with a hash tag
 			if kind == "spread" {
 				from = 1
 			}

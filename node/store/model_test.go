@@ -92,7 +92,7 @@ func (m model) list(arc ring.Arc, from kv.Cursor, limit int) []kv.Entry {
 	return entries[:min(limit, len(entries))]
 }
 
-// The generators draw from few keys, versions and identifiers, so that they meet.
+// The generators draw from few keys, versions and identifiers, so that operations collide.
 var (
 	keys     = rapid.OneOf(rapid.SampledFrom([]string{"a", "b", "\x00", "\xff\xfe", "a\x00"}), rapid.StringMatching(`k[0-9]{1,2}`))
 	versions = rapid.Custom(func(t *rapid.T) kv.Version {
@@ -101,7 +101,7 @@ var (
 	records = rapid.Custom(func(t *rapid.T) kv.Record {
 		key := []byte(keys.Draw(t, "key"))
 		r := kv.Record{Place: ring.Hash(key), Key: key, Version: versions.Draw(t, "version")}
-		// What a version says is always the same: the writer never gives it twice.
+		// A version always has the same contents, because an owner never assigns a version twice.
 		r.Request = kv.RequestID{byte(r.Version.Time), byte(r.Version.Origin)}
 		if r.Version.Origin == 2 {
 			r.History = kv.History("\x01" + strings.Repeat(string(rune('a'+r.Version.Time)), 41*int(r.Version.Time)))
@@ -147,7 +147,8 @@ func drawArc(t *rapid.T) ring.Arc {
 	return ring.Arc{After: ids.Draw(t, "after"), Through: ids.Draw(t, "through")}
 }
 
-// compare draws operations and does each on the store and on the model. reopen, if not nil, closes and opens the store.
+// compare generates operations, and runs each on the store and on the model. If reopen is not nil, it closes and
+// reopens the store.
 func compare(t *rapid.T, s kv.Store, reopen func() kv.Store) {
 	m := model{}
 	actions := map[string]func(*rapid.T){

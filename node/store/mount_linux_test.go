@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// smallDisk mounts a file system of its own, or skips the test where that is not permitted.
+// smallDisk mounts a small file system, or skips the test if mounting is not permitted.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -15,15 +15,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// TestPaceOfTables: how long it takes to write a table as large as a memtable.
+// TestPaceOfTables checks how long it takes to write a table of the size of a memtable.
 func TestPaceOfTables(t *testing.T) {
 	testtier.FullOnly(t)
 	const size, block = 32 << 20, 32 << 10
 	for _, tt := range []struct {
 		name      string
 		category  vfs.DiskWriteCategory
-		filled    time.Duration // the memtable, in that time
-		idle      bool          // nobody waits for the disk
+		filled    time.Duration // how long the memtable took to fill
+		idle      bool          // no write is waiting for the disk
 		sublevels int
 		want      time.Duration
 	}{
@@ -71,7 +71,7 @@ func TestPaceOfTables(t *testing.T) {
 	}
 }
 
-// categoryFS notes what Pebble says that it writes tables for.
+// categoryFS records the categories with which Pebble creates tables.
 type categoryFS struct {
 	vfs.FS
 	tables sync.Map // by category
@@ -84,7 +84,7 @@ func (f *categoryFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 	return f.FS.Create(name, category)
 }
 
-// TestCategoriesOfTables: Pebble calls flushes and compactions what the file systems of the store take them for.
+// Pebble uses the category names for flushes and compactions that the store's file systems expect.
 func TestCategoriesOfTables(t *testing.T) {
 	fs := &categoryFS{FS: vfs.NewMem()}
 	opts := DefaultPebbleOptions()

@@ -66,7 +66,7 @@ func TestCompactionsAreGranted(t *testing.T) {
 		t.Fatal("two compactions run where one is allowed")
 	}
 
-	// One that was refused runs when the first has ended, another when more are allowed, a third never.
+	// A waiting compaction starts when the first one ends, and another when the limit rises. A third never starts.
 	b.set(1, 1)
 	first.Done()
 	if n := len(b.granted()); n != 1 {
@@ -93,7 +93,7 @@ func TestCompactionsAreGranted(t *testing.T) {
 	}
 }
 
-// TestCompactionsKeepUp writes so much that tables pile up, and waits until they are compacted.
+// TestCompactionsKeepUp writes until tables accumulate, and waits until they are compacted.
 func TestCompactionsKeepUp(t *testing.T) {
 	opts := DefaultPebbleOptions()
 	opts.MemTableBytes = 256 << 10

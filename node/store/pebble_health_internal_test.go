@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 )
 
-// Syncs of the old log and the new one overlap when the store changes logs: each counts for as long as it takes itself.
+// Syncs of the old and the new log overlap when the store switches logs. Each sync counts with its own duration.
 func TestSyncsAtTheSameTime(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		s := &syncs{slowed: make(chan struct{}, 1)}

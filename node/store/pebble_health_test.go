@@ -16,7 +16,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// strainedStore is a store whose syncs take as long as the test says.
+// strainedStore is a store whose sync latency the test controls.
 func strainedStore(t *testing.T, takes *atomic.Int64) *store.Pebble {
 	t.Helper()
 	opts := smallOptions()
@@ -29,8 +29,8 @@ func strainedStore(t *testing.T, takes *atomic.Int64) *store.Pebble {
 	return openPebble(t, "store", opts)
 }
 
-// A store says that it is strained while its syncs take long, and for some time after. One long sync is no strain, nor
-// are many that take as long as on a busy machine.
+// A store reports itself as strained while its syncs are slow, and for some time afterward. One slow sync does not
+// count, and neither does the latency of a busy machine.
 func TestSlowSyncsStrain(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var takes atomic.Int64
@@ -69,7 +69,7 @@ func TestSlowSyncsStrain(t *testing.T) {
 	})
 }
 
-// A sync that does not come back is noticed before it does.
+// A sync that hangs is detected before it returns.
 func TestHangingSyncStrains(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var takes atomic.Int64
@@ -92,7 +92,7 @@ func TestHangingSyncStrains(t *testing.T) {
 	})
 }
 
-// A full store is strained, and says so in the words of a write that is refused.
+// A full store is strained, and reports the same error as for a rejected write.
 func TestFullStoreIsStrained(t *testing.T) {
 	opts := diskOptions()
 	opts.ReserveBytes = 1 << 50

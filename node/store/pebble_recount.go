@@ -40,8 +40,8 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 	}
 }
 
-// splitOverflowed splits all crowded leaves if a request for a recount was dropped. Only a write repeats such a request,
-// and the leaf may never be written again.
+// splitOverflowed splits all crowded leaves if a request for a recount was dropped. Only a write repeats such a
+// request, and the leaf may never be written again.
 func (p *Pebble) splitOverflowed(ctx context.Context) (err error) {
 	dropped := p.tree.overflowed.Swap(false)
 	if !dropped {

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Promise.Synced survives a restart. It is void once a build that does not know it has changed the promise.
+// Promise.Synced survives a restart. It is ignored if the promise was changed without updating its optional row.
 func TestSyncedIsStoredWithItsPromise(t *testing.T) {
 	opts := DefaultPebbleOptions()
 	opts.FS = vfs.NewMem()

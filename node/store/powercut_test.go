@@ -21,10 +21,10 @@ import (
 
 const cutKeys = 12
 
-// cutDisk is a disk in memory whose power can be cut: CrashClone returns what it keeps.
+// cutDisk is an in-memory disk that can simulate a power failure. CrashClone returns the data that survives.
 //
-// It makes up for a deadlock in vfs.MemFS, of which these operations lock for reading what they have locked for reading
-// already: if CrashClone asks in between, all wait for ever.
+// cutDisk works around a deadlock in vfs.MemFS. The wrapped operations take a read lock twice, and deadlock if
+// CrashClone requests the write lock in between.
 type cutDisk struct {
 	*vfs.MemFS
 	cut sync.RWMutex
@@ -50,9 +50,9 @@ func (d *cutDisk) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
 	return d.MemFS.CrashClone(cfg)
 }
 
-// lossAfterPowerCut runs writers that compete for a few keys, cuts the power at a random moment, and opens what the
-// disk kept: everything that was synced, and none, a part or all of the rest. It returns an error if a key has an older
-// version than an answer before the cut promised, a record that nobody wrote, or a store that does not open.
+// lossAfterPowerCut runs writers that compete for a few keys, and cuts the power at a random moment. It then opens what
+// has survived, which is all synced data and none, some or all of the rest. It returns an error if the store does not
+// open, if a key is older than a response before the failure promised, or if a record was never written.
 func lossAfterPowerCut(seed uint64, mode store.SyncMode) error {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	disk := newCutDisk()
@@ -62,7 +62,7 @@ func lossAfterPowerCut(seed uint64, mode store.SyncMode) error {
 	if err != nil {
 		return err
 	}
-	var promised [cutKeys]atomic.Uint64 // by key: the newest version that an answer spoke of
+	var promised [cutKeys]atomic.Uint64 // by key: the newest version in any response
 	var answers atomic.Int64
 	var stopped atomic.Bool
 	var writers sync.WaitGroup
@@ -77,7 +77,7 @@ func lossAfterPowerCut(seed uint64, mode store.SyncMode) error {
 			}
 		})
 	}
-	// Whoever lists what is there may rely on it as well.
+	// A listed record must be durable too.
 	writers.Go(func() {
 		for !stopped.Load() {
 			if err := listAll(s, promised[:]); err != nil && !stopped.Load() {
@@ -106,11 +106,12 @@ func lossAfterPowerCut(seed uint64, mode store.SyncMode) error {
 	return errors.Join(checkFloor(after, floor[:]), after.Close())
 }
 
-// writeSome applies a batch, and raises what is promised by what the answer says.
+// writeSome applies a batch, and raises the promised versions to those in the response.
 func writeSome(s kv.Store, rng *rand.Rand, writer uint64, promised []atomic.Uint64) error {
 	batch := make([]kv.Record, 1+rng.IntN(3))
 	for i := range batch {
-		// Close to the present, older as often as newer, so that many writes are superseded by one that is under way.
+		// Choose versions just before or after the current one, so that many writes are superseded by a write in
+		// flight.
 		n := rng.IntN(cutKeys)
 		v := kv.Version{Time: promised[n].Load() + rng.Uint64N(4), Origin: writer}
 		key := fmt.Append(nil, "key-", n)
@@ -130,7 +131,7 @@ func writeSome(s kv.Store, rng *rand.Rand, writer uint64, promised []atomic.Uint
 	return nil
 }
 
-// listAll lists the store, and raises what is promised by that.
+// listAll lists the store, and raises the promised versions to those in the listing.
 func listAll(s kv.Store, promised []atomic.Uint64) error {
 	entries, err := s.List(ring.FullArc(), kv.Cursor{}, cutKeys)
 	if err != nil {
@@ -181,7 +182,7 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// The tester is tested: without syncs it must find losses.
+// This tests the test: without syncs, it must find lost writes.
 func TestPowerCutTesterNoticesMissingSyncs(t *testing.T) {
 	for seed := range uint64(50) {
 		if err := lossAfterPowerCut(seed, store.SyncNever); err != nil && strings.Contains(err.Error(), "was answered") {

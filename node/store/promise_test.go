@@ -22,7 +22,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// promise returns one whose arc ends at a place, by the n-th ballot.
+// promise returns a promise for the n-th ballot, whose key range ends at the given position.
 func promise(through byte, n int) kv.Promise {
 	t := kv.Ballot{Epoch: uint64(n), Owner: ring.ID{through}}
 	member := func(i int) kv.Member {
@@ -51,7 +51,7 @@ func TestPromises(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantPromises(t, s, 5, promise(3, 2), promise(7, 3), promise(9, 1))
-		// One that is set where another goes stays; who goes need not be there.
+		// A promise that is deleted and set in the same call is kept. Deleting a missing promise is not an error.
 		if err := s.SetDeeds([]ring.ID{{9}, {7}, {1}}, []kv.Promise{promise(7, 4), promise(3, 5)}); err != nil {
 			t.Fatal(err)
 		}
@@ -66,8 +66,7 @@ func TestPromises(t *testing.T) {
 	})
 }
 
-// A promise that was confirmed is there after a power cut, whatever becomes of records, and all that a call changes
-// goes together.
+// A stored promise survives a power failure, even if records do not. Each call of SetDeeds is atomic.
 func TestPromisesSurviveAPowerCut(t *testing.T) {
 	for seed := range testtier.Pick[uint64](10, 30) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -81,7 +80,7 @@ func TestPromisesSurviveAPowerCut(t *testing.T) {
 		var stopped atomic.Bool
 		var writer sync.WaitGroup
 		writer.Go(func() {
-			for n := 1; !stopped.Load(); n++ { // two promises of one ballot, at places that move on
+			for n := 1; !stopped.Load(); n++ { // two promises of one ballot, at positions that change
 				at := byte(n%50) * 4
 				err := s.SetDeeds([]ring.ID{{at + 1}, {at + 2}}, []kv.Promise{promise(at+5, n), promise(at+6, n)})
 				if err != nil {
@@ -115,8 +114,7 @@ func TestPromisesSurviveAPowerCut(t *testing.T) {
 	}
 }
 
-// A store that was restored from a backup, or copied as it lay there, has the records and none of the promises, and the
-// original keeps both.
+// A store that was restored from a backup or a data directory has the records but no promises. The original keeps both.
 func TestCopiesAreBornAnew(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, filepath.Join(path, "data"), dirOptions())
@@ -146,7 +144,7 @@ func TestCopiesAreBornAnew(t *testing.T) {
 		}
 		for _, to := range []string{to, to + " by hand"} {
 			s := openPebble(t, filepath.Join(to, "records"), smallOptions())
-			if err := s.Close(); err != nil { // before the process has found its ring
+			if err := s.Close(); err != nil { // before the server has found its ring
 				t.Fatal(err)
 			}
 			s = openPebble(t, filepath.Join(to, "records"), smallOptions())
@@ -166,8 +164,8 @@ func TestCopiesAreBornAnew(t *testing.T) {
 	wantPromises(t, openPebble(t, filepath.Join(path, "data", "records"), smallOptions()), 8, moved)
 }
 
-// Promises that cannot be read count for nothing, and neither does the process's birth. What is noted then is there to
-// stay.
+// If the promises are corrupt, the store discards them and resets its birth. Promises that are stored afterward are
+// durable.
 func TestCorruptPromises(t *testing.T) {
 	dir := t.TempDir()
 	s := openPebble(t, dir, smallOptions())
@@ -192,7 +190,7 @@ func TestCorruptPromises(t *testing.T) {
 	wantPromises(t, openPebble(t, dir, smallOptions()), 9, promise(3, 3))
 }
 
-// Promises are spoilt on the disk of a process that runs, and knows them: it writes them again.
+// If the promises become corrupt on disk while the store is running, the store rewrites them from memory.
 func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	disk, opts := newCutDisk(), smallOptions()
 	var met atomic.Bool
@@ -213,7 +211,7 @@ func TestPromisesCorruptedWhileOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	spoilTables(t, disk, 50_000)
-	if err := s.SetDeeds(nil, promises[:1]); err != nil { // else there is nothing to compact
+	if err := s.SetDeeds(nil, promises[:1]); err != nil { // otherwise there is nothing to compact
 		t.Fatal(err)
 	}
 	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })

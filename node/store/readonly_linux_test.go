@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inNamespace runs a test again in a process that can mount what nobody else sees.
+// inNamespace reruns a test in a process with a private mount namespace.
 func inNamespace(t *testing.T, test, env string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+test+"$")

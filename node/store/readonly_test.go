@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// listing says of everything below a directory when it was changed last, its mode and its size.
+// listing returns the modification time, mode and size of everything under a directory.
 func listing(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -34,7 +34,7 @@ func listing(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// inspectAndRestore reads a directory of 100 records in both ways, and checks the copy.
+// inspectAndRestore inspects and restores a directory of 100 records, and checks the copy.
 func inspectAndRestore(t *testing.T, path string) {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), "copy")
@@ -52,7 +52,7 @@ func inspectAndRestore(t *testing.T, path string) {
 	}
 }
 
-// backedUp returns a data directory with records that are only in its log yet, and a backup of it.
+// backedUp returns a data directory whose records are still only in its log, and a backup of that directory.
 func backedUp(t *testing.T) (path, backup string) {
 	t.Helper()
 	backup = filepath.Join(t.TempDir(), "backup")
@@ -70,7 +70,7 @@ func backedUp(t *testing.T) (path, backup string) {
 	return path, backup
 }
 
-// TestReadingChangesNothing: neither a backup, which has no lock, nor a data directory.
+// Inspect and Restore modify neither a data directory nor a backup, which has no lock file.
 func TestReadingChangesNothing(t *testing.T) {
 	path, backup := backedUp(t)
 	for _, dir := range []string{path, backup} {

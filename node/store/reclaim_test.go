@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Clients fill the disk, and then delete what they can: writes are accepted again, without anybody else's help.
+// Clients fill the disk and then delete records. The store accepts writes again without any intervention.
 func TestDeletesFreeSpaceOnFullDisk(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, size := range testtier.Pick([]int{1 << 20}, []int{100_000, 1 << 20}) {

@@ -23,7 +23,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// dataBlocks returns where the blocks of records of a table lie in its file.
+// dataBlocks returns the locations of a table's data blocks in its file.
 func dataBlocks(t *testing.T, path string) []block.HandleWithProperties {
 	t.Helper()
 	file, err := vfs.Default.Open(path)
@@ -48,7 +48,7 @@ func dataBlocks(t *testing.T, path string) []block.HandleWithProperties {
 	return layout.Data
 }
 
-// spoilBlocks flips a byte in each of some blocks of the largest table of a store that is closed.
+// spoilBlocks flips one byte in each of several blocks of a closed store's largest table.
 func spoilBlocks(t *testing.T, dir string, which func(blocks int) []int) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
@@ -76,8 +76,8 @@ func spoilBlocks(t *testing.T, dir string, which func(blocks int) []int) {
 	}
 }
 
-// TestBlocksAreJudged: the store itself can tell a block of a table that Pebble would not read, so that Pebble need not
-// look for the flipped bit each time.
+// The store recognizes the blocks that Pebble would reject, so that Pebble need not search for the flipped bit each
+// time.
 func TestBlocksAreJudged(t *testing.T) {
 	dir := t.TempDir()
 	s := openPebble(t, dir, smallOptions())
@@ -107,12 +107,12 @@ func TestBlocksAreJudged(t *testing.T) {
 	}
 }
 
-// unreadable returns which records Pebble itself cannot read in a store that is closed.
+// unreadable returns the records of a closed store that Pebble itself cannot read.
 func unreadable(t *testing.T, dir string, records []kv.Record) map[string]bool {
 	t.Helper()
 	db, err := pebble.Open(dir, &pebble.Options{
 		ReadOnly: true, FormatMajorVersion: pebble.FormatNewest, Logger: pebble.DefaultLogger,
-		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}}, // or it ends the process
+		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}}, // otherwise Pebble exits the process
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -133,9 +133,8 @@ func unreadable(t *testing.T, dir string, records []kv.Record) map[string]bool {
 	return lost
 }
 
-// A block that cannot be read is cut out as soon as somebody meets it: everything that could be read before still can
-// be, what was in the block is an error rather than absent, also after a crash, until it is refilled, and what is
-// written there is listed.
+// A corrupt block is removed as soon as a read finds it. All other records stay readable, and new writes to the block's
+// range are listed. Reading a record of the block fails, even after a crash, until the range is refilled.
 func TestDamagedBlockIsCutOut(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -167,7 +166,7 @@ func TestDamagedBlockIsCutOut(t *testing.T) {
 func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	dir := t.TempDir()
 	records := ringOrder(min(3000, 5_000_000/bytes))
-	for i := range records { // such as compress well: Pebble takes its time to look for a flipped bit
+	for i := range records { // compressible values, because Pebble is slow to search for a flipped bit
 		records[i].Value = slices.Repeat([]byte{byte(i)}, bytes)
 	}
 	s := openPebble(t, dir, smallOptions())
@@ -181,7 +180,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 		t.Fatalf("%d of %d records cannot be read", len(lost), len(records))
 	}
 
-	// What is written among the keys of the block before anybody meets it: newer versions, a delete, new keys.
+	// Write newer versions, a delete and new keys to the block's range before any read finds the corruption.
 	want := map[string]kv.Record{}
 	for _, r := range records {
 		if !lost[string(r.Key)] {
@@ -220,7 +219,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 		return -1
 	}
 	waitFor(t, func() bool {
-		time.Sleep(100 * time.Millisecond) // a look at a damaged block keeps a processor busy
+		time.Sleep(100 * time.Millisecond) // reading a corrupt block is CPU-intensive
 		return list() == len(want)
 	})
 	check := func() {
@@ -257,7 +256,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	if n := list(); n != len(want)+len(back)-1 {
 		t.Errorf("listed %d of %d with those that came back", n, len(want)+len(back)-1)
 	}
-	if err := s.Compact(); err != nil && len(lost) > 0 { // else the block may be one that nobody reads any more
+	if err := s.Compact(); err != nil && len(lost) > 0 { // otherwise the block may be one that is no longer read
 		t.Errorf("what is left of the table cannot be compacted: %v", err)
 	}
 	if n := s.CorruptRecords(); n != 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 )
 
-// A write that waits for the disk for longer than five seconds is counted while it still does; a quicker one is not.
+// A write that waits for the disk for more than five seconds is counted while it is still waiting. A quicker write is
+// not counted.
 func TestSlowWritesAreCounted(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var takes atomic.Int64

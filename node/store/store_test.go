@@ -16,7 +16,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// smallOptions are those of a store that a test fills.
+// smallOptions returns the options for a store that a test fills.
 func smallOptions() store.PebbleOptions {
 	opts := store.DefaultPebbleOptions()
 	opts.CacheBytes, opts.MemTableBytes = 1<<20, 256<<10
@@ -85,7 +85,7 @@ func get(t testing.TB, s kv.Store, key string) (kv.Record, bool) {
 	return r, ok
 }
 
-// equal compares records, nil and empty values told apart.
+// equal compares records, and distinguishes nil values from empty values.
 func equal(a, b kv.Record) bool {
 	return a.Place == b.Place && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil) &&
 		a.Version == b.Version && a.Tombstone == b.Tombstone && a.Request == b.Request && a.History == b.History && a.Receipts == b.Receipts && a.Manifest == b.Manifest && a.Expires == b.Expires &&
@@ -193,7 +193,7 @@ func TestMissing(t *testing.T) {
 	})
 }
 
-// Programs from before there was a choice give keys no places, and mean SHA-256.
+// A key without a ring position is placed by its SHA-256 hash.
 func TestStoreWithoutPlaces(t *testing.T) {
 	if store.Invariants {
 		t.Skip("the tests of this module give all keys their places: see TestPlacesAreNotForgotten")
@@ -220,7 +220,7 @@ func TestStoreWithoutPlaces(t *testing.T) {
 	})
 }
 
-// A record that is stored at the wrong place is lost: whoever has forgotten the place hears of it.
+// A record at the wrong position would be lost, so builds with invariants panic if the position is missing.
 func TestPlacesAreNotForgotten(t *testing.T) {
 	if !store.Invariants {
 		t.Skip("needs the build tag invariants")
@@ -271,7 +271,7 @@ func TestDropOnlyTheGivenVersion(t *testing.T) {
 			}
 		}
 		waitFor(t, func() bool { return s.Stats().Records == 2 }) // a Pebble counts in the background
-		// A dropped record leaves nothing behind that an older one could lose against.
+		// A dropped record leaves nothing behind that could reject an older record.
 		if got := apply(t, s, put("c", "old", 1)); got[0] != version(1) {
 			t.Errorf("got version %v, want %v", got[0], version(1))
 		}
@@ -288,7 +288,7 @@ func ringOrder(n int) []kv.Record {
 	return records
 }
 
-// inArc returns the entries of the records in the arc, in ring order.
+// inArc returns the entries of the records in a key range, in ring order.
 func inArc(records []kv.Record, arc ring.Arc) []kv.Entry {
 	var entries []kv.Entry
 	for _, r := range records {
@@ -316,7 +316,7 @@ func equalEntries(a, b []kv.Entry) bool {
 	})
 }
 
-// arcs returns arcs of all shapes around the records, which are in ring order.
+// arcs returns key ranges of all shapes around the records, which must be in ring order.
 func arcs(records []kv.Record) map[string]ring.Arc {
 	first, mid, last := records[0].Place, records[len(records)/2].Place, records[len(records)-1].Place
 	top := ring.ID{}.Prev()
@@ -338,7 +338,7 @@ func arcs(records []kv.Record) map[string]ring.Arc {
 }
 
 func TestListAndDigestOfAnArc(t *testing.T) {
-	for _, n := range []int{50, 5000} { // Memory has one shard for the one, many for the other
+	for _, n := range []int{50, 5000} { // Memory has one shard at the first size, and many at the second
 		records := ringOrder(n)
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			stores(t, func(t *testing.T, s kv.Store) {
@@ -406,7 +406,7 @@ func TestListLimitsAndCursors(t *testing.T) {
 	})
 }
 
-// absentBetween returns a key whose place lies between a and b.
+// absentBetween returns a key whose ring position is between a and b.
 func absentBetween(a, b ring.ID) []byte {
 	for i := 0; ; i++ {
 		if key := fmt.Append(nil, "absent-", i); ring.Between(a, ring.Hash(key), b) {
@@ -415,7 +415,7 @@ func absentBetween(a, b ring.ID) []byte {
 	}
 }
 
-// EntryHash is part of the wire protocol: these values are for ever.
+// EntryHash is part of the wire protocol, so these values must never change.
 func TestEntryHashIsFixed(t *testing.T) {
 	for _, test := range []struct {
 		key     string
@@ -516,7 +516,7 @@ func TestApplyKeepsTheNewestOfMany(t *testing.T) {
 	})
 }
 
-// Replace is a compare-and-set: it stores what was decided on the version that is there, and nothing else.
+// Replace is a compare-and-set: it stores a record only if the key has the expected version.
 func TestReplace(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
 		replace := func(r kv.Record, stored int, want bool) {
@@ -550,7 +550,7 @@ func TestReplace(t *testing.T) {
 	})
 }
 
-// A counter that many raise at once.
+// Many goroutines increment one counter concurrently.
 func TestReplaceConcurrently(t *testing.T) {
 	const writers, each = 8, 50
 	stores(t, func(t *testing.T, s kv.Store) {

@@ -13,10 +13,10 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Writes that wait for the disk have the next sync wait for more of them, unless the last one is long ago; a lone one
-// hardly waits.
+// The more writes wait for a sync, the longer the next sync is delayed, unless the last sync was long ago. A single
+// write is hardly delayed.
 func TestBusyWritesShareSyncs(t *testing.T) {
-	var disk sync.RWMutex // locked: nothing gets into the log
+	var disk sync.RWMutex // while locked, nothing reaches the log
 	opts := smallOptions()
 	opts.FS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if filepath.Ext(op.Path) == ".log" {

@@ -25,7 +25,8 @@ func sameEntries(a, b []kv.Entry) bool {
 	return slices.EqualFunc(a, b, func(a, b kv.Entry) bool { return bytes.Equal(a.Key, b.Key) && a.Version == b.Version })
 }
 
-// indexError says where the tombstones that a store lists, page by page, are not those that it has.
+// indexError compares a paginated listing of the tombstones with the tombstones in the store, and describes any
+// difference.
 func indexError(s kv.Store) error {
 	all, err := s.List(ring.FullArc(), kv.Cursor{}, math.MaxInt)
 	if err != nil {
@@ -115,7 +116,7 @@ func TestTombstones(t *testing.T) {
 	})
 }
 
-// A tombstone that becomes unreadable is none any more, and its place in the index goes when somebody comes by.
+// A corrupt tombstone counts as absent, and the next listing deletes its index entry.
 func TestCorruptTombstone(t *testing.T) {
 	opts := smallOptions()
 	opts.FS = vfs.NewMem()

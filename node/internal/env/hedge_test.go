@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// TestLate: of the answers of a peer about one in twenty is late, whatever distribution they have, and none where all
-// take equally long; a stranger has half of RingTimeout, and nobody is waited for longer than RingTimeout.
+// For any latency distribution, about one response in twenty counts as late, and none does if the latency is constant.
+// The delay is half of RingTimeout for an unknown peer, and never exceeds RingTimeout.
 func TestLate(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	const mean = 80 * time.Millisecond
@@ -54,7 +54,7 @@ func TestLate(t *testing.T) {
 	}
 }
 
-// busy is a Runtime on a busy processor: whoever starts a task or sets a timer may have to wait before it goes on.
+// busy is a Runtime on an overloaded CPU. A task that starts another task or sets a timer may be delayed.
 type busy struct {
 	*kv.Live
 	pause func()
@@ -71,7 +71,7 @@ func (b busy) AfterFunc(d time.Duration, f func()) (stop func()) {
 	return stop
 }
 
-// hedged is a run of Process.hedge whose calls take some time each and fail or not, and what has come of it.
+// hedged is one run of Env.Hedge, with the duration and outcome of each call, and the results.
 type hedged struct {
 	t        *testing.T
 	n, need  int
@@ -82,7 +82,7 @@ type hedged struct {
 	mu                    sync.Mutex
 	began                 time.Time
 	called, heard         []bool
-	begun, answers, fewer int // calls; those that were answered; those that failed
+	begun, answers, fewer int // the calls that were made, that succeeded, and that failed
 	thens                 int
 }
 
@@ -119,7 +119,7 @@ func (h *hedged) done(i int, err error) (enough bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if i >= h.n {
-		return false // call has complained
+		return false // call has already reported the error
 	}
 	if h.thens > 0 || h.heard[i] || h.answers == h.need {
 		h.t.Errorf("call %d is heard of again, or after the end", i)
@@ -143,9 +143,8 @@ func (h *hedged) then() {
 	}
 }
 
-// TestHedge: in whatever order calls, patience and the loop that begins the first calls come to an end, no call is made
-// that does not exist, none twice, and the end is reported once: when there are enough answers, or no more can come, or
-// patience is at an end.
+// For every order of calls, timeouts and the initial loop, Hedge makes each call at most once and no call beyond n. It
+// reports the end exactly once: when there are enough responses, when no more can arrive, or after the last timeout.
 func TestHedge(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))

@@ -5,11 +5,12 @@ import (
 	"testing"
 )
 
-// Whoever puts up a fence sees no plain write under way once it is quiet, and none begins until it is taken down.
+// Once a fence is raised and the latch is quiet, no plain write is in flight, and none starts until the fence is
+// removed.
 func TestLatch(t *testing.T) {
 	var l Latch
 	var plain, fenced int // guarded by the latch
-	var mu sync.Mutex     // of plain, which many may change at a time
+	var mu sync.Mutex     // protects plain, which concurrent writes change
 	var tasks sync.WaitGroup
 	for range 8 {
 		tasks.Go(func() {

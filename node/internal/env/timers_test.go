@@ -19,7 +19,7 @@ type seeded struct {
 
 func (s seeded) Uint64() uint64 { return s.source.Uint64() }
 
-// TestPutOff: what is asked for again and again happens at the first of the times that were asked for, once.
+// Repeated calls of After run the function once, at the earliest requested time.
 func TestPutOff(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		rt := kv.NewLive()
