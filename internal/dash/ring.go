@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/journal"
 )
 
-// maxPast is how many events those get who begin to look.
+// maxPast is the number of past events in a response to GET ring. web/state.js has the same number.
 const maxPast = 200
 
 // flowFor is for how long records count as on their way.

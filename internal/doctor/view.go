@@ -210,8 +210,8 @@ func (l Link) Running() bool { return l.State == Bridged || l.State == Refused |
 
 // Ref identifies a virtual node.
 type Ref struct {
-	ID   string
-	Addr string
+	ID   string `json:"id"`
+	Addr string `json:"addr"`
 }
 
 // Node is a point on the ring.
@@ -221,5 +221,5 @@ type Node struct {
 	Serving bool    `json:"serving"` // it has its place in the ring
 	Settled bool    `json:"settled"` // all replicas of its arc agree since the last change
 
-	Successor Ref `json:"-"` // the first one; zero if unknown
+	Successor Ref `json:"successor,omitzero"` // the first one; zero if unknown
 }

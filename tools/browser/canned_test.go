@@ -116,6 +116,58 @@ func TestManyProcesses(t *testing.T) {
 	}
 }
 
+// TestLargeRingLabels: all 32 servers have a legible label, on a desktop and on a phone.
+func TestLargeRingLabels(t *testing.T) {
+	t.Parallel()
+	address := canned(t, 32)
+	for _, width := range []int64{390, 1240} {
+		must(t, tab(t, address, width, 900).Until(`[...document.querySelectorAll(".disc text")]
+			.filter(e => e.textContent.startsWith("10.0.0.") && parseFloat(getComputedStyle(e).fontSize) * e.ownerSVGElement.clientWidth / 640 > 11)
+			.length === 32`))
+	}
+}
+
+// TestSpread: crowded positions move apart, also across position 0, and keep their order.
+func TestSpread(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5), 800, 600)
+	got, err := browser.Eval[string](page, `import("chord/circle.js").then(({spread}) => {
+		const anchors = [0.001, 0.3, 0.5, 0.502, 0.504, 0.999];
+		return [...anchors, 0.501].map(spread(anchors, 0.02)).map(at => at.toFixed(3)).join(" ");
+	})`)
+	must(t, err)
+	if want := "0.010 0.300 0.482 0.502 0.522 0.990 0.492"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestHopNumbers: the start of a lookup and a failed RPC are not hops, but the RPC to the owner is.
+func TestHopNumbers(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5), 800, 600)
+	got, err := browser.Eval[string](page, `import("chord/trace.js").then(({stepsOf}) => stepsOf({}, {trace: {style: "fingers", hops: [
+		{node: "a", via: "start"}, {node: "b", via: "finger", error: "unreachable"}, {node: "c", via: "finger"}, {node: "d", via: "successor"},
+	]}}).map(s => s.number + ":" + (s.from ?? "") + s.node).join(" "))`)
+	must(t, err)
+	if want := "0:a ×:ab 1:ac 2:cd"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestStoryOfThePast: lines are in the order of their times, and a count is a lower bound if events may be missing.
+func TestStoryOfThePast(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5), 800, 600)
+	got, err := browser.Eval[string](page, `import("chord/story.js").then(({tell, words}) => [
+		{at: 0, p: "a", k: "joined", node: "1"}, {at: 1, p: "b", k: "joined", node: "2"},
+		{at: 90000, p: "a", k: "owned", node: "1"}, {at: 80000, p: "b", k: "dead", process: "x", addr: "X"},
+	].reduce((all, e) => tell(all, e, id => id, 0), []).map(l => words(l).what).join("; "))`)
+	must(t, err)
+	if want := "1 key range has a new owner; X is not responding; At least 2 servers joined with 2 virtual nodes"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestColorsAfterShrinking: when a ring shrinks to eight servers, each gets a color of its own.
 func TestColorsAfterShrinking(t *testing.T) {
 	t.Parallel()

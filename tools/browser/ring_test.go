@@ -36,7 +36,8 @@ func TestKillAndStart(t *testing.T) {
 	must(t, page.Until(alive(5)))
 }
 
-// TestEverywhere opens every page at phone and desktop width, in both themes. No page may be wider than the screen.
+// TestEverywhere opens every page at phone and desktop width, in both themes. No page or table may be wider than the
+// screen.
 func TestEverywhere(t *testing.T) {
 	t.Parallel()
 	r := ring(t)
@@ -55,6 +56,11 @@ func TestEverywhere(t *testing.T) {
 				must(t, err)
 				if wide > width {
 					t.Errorf("%s is %d pixels wide on a screen of %d", route, wide, width)
+				}
+				cut, err := browser.Eval[int](page, `[...document.querySelectorAll(".scroll")].filter(e => e.scrollWidth > e.clientWidth).length`)
+				must(t, err)
+				if cut > 0 {
+					t.Errorf("%s has %d tables that are cut off on a screen of %d", route, cut, width)
 				}
 			}
 		}

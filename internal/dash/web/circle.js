@@ -25,6 +25,45 @@ export function bow(from, r, to, s, pull = 0.8) {
   return `M${a}Q${by} ${b}`;
 }
 
+/** The start, control point and end of a curve through the inside of a circle, at least depth deep. */
+export function chord(from, to, r, depth) {
+  const span = (to - from + 1.5) % 1 - 0.5;
+  return [point(from, r), point(from + span / 2, Math.max(0, r - depth - 2.2 * r * Math.abs(span))), point(to, r)];
+}
+
+/** An arrow along a curve as chord returns it. The arrow stops about gap short of the curve's end. */
+export function arrow([a, by, b], head, gap) {
+  const mix = (p, q, t) => p.map((v, i) => v + (q[i] - v) * t);
+  const t = Math.max(0.6, 1 - gap / (2 * Math.hypot(b[0] - by[0], b[1] - by[1]) || 1));
+  const control = mix(a, by, t), [x, y] = mix(control, mix(by, b, t), t);
+  const angle = Math.atan2(y - control[1], x - control[0]);
+  const back = (side, length) => [x - length * Math.cos(angle + side), y - length * Math.sin(angle + side)];
+  return { shaft: `M${a}Q${control} ${back(0, head / 2)}`, tip: `${[x, y]} ${back(0.42, head)} ${back(-0.42, head)}` };
+}
+
+/**
+ * Returns a function that maps ring positions to drawn positions. It keeps their order, and moves them just enough to
+ * put the given anchors about gap apart.
+ */
+export function spread(anchors, gap) {
+  const real = [...new Set(anchors)].sort((a, b) => a - b), drawn = [...real], n = real.length;
+  if (n < 2) return at => at;
+  const apart = Math.min(gap, 1 / n);
+  const at = (list, i) => list[(i + n) % n] + Math.floor(i / n); // continues around the ring
+  for (let round = 0; round < 200; round++) {
+    for (let i = 0; i < n; i++) {
+      const overlap = Math.max(0, apart - (at(drawn, i + 1) - drawn[i]));
+      drawn[i] -= overlap / 2;
+      drawn[(i + 1) % n] += overlap / 2;
+    }
+  }
+  return position => {
+    const p = position - Math.floor(position), i = real.findLastIndex(a => a <= p);
+    const part = (p - at(real, i)) / (at(real, i + 1) - at(real, i));
+    return (at(drawn, i) + part * (at(drawn, i + 1) - at(drawn, i)) + 1) % 1;
+  };
+}
+
 /** A ribbon from a server's disc to one of its arcs, widening to the arc's width. */
 export function ribbon(at, size, disc) {
   const gap = Math.min(0.0006, size / 4), from = point(disc, discs), by = point(at - size / 2, 175);

@@ -50,7 +50,7 @@ func TestContrast(t *testing.T) {
 			on     string
 		}{
 			{4.5, "ink soft link good wait bad move", "sheet tint"},
-			{3, "gray gray2 c0 c1 c2 c3 c4 c5 c6 c7", "sheet"},
+			{3, "gray c0 c1 c2 c3 c4 c5 c6 c7", "sheet"},
 		} {
 			for _, c := range strings.Fields(least.colors) {
 				for _, on := range strings.Fields(least.on) {

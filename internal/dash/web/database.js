@@ -12,12 +12,14 @@ export const pathOf = (record, below = "") => inDatabase(`keys/${record.key}${be
 export const singleShard = db => Number(db) >= firstSingleShard;
 
 export function DatabaseField({ db, choose }) {
-  const name = n => (singleShard(n) ? `${n} (single-shard, ${n - firstSingleShard} on --resp-single)` : n);
-  const option = n => html`<option value=${n}>${name(n)}</option>`;
+  const options = (from, to) => Array.from({ length: to - from }, (_, i) => html`
+    <option value=${from + i}>${from + i}</option>`);
   return html`
     <label class="database">Database
       <select value=${db} onChange=${e => choose(e.target.value)}>
-        ${Array.from({ length: databases }, (_, n) => option(n))}
+        ${options(0, firstSingleShard)}
+        <optgroup label="Single-shard">${options(firstSingleShard, databases)}</optgroup>
       </select>
+      ${singleShard(db) && `single-shard, ${db - firstSingleShard} on --resp-single`}
     </label>`;
 }

@@ -25,12 +25,12 @@ export function Fingers({ n, nodes }) {
       <${Drawing} n=${n} nodes=${nodes} row=${row} />
       <div>
         <div class="scroll"><table aria-label="Finger table">
-          <thead><tr><th>i</th><th class="wide">Start</th><th>Interval</th><th>Node</th><th>Source</th></tr></thead>
+          <thead><tr><th>i</th><th>Start</th><th class="wide">Interval</th><th>Node</th><th>Source</th></tr></thead>
           <tbody>${n.finger_table.map(r => html`
             <tr ...${row(r)}>
               <td>${rowsOf(r)}</td>
-              <td class="wide"><${Id} of=${r.start} /></td>
-              <td>[<${Id} of=${r.start} />, <${Id} of=${r.end} />)</td>
+              <td><${Id} of=${r.start} /></td>
+              <td class="wide">[<${Id} of=${r.start} />, <${Id} of=${r.end} />)</td>
               <td>${r.node && html`<${Id} of=${r.node.id} /> <span class="soft wide">${r.node.addr}</span>`}</td>
               <td><span class="dot" />${sources[r.source]}</td>
             </tr>`)}
@@ -50,14 +50,15 @@ function Drawing({ n, nodes, row }) {
     const [cx, cy] = point(at, ring);
     return html`<circle class=${kind} cx=${cx} cy=${cy} r=${r} />`;
   };
-  const label = (at, text) => {
-    const [x, y] = point(at, ring + 34);
-    const aside = 4 * text.length * Math.sin(2 * Math.PI * at); // keeps a long label clear of the ring
+  // The first interval begins at the node, so the node's label goes outside the ring and the rows' labels inside.
+  const label = (at, text, side) => {
+    const [x, y] = point(at, ring + 34 * side);
+    const aside = 4 * side * text.length * Math.sin(2 * Math.PI * at); // keeps a long label clear of the ring
     return html`<text x=${x + aside} y=${y + 6}>${text}</text>`;
   };
   const pointing = r => r.node && r.node.id !== n.id;
   return html`
-    <div class="picture"><svg viewBox="-45 0 730 640" role="img" aria-label="The finger table on the ring">
+    <div class="picture"><svg viewBox="0 0 640 640" role="img" aria-label="The finger table on the ring">
       <circle class="track" cx=${middle} cy=${middle} r=${ring} stroke-width=${band} />
       ${table.map(r => html`
         <g ...${row(r)}>
@@ -65,11 +66,11 @@ function Drawing({ n, nodes, row }) {
           <path class="interval" d=${arc(turn(r.end), sizeOf(r), ring)} />
           <path class="edge" d=${edge(turn(r.start))} />
           ${pointing(r) && html`<path class="pointer" d=${bow(self, ring, turn(r.node.id), ring, 0.6)} />`}
-          ${sizeOf(r) > 0.03 && label(turn(r.end) - sizeOf(r) / 2, rowsOf(r))}
+          ${sizeOf(r) > 0.03 && label(turn(r.end) - sizeOf(r) / 2, rowsOf(r), -1)}
         </g>`)}
       ${nodes.map(m => m.serving && dot("member", m.at, nodes.length > 200 ? 1.5 : 3.5))}
       ${table.filter(pointing).map(r => dot(`target ${r.source}`, turn(r.node.id), 8))}
       ${dot("key", self, 10)}
-      ${label(self, "n")}
+      ${label(self, "n", 1)}
     </svg></div>`;
 }

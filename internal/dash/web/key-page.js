@@ -5,12 +5,13 @@ import { fromBase64url } from "chord/bytes.js";
 import { DatabaseField, inDatabase } from "chord/database.js";
 import { Edit } from "chord/edit.js";
 import { Elements } from "chord/elements.js";
-import { clock, millis, percent, plural } from "chord/format.js";
+import { clock, millis } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes, Id, Problem, usePolled } from "chord/parts.js";
 import { Picture } from "chord/picture.js";
 import { Sign } from "chord/signs.js";
 import { turn } from "chord/state.js";
+import { Trace, stepsOf } from "chord/trace.js";
 import { Value } from "chord/value.js";
 
 const views = [["", "Location"], ["process", "Server's lookup"], ["fingers", "Finger-table lookup"]];
@@ -20,10 +21,12 @@ export function KeyPage({ state, args, now, db }) {
   const [again, reload] = useState(0), [selected, select] = useState(null);
   const ask = signal => get(inDatabase(`keys/${key}${view && `?trace=${view}`}`, db), { signal });
   const { answer: record, failure } = usePolled(ask, 0, [key, view, again]);
-  const retry = () => reload(again + 1);
+  const retry = () => reload(again + 1), steps = record?.trace ? stepsOf(state, record) : [];
   return html`
-    <h1 tabindex="-1" class="keyname"><small>Key</small> <${Bytes} of=${fromBase64url(key)} /></h1>
-    <${DatabaseField} db=${db} choose=${other => { location.hash = inDatabase(`#/key/${key}`, other); }} />
+    <div class="heading">
+      <h1 tabindex="-1" class="keyname"><small>Key</small> <${Bytes} of=${fromBase64url(key)} /></h1>
+      <${DatabaseField} db=${db} choose=${other => { location.hash = inDatabase(`#/key/${key}`, other); }} />
+    </div>
     ${failure && html`<${Problem} of=${failure} /><button type="button" onClick=${retry}>Try again</button>`}
     <div class="columns">
       <section class="stage" aria-label="Location on the ring">
@@ -31,11 +34,12 @@ export function KeyPage({ state, args, now, db }) {
           <button type="button" class="tab" aria-pressed=${id === view} onClick=${() => setView(id)}>${name}</button>`)}
         </div>
         <${Picture} state=${state} selected=${selected} select=${select} now=${now}
-          mark=${record && markOf(state, record)} hops=${record?.trace?.hops} />
+          mark=${record && markOf(state, record)} hops=${steps} />
       </section>
       ${record && html`
         <div class="side">
-          ${record.trace ? html`<${Trace} trace=${record.trace} />` : html`<${Location} record=${record} />`}
+          ${record.trace ? html`<${Trace} trace=${record.trace} steps=${steps} />`
+            : html`<${Location} record=${record} />`}
           <${Content} record=${record} edit=${state.edit} reload=${retry} />
           <${Copies} record=${record} />
         </div>`}
@@ -57,33 +61,6 @@ export const Location = ({ record }) => html`
       other replicas.</p>
     <cite>Chord paper, sections IV-B, Consistent Hashing, and IV-E.3, Failure and Replication</cite>
   </section>`;
-
-function Trace({ trace }) {
-  return html`
-    <section>
-      <h2>${plural(trace.hops.length, "hop")} in ${millis(trace.elapsed_ns / 1e6)}</h2>
-      ${!trace.hops.length && html`<p>This server owns the key itself.</p>`}
-      <ol class="hops">${trace.hops.map((h, i) => html`<${Step} h=${h} n=${i + 1} />`)}</ol>
-      <cite>${trace.style === "fingers" ? "Chord paper, section IV-D, Scalable Key Location"
-        : "A server that knows the ring's members from gossip can skip the finger table."}</cite>
-    </section>`;
-}
-
-const sources = {
-  finger: "via finger", successor: "via successor list", gossip: "via gossip", predecessor: "via predecessor",
-};
-
-function Step({ h, n }) {
-  const facts = [
-    sources[h.via], h.rtt_ns > 0 && millis(h.rtt_ns / 1e6), h.left > 0 && `${percent(h.left)} of the ring left`,
-  ];
-  return html`
-    <li class=${h.kind}>
-      <i>${n}</i>
-      <div><b>${h.node.addr}</b> <${Id} of=${h.node.id} /> <span class="soft">${facts.filter(Boolean).join(", ")}</span>
-        <p>${h.error || h.why}</p></div>
-    </li>`;
-}
 
 function Content({ record, edit, reload }) {
   const Shown = record.elements ? Elements : Value;

@@ -17,8 +17,7 @@ export function KeysPage({ state, args, db }) {
   const list = key => { location.hash = inDatabase(`#/keys/${toBase64url(key)}`, db); };
   const choose = other => { location.hash = inDatabase(`#/${args[0]}`, other); };
   return html`
-    <h1 tabindex="-1">Keys</h1>
-    <${DatabaseField} db=${db} choose=${choose} />
+    <div class="heading"><h1 tabindex="-1">Keys</h1><${DatabaseField} db=${db} choose=${choose} /></div>
     <div class="finders">
       <${Finder} label="Find a key" button="Find" go=${find} />
       <${Finder} label="List keys by prefix" button="List" hint="Leave empty for all keys" go=${list} />

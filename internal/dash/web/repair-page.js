@@ -1,7 +1,8 @@
 // Repair progress and failures, derived from the state that the page already has.
 import { bytes, clock, count, duration, percent, plural } from "chord/format.js";
 import { html } from "chord/html.js";
-import { Picture, open } from "chord/picture.js";
+import { Picture } from "chord/picture.js";
+import { open } from "chord/servers.js";
 import { Sign, standings } from "chord/signs.js";
 import { flowsAt, standing } from "chord/state.js";
 

@@ -87,7 +87,7 @@ function Processes({ state, now }) {
     { name: "State", value: p => standings[standing(p)].rank, show: p => html`<${Standing} p=${p} />` },
     { name: "Zone", value: p => p.zone ?? "", show: p => p.zone, wide: true },
     { name: "Records", value: records, show: p => ifSeen(p, count(p.records)), number: true, wide: true },
-    { name: "Operations/s", value: operations, show: p => ifSeen(p, rate(operations(p))), number: true },
+    { name: "Ops/s", value: operations, show: p => ifSeen(p, rate(operations(p))), number: true },
     { name: "p99", value: p => p.rates.p99_ms, show: p => ifSeen(p, millis(p.rates.p99_ms)), number: true, wide: true },
     { name: "Free space", value: freeBytes, show: p => ifSeen(p, bytes(freeBytes(p))), number: true, wide: true },
     { name: "Last seen", value: p => -p.seen, show: p => ago(p, now), number: true, wide: true },

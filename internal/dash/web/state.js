@@ -2,7 +2,8 @@
 // network, so they can also replay recorded events.
 import { tell } from "chord/story.js";
 
-const colors = 8; // more colors would be hard to tell apart
+export const colors = 8; // more colors would be hard to tell apart
+const mostPast = 200; // maxPast in ring.go
 const gone = new Set(["dead", "stopped", "left"]);
 const flowing = 3000; // how long a transfer stays visible, in milliseconds
 
@@ -15,8 +16,11 @@ export function load(state, { events = [], ...ring }) {
   const same = state.cluster === ring.cluster && state.self === ring.self && state.seq <= ring.seq; // no restart
   const processes = marked(ring.processes), slots = colored(state.slots, processes);
   const next = { ...state, ...ring, processes, known: true, lost: null, nodes: layout(processes), slots };
+  // The response lacks the events of servers that have not been polled yet, and events before the latest mostPast.
+  const unpolled = processes.some(p => !p.seen && !gone.has(p.state));
+  const completeAfter = unpolled ? Infinity : events.length >= mostPast ? events[0].at : -Infinity;
   next.lines = events.filter(e => !same || e.seq > state.seq)
-    .reduce((lines, e) => tell(lines, e, id => addressOf(next, id)), same ? state.lines : []);
+    .reduce((lines, e) => tell(lines, e, id => addressOf(next, id), completeAfter), same ? state.lines : []);
   return next;
 }
 
@@ -73,7 +77,7 @@ function colored(old, processes) {
   return slots;
 }
 
-/** A server's color, 0 to 7, or null if the ring is so large that all servers are gray. */
+/** A server's color, 0 to 7, or null if the ring has too many servers for colors. */
 export const colorOf = (state, id) => (state.processes.length > colors ? null : (state.slots.get(id) ?? 0) % colors);
 
 /**

@@ -6,7 +6,8 @@ import { duration, plural } from "chord/format.js";
 
 const most = 200; // lines that are kept
 
-const ranges = line => plural(line.nodes.size, "key range");
+const tally = (line, ...what) => (line.partial ? "at least " : "") + plural(...what);
+const ranges = line => tally(line, line.nodes.size, "key range");
 const brief = error => error.slice(error.lastIndexOf(": ") + 1).trim(); // the cause; the page shows all of it below
 const about = e => e.process;
 const reporter = e => e.p;
@@ -38,8 +39,8 @@ const kinds = {
   },
   joined: {
     of: () => "", within: 10000, sign: "alive",
-    say: l => `${l.reporters.size === 1 ? l.by : plural(l.reporters.size, "server")} joined with `
-      + plural(l.nodes.size, "virtual node"),
+    say: l => (l.reporters.size === 1 ? `${l.by} joined with ${tally(l, l.nodes.size, "virtual node")}`
+      : `${tally(l, l.reporters.size, "server")} joined with ${plural(l.nodes.size, "virtual node")}`),
     why: "A new virtual node takes over the keys between its predecessor and itself. No other keys change owner. A "
       + "server has several virtual nodes to even out its share of the keys.",
     section: "IV-B, Consistent Hashing; IV-E.1, Node Joins and Stabilization",
@@ -47,7 +48,7 @@ const kinds = {
   neighbors: {
     of: () => "", within: 2000, sign: "ring",
     say: l => `The ring stabilized${l.last > l.at ? ` in ${duration(l.last - l.at)}` : ""}: `
-      + `${plural(l.nodes.size, "virtual node has", "virtual nodes have")} new neighbors`,
+      + `${tally(l, l.nodes.size, "virtual node has", "virtual nodes have")} new neighbors`,
     why: "Each virtual node asks its successor for that node's predecessor, and so discovers any node that has joined "
       + "between them. If the successor does not respond, the next entry in the successor list replaces it.",
     section: "IV-E.1, Node Joins and Stabilization",
@@ -60,7 +61,7 @@ const kinds = {
   },
   owned: {
     of: () => "", within: 10000, sign: "ring",
-    say: l => `${plural(l.nodes.size, "key range has", "key ranges have")} a new owner`,
+    say: l => `${tally(l, l.nodes.size, "key range has", "key ranges have")} a new owner`,
     why: "Keys change owner when a server joins or fails. Before the new owner serves them, a majority of their "
       + "replicas promise to reject earlier owners, and the new owner fetches their latest records. Two owners "
       + "therefore never accept conflicting writes.",
@@ -73,7 +74,7 @@ const kinds = {
   },
   opened: {
     of: () => "opened", within: 10000, sign: "alive",
-    say: l => `${plural(l.nodes.size, "key range is", "key ranges are")} available again`,
+    say: l => `${tally(l, l.nodes.size, "key range is", "key ranges are")} available again`,
     why: "A majority of the replicas is reachable again, or the ring has continued without the missing replicas "
       + "because of chord recover or --forget-dead.",
   },
@@ -97,12 +98,12 @@ const kinds = {
   },
   moved: {
     of: () => "", within: 5000, sign: "copying", ignore: e => !(Number(e.sent ?? 0) + Number(e.received ?? 0)),
-    say: l => `${plural(Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between servers`,
+    say: l => `${tally(l, Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between servers`,
     why: "A replica was missing records. Repair copies them in small batches and gives priority to client requests.",
   },
   dropped: {
     of: () => "", within: 10000, sign: "copying",
-    say: l => `${plural(l.sum.records, "record")} removed from former replicas`,
+    say: l => `${tally(l, l.sum.records, "record")} removed from former replicas`,
     why: "A server deletes records that it is no longer responsible for, once all their current replicas have "
       + "confirmed that they store them.",
   },
@@ -119,8 +120,11 @@ const kinds = {
   },
 };
 
-/** The lines, newest first, after one more event. addressOf names the process that reports it. */
-export function tell(lines, e, addressOf) {
+/**
+ * The lines, newest first, after one more event. addressOf names the server that reports it. If events up to the time
+ * completeAfter may be missing, the counts of a line that could have included them are lower bounds.
+ */
+export function tell(lines, e, addressOf, completeAfter = -Infinity) {
   const kind = kinds[e.k];
   if (!kind || kind.ignore?.(e, lines)) return lines;
   const of = kind.of(e);
@@ -130,12 +134,14 @@ export function tell(lines, e, addressOf) {
   const line = {
     ...(old ?? { id: e.seq, at: e.at, nodes: new Set(), reporters: new Set(), sum: {}, most: {} }), ...without(e), of,
     last: Math.max(e.at, old?.last ?? 0), by: addressOf(e.p),
+    partial: old?.partial || e.at - kind.within <= completeAfter,
   };
   line.reporters = new Set(line.reporters).add(e.p);
   if (e.node) line.nodes = new Set(line.nodes).add(e.node);
   line.sum = merged(line.sum, e, (a, b) => a + b);
   line.most = merged(line.most, e, Math.max);
-  return old ? lines.with(i, line) : [line, ...lines].slice(0, most);
+  // Servers are polled in turn, so their events do not arrive in the order of their times.
+  return old ? lines.with(i, line) : [line, ...lines].sort((a, b) => b.at - a.at).slice(0, most);
 }
 
 const without = ({ at, seq, ...rest }) => rest;
@@ -150,5 +156,5 @@ function merged(old, e, how) {
 /** A line in words: what happened, why, the section of the paper (or none), and the sign that goes with it. */
 export function words(line) {
   const { say, why, section, sign } = kinds[line.k];
-  return { what: say(line), why, section, sign };
+  return { what: say(line).replace(/^at least/, "At least"), why, section, sign };
 }

@@ -101,7 +101,9 @@ function Slowest({ list }) {
           </tr></thead>
           <tbody>${list.slice(0, rows).map(c => html`
             <tr>
-              <td class="name"><${Arguments} c=${c} /></td>
+              <td class="name">
+                <${Arguments} c=${c} /><small class="narrow">${clock(c.at)} on ${c.server}</small>
+              </td>
               <td class="number">${c.db}</td><td class="number">${latency(c.took_ms)}</td>
               ${[clock(c.at), c.server, c.protocol, c.client].map(text => html`<td class="wide">${text}</td>`)}
             </tr>`)}
