@@ -27,6 +27,8 @@ func TestReportsLeadWithTheResult(t *testing.T) {
 		{run, `^[\d.]+% of [\d,]+ lookups found the correct owner`},
 		{run, `(?m)^  plain-lookups +true +false$`},
 		{read(t, "run", "report.html"), `(?s)class="lead"><b>[\d.]+% .*id="fig-hops".*id="fig-ring".*id="totals".*id="parameters"`},
+		{read(t, "run", "report.html"), `(?s)id="parameters".*>plain-lookups<.*<summary>Show all \d+<.*>max-hops<.*<summary>scenario`},
+		{read(t, "run", "report.html"), `>hops</td><td[^>]*>\d(\.\d\d?)?<`},
 		{read(t, "run", "parameters.csv"), `(?s)\nsuccessors,20,16\n.*\nmax-hops,64,64\n`},
 		{read(t, "run", "fig-hops.csv"), `(?s)\nlookups,ours,1,0\.\d+,.*\n½ log2 N = 2\.6,theory,2\.6\d+,`},
 		{read(t, "run", "fig-ring.csv"), `(\ncorrect successor,ours,0\.\d+.*){10}`},

@@ -17,6 +17,9 @@ type page struct {
 	Report     *Report
 	Complete   bool
 	CommandLn  string
+	Lead       []string  // the paragraphs of the headline
+	Short      []Setting // settings of one line
+	Long       []Setting // settings that are whole files
 	OK, Miss   int
 	Paragraphs []string
 	Tables     []pageTable
@@ -28,6 +31,7 @@ type pageTable struct {
 	Name, Title string
 	Columns     []pageColumn
 	Rows        [][]pageCell
+	Whole       *pageTable // if Rows is only a selection
 }
 
 type pageColumn struct {
@@ -41,7 +45,7 @@ type pageCell struct {
 
 type pageFigure struct {
 	Name, Title, Caption string
-	SVG                  template.HTML
+	SVG, NarrowSVG       template.HTML
 }
 
 type pageFile struct {
@@ -49,21 +53,42 @@ type pageFile struct {
 	Rows        string
 }
 
-// pageOf makes report.html: one file with everything in it.
+// pageOf renders report.html, which is self-contained.
 func pageOf(m Meta, r *Report, complete bool, data []datafile) ([]byte, error) {
 	p := page{Meta: m, Report: r, Complete: complete, CommandLn: ShellLine(m.Command), Paragraphs: paragraphs(m.About)}
 	p.OK, p.Miss = r.Verdicts()
-	for _, t := range r.Tables {
-		if !t.FileOnly {
-			p.Tables = append(p.Tables, pageTableOf(t))
+	p.Lead = strings.FieldsFunc(r.Headline, func(c rune) bool { return c == '\n' })
+	for _, s := range m.Settings {
+		switch {
+		case s.Name == "seed": // the page lists Meta.Seed
+		case strings.Contains(strings.TrimSpace(s.Value), "\n"):
+			p.Long = append(p.Long, s)
+		default:
+			p.Short = append(p.Short, s)
 		}
 	}
+	for _, t := range r.Tables {
+		if t.FileOnly {
+			continue
+		}
+		table := pageTableOf(t)
+		if t.folded && len(t.brief.Rows) < len(t.Rows) {
+			whole := table
+			table = pageTableOf(t.brief)
+			table.Name, table.Whole = t.Name, &whole
+		}
+		p.Tables = append(p.Tables, table)
+	}
 	for _, f := range r.Figures {
-		svg, err := f.svg("")
+		wide, err := f.svg("", figureWidth)
 		if err != nil {
 			return nil, err
 		}
-		p.Figures = append(p.Figures, pageFigure{f.file(), f.Title, f.Caption, template.HTML(themed(svg))}) //nolint:gosec // drawn by us, text escaped by vgsvg
+		narrow, err := f.svg("", narrowWidth)
+		if err != nil {
+			return nil, err
+		}
+		p.Figures = append(p.Figures, pageFigure{f.file(), f.Title, f.Caption, template.HTML(themed(wide)), template.HTML(themed(narrow))}) //nolint:gosec // drawn by us, text escaped by vgsvg
 	}
 	for _, d := range data {
 		p.Files = append(p.Files, pageFile{d.name, d.title, groupDigits(int64(d.rows))})

@@ -21,6 +21,7 @@ import (
 // The size of a figure and the resolution of its PNG.
 const (
 	figureWidth  = 6.4 * vg.Inch
+	narrowWidth  = 4 * vg.Inch // for report.html on a phone, where the text of a wide figure would be too small
 	figureHeight = 3.8 * vg.Inch
 	pngDPI       = 160
 )
@@ -81,9 +82,9 @@ func (f *Figure) png(on *image.RGBA) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// svg draws the figure, with its title on white for a file of its own.
-func (f *Figure) svg(title string) (string, error) {
-	c := vgsvg.New(figureWidth, figureHeight)
+// svg draws the figure. The title may be empty.
+func (f *Figure) svg(title string, width vg.Length) (string, error) {
+	c := vgsvg.New(width, figureHeight)
 	if err := f.draw(draw.New(c), title); err != nil {
 		return "", err
 	}
@@ -124,7 +125,7 @@ func (f *Figure) draw(c draw.Canvas, title string) error {
 			}
 		}
 		if a.of.Ticks != nil {
-			a.axis.Tick.Marker = givenTicks{a.of.Ticks, a.of.Log || a.of.Log2}
+			a.axis.Tick.Marker = givenTicks{a.of.Ticks, a.of.Log || a.of.Log2, c.Size().X < figureWidth*3/4}
 		}
 	}
 	grid := plotter.NewGrid()

@@ -7,12 +7,19 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// drawRing draws a round figure, with the legend to its right. The X of a point is its position on the circle, from 0
-// to 1. A Curve is drawn as chords from its first point to each of the others.
+// drawRing draws a round figure, with the legend to its right, or below it in a narrow figure. The X of a point is its
+// position on the circle, from 0 to 1. A Curve is drawn as chords from its first point to each of the others.
 func (f *Figure) drawRing(c draw.Canvas, style draw.TextStyle) {
 	const margin, legendRow vg.Length = 18, 16
 	radius := c.Size().Y/2 - margin
 	center := vg.Point{X: c.Min.X + radius + 2*margin, Y: c.Center().Y}
+	legend := vg.Point{X: center.X + radius + 3*margin, Y: center.Y + legendRow}
+	if c.Size().X < figureWidth*3/4 {
+		below := legendRow * vg.Length(len(f.Lines))
+		radius -= below / 2
+		center = c.Center().Add(vg.Point{Y: below / 2})
+		legend = vg.Point{X: c.Min.X + margin, Y: c.Min.Y + below - legendRow/2}
+	}
 	at := func(position float64, r vg.Length) vg.Point {
 		sin, cos := math.Sincos(2 * math.Pi * position)
 		return center.Add(vg.Point{X: r * vg.Length(sin), Y: r * vg.Length(cos)})
@@ -27,7 +34,6 @@ func (f *Figure) drawRing(c draw.Canvas, style draw.TextStyle) {
 		c.FillText(style, at(float64(i)/4, radius+margin*3/4), label)
 	}
 	style.XAlign = draw.XLeft
-	legend := vg.Point{X: center.X + radius + 3*margin, Y: center.Y + legendRow}
 	for i, l := range f.Lines {
 		if len(l.Points) == 0 {
 			continue

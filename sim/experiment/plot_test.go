@@ -65,7 +65,7 @@ func TestSweptAxis(t *testing.T) {
 			s.Axes = append(s.Axes, a)
 		}
 		got := s.axisOf(s.figureAxis())
-		if marks := labels(givenTicks{got.Ticks, got.Log}.Ticks(got.Ticks[0].At, got.Ticks[len(got.Ticks)-1].At)); got.Label != tc.label || marks != tc.marks ||
+		if marks := labels(givenTicks{ticks: got.Ticks, log: got.Log}.Ticks(got.Ticks[0].At, got.Ticks[len(got.Ticks)-1].At)); got.Label != tc.label || marks != tc.marks ||
 			got.Log != tc.log || got.Words != tc.words {
 			t.Errorf("%s: got %+v with the marks %s", tc.sweep, got, marks)
 		}

@@ -95,13 +95,17 @@ func decadeTicks(power, low, high float64) (ticks []plot.Tick) {
 
 // givenTicks are marks at given places, each labeled if there is room beside the label before it.
 type givenTicks struct {
-	ticks []Tick
-	log   bool
+	ticks  []Tick
+	log    bool
+	narrow bool // the figure has narrowWidth
 }
 
 // Ticks implements plot.Ticker.
 func (g givenTicks) Ticks(low, high float64) []plot.Tick {
-	const character, between = 0.0125, 0.015 // of the width of a plot
+	character, between := 0.0125, 0.015 // of the width of a plot
+	if g.narrow {
+		character, between = 0.022, 0.026
+	}
 	scale := func(v float64) float64 { return v }
 	if g.log {
 		scale = math.Log

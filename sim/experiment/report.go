@@ -50,6 +50,7 @@ type Table struct {
 
 	metrics bool   // the columns, or else the rows, are named after the metrics of a run
 	brief   *Table // see Brief
+	folded  bool   // report.html shows brief, and the whole table on request
 }
 
 // Brief returns the part of the table that is worth printing in a terminal. For most tables, that is the whole table.

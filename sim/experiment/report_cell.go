@@ -133,9 +133,9 @@ func (c Column) decimal(x float64) string {
 	return sign + groupDigits(n) + "." + part
 }
 
-// significant writes a number with so many digits at least that count, and those before the point in any case.
+// significant rounds a number to the given significant digits, but keeps all digits before the decimal point.
 func significant(x float64, digits int) string {
-	if math.Abs(x) >= math.Pow10(digits) && math.Abs(x) < math.MaxInt64 {
+	if math.Round(math.Abs(x)) >= math.Pow10(digits) && math.Abs(x) < math.MaxInt64 {
 		return groupDigits(int64(math.Round(x)))
 	}
 	return strconv.FormatFloat(x, 'g', digits, 64)

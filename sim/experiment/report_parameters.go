@@ -9,7 +9,7 @@ import (
 )
 
 // addParameters lists the protocol parameters that were in effect. If the runs of a report differ in a parameter, its
-// row lists every value. The terminal shows only the values that differ from the defaults.
+// row lists every value. The terminal and the page show the values that differ from the defaults.
 func addParameters(r *Report, configs ...node.Config) {
 	t := r.AddTable("parameters", "Protocol parameters",
 		Column{Name: "parameter", Of: Given, Doc: "field in the section \"node\" of a scenario"},
@@ -17,6 +17,7 @@ func addParameters(r *Report, configs ...node.Config) {
 		Column{Name: "default", Doc: "the value in a scenario without a preset; chordd has other defaults for finger-candidates and grace"},
 	)
 	t.brief = &Table{Title: "Protocol parameters that differ from the simulator's defaults", Columns: t.Columns}
+	t.folded = true
 	all := sim.Parameters(configs[0])
 	values := make([][]string, len(all))
 	for _, c := range configs {

@@ -154,7 +154,7 @@ func OfRun(res *sim.Result, failed error) *Report {
 	}
 	t := r.AddTable("totals", "Totals",
 		Column{Name: "metric", Of: Given, Doc: "name of the metric"},
-		Column{Name: "value", Digits: -5, Doc: "value over the measured part of the run"},
+		Column{Name: "value", Digits: -3, Doc: "value over the measured part of the run"},
 		Column{Name: "unit", Doc: "unit of the value"},
 		Column{Name: "meaning", Doc: "what the metric measures"},
 	)

@@ -81,7 +81,7 @@ func (d *Dir) render(r *Report, complete bool) ([]File, error) {
 	}
 	picture := newPicture()
 	for _, f := range r.Figures {
-		svg, err := f.svg(f.Title)
+		svg, err := f.svg(f.Title, figureWidth)
 		if err != nil {
 			return nil, err
 		}

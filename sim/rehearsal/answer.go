@@ -1,8 +1,10 @@
 package rehearsal
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/sim/experiment"
@@ -100,7 +102,7 @@ func (a *Answer) addHoldings(r *experiment.Report) {
 		experiment.Column{Name: "low", Of: experiment.Theory, Doc: "the lower end of the range for after"},
 		experiment.Column{Name: "high", Of: experiment.Theory, Doc: "the upper end of the range for after"})
 	f := r.AddFigure("records", "Records on each server",
-		experiment.Axis{Label: "server, in the order of the table"}, experiment.Axis{Label: "records", FromZero: true})
+		experiment.Axis{Label: "server", Ticks: serverTicks(a.Holdings)}, experiment.Axis{Label: "records", FromZero: true})
 	now, after := f.AddLine("now", experiment.Ours, experiment.Dots), f.AddLine("after", experiment.Ours, experiment.Dots)
 	for i, h := range a.Holdings {
 		s := Span{math.Round(h.After.Low), math.Round(h.After.Expected), math.Round(h.After.High)}
@@ -108,4 +110,38 @@ func (a *Answer) addHoldings(r *experiment.Report) {
 		now.Add(float64(i+1), math.Round(h.Now))
 		after.Points = append(after.Points, experiment.XY{X: float64(i + 1), Y: s.Expected, Low: s.Low, High: s.High})
 	}
+}
+
+// serverTicks labels the axis of servers. If there are many servers, it labels only every few of them.
+func serverTicks(holdings []Holding) (ticks []experiment.Tick) {
+	names := shortNames(holdings)
+	longest := len(slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) }))
+	const characters = 80 // that fit on the axis
+	room := max(1, characters/(longest+1))
+	for i := 0; i < len(names); i += (len(names) + room - 1) / room {
+		ticks = append(ticks, experiment.Tick{At: float64(i + 1), Label: names[i]})
+	}
+	return ticks
+}
+
+// shortNames returns the servers' addresses reduced to the host or the port, if that is enough to tell them apart.
+func shortNames(holdings []Holding) []string {
+	var addrs, hosts, ports []string
+	for _, h := range holdings {
+		host, port := h.Addr, "" // a server that has yet to join has no port
+		if i := strings.LastIndexByte(h.Addr, ':'); i >= 0 {
+			host, port = h.Addr[:i], h.Addr[i:]
+		}
+		addrs, hosts, ports = append(addrs, h.Addr), append(hosts, host), append(ports, cmp.Or(port, host))
+	}
+	distinct := func(names []string) bool {
+		return len(slices.Compact(slices.Sorted(slices.Values(names)))) == len(names)
+	}
+	switch {
+	case distinct(hosts):
+		return hosts
+	case distinct(ports):
+		return ports
+	}
+	return addrs
 }
