@@ -2,16 +2,22 @@ package main
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/host"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 var (
@@ -19,39 +25,100 @@ var (
 	ofMetric   = regexp.MustCompile(`_(bucket|sum|count)$`)
 )
 
-// metricsOf returns the names of all metrics that a process can show, also of those that have no value yet.
-func metricsOf(t *testing.T) map[string]bool {
+// metricsOf returns every metric that a server can export. A metric's description does not include its type, so
+// metricsOf runs servers until each described metric has a sample.
+func metricsOf(t *testing.T) map[string]*dto.MetricFamily {
+	t.Helper()
+	metrics := map[string]*dto.MetricFamily{} // nil until the metric has a sample
+	commands, protocol := prometheus.NewRegistry(), door.NewMetrics("redis")
+	commands.MustRegister(protocol)
+	protocol.Command("get").Done(0, 0)
+	gather(t, commands, metrics)
+	withServer(t, inMemory("--admin", "127.0.0.1:0"), func(all *prometheus.Registry, _ string) { gather(t, all, metrics) })
+
+	flags := alone(t, "--resp", "127.0.0.1:0", "--memcached", "127.0.0.1:0", "--evict", "1=1MiB")
+	withServer(t, flags, func(all *prometheus.Registry, addr string) {
+		kv := chordv1.NewKVServiceClient(dial(t, addr))
+		if _, err := kv.Batch(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) {
+			_, _ = kv.Get(t.Context(), &chordv1.GetRequest{Key: make([]byte, 1<<17)}) // fails, because the key is too long
+			gather(t, all, metrics)
+			missing := maps.Clone(metrics)
+			maps.DeleteFunc(missing, func(_ string, m *dto.MetricFamily) bool { return m != nil })
+			if len(missing) == 0 {
+				return
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("metricsOf does not produce a sample of %v", slices.Sorted(maps.Keys(missing)))
+			}
+		}
+	})
+	return metrics
+}
+
+// withServer runs a server, and calls use with its metrics and its address once it is ready.
+func withServer(t *testing.T, flags []string, use func(all *prometheus.Registry, addr string)) {
 	t.Helper()
 	s := newSettings()
-	if err := s.flags.Parse(alone(t, "--resp", "127.0.0.1:0", "--memcached", "127.0.0.1:0", "--evict", "1=1MiB")); err != nil {
+	if err := s.flags.Parse(flags); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.load(nil); err != nil {
 		t.Fatal(err)
 	}
-	options, all, names := hostOptions(zerolog.Nop()), prometheus.NewRegistry(), map[string]bool{}
+	options, all := hostOptions(zerolog.Nop()), prometheus.NewRegistry()
+	ready, ended := make(chan string, 1), make(chan error, 1)
 	options.Registerer = all
+	options.Ready = func(here *rpc.Here) { ready <- here.Addr }
 	stop, end := context.WithCancel(t.Context())
-	options.Ready = func(*rpc.Here) {
-		defer end()
-		descs := make(chan *prometheus.Desc)
-		go func() {
-			defer close(descs)
-			all.Describe(descs)
+	defer end()
+	go func() { ended <- host.Run(stop, stop, s.cfg.Config, options) }()
+	select {
+	case err := <-ended:
+		t.Fatalf("the server ended before it was ready: %v", err)
+	case addr := <-ready:
+		defer func() {
+			end()
+			<-ended
 		}()
-		for d := range descs {
-			names[metricName.FindString(d.String())] = true
-		}
+		use(all, addr)
 	}
-	if err := host.Run(stop, context.Background(), s.cfg.Config, options); err != nil {
-		t.Fatal(err)
-	}
-	return names
 }
 
-// Every metric that documents, alerts and their tests name exists.
-func TestMetricsExist(t *testing.T) {
-	names := metricsOf(t)
+// gather adds a registry's chord_* metrics to metrics. A metric that has never had a sample is nil.
+func gather(t *testing.T, all *prometheus.Registry, metrics map[string]*dto.MetricFamily) {
+	t.Helper()
+	descs := make(chan *prometheus.Desc)
+	go func() {
+		defer close(descs)
+		all.Describe(descs)
+	}()
+	for d := range descs {
+		if name := metricName.FindString(d.String()); name != "" && metrics[name] == nil {
+			metrics[name] = nil
+		}
+	}
+	families, err := all.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range families {
+		if metricName.MatchString(m.GetName()) {
+			metrics[m.GetName()] = m
+		}
+	}
+}
+
+func TestMetrics(t *testing.T) {
+	metrics := metricsOf(t)
+	t.Run("page", func(t *testing.T) { checkMetricsPage(t, metrics) })
+	t.Run("exist", func(t *testing.T) { checkMetricsExist(t, metrics) })
+}
+
+// checkMetricsExist fails if a document, an alert or an alert's test names a metric that does not exist.
+func checkMetricsExist(t *testing.T, metrics map[string]*dto.MetricFamily) {
 	found := 0
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "deploy/prometheus/*.yaml"} {
 		files, err := filepath.Glob("../../" + pattern)
@@ -65,7 +132,7 @@ func TestMetricsExist(t *testing.T) {
 			}
 			for _, name := range metricName.FindAllString(string(text), -1) {
 				found++
-				if !names[name] && !names[ofMetric.ReplaceAllString(name, "")] {
+				if metrics[name] == nil && metrics[ofMetric.ReplaceAllString(name, "")] == nil {
 					t.Errorf("%s names %s, which does not exist", file, name)
 				}
 			}
