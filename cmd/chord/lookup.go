@@ -27,8 +27,8 @@ func newLookup(a *app) *cobra.Command {
 		Short: "Find a key's owner and replicas",
 		Long: `Find the virtual node that owns a key, and list the key's other replicas. A virtual node is one of a
 server's positions on the ring. The lookup proceeds in hops, and each hop reaches a virtual node
-closer to the key. --trace prints every hop, and its column "via" says how the lookup learned of
-that virtual node:
+closer to the key. The last hop reaches the owner. --trace prints every RPC. The start (hop 0) and
+failed RPCs do not count as hops. The column "via" says how the lookup learned of each virtual node:
 
   start        chord entered the ring here
   finger       from the finger table of the previous hop (see "chord fingers")
@@ -148,7 +148,7 @@ func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bo
 		for _, r := range t.Group[min(1, len(t.Group)):] {
 			fmt.Fprintf(a.Page(), "replica  %s  %s\n", r.ID.Short(), r.Addr)
 		}
-		a.Printf("found in %s with %s\n", roundDuration(t.Elapsed), cli.Plural(int64(len(t.Hops)), "RPC"))
+		a.Printf("found in %s with %s (%s)\n", roundDuration(t.Elapsed), cli.Plural(countHops(t.Hops), "hop"), cli.Plural(int64(len(t.Hops)), "RPC"))
 		return nil
 	})
 }
@@ -223,9 +223,26 @@ func (a *app) printHops(t rpc.Trace) {
 		if h.RTT > 0 {
 			rtt = roundDuration(h.RTT)
 		}
-		fmt.Fprintf(tw, "%d\t%s\t%s\t%s\t%s\t%s\n", i+1, id, h.Node.Addr, h.Via, rtt, hopResult(h))
+		number := fmt.Sprint(countHops(t.Hops[:i+1]))
+		if h.Err != nil {
+			number = "-"
+		} else if h.Via == ring.ViaStart {
+			number = "0"
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\n", number, id, h.Node.Addr, h.Via, rtt, hopResult(h))
 	}
 	tw.Flush()
+}
+
+// countHops counts hops as the simulator and the dashboard do: the RPCs that succeeded, except the RPC with which a
+// client enters the ring.
+func countHops(rpcs []rpc.Hop) (hops int64) {
+	for _, h := range rpcs {
+		if h.Err == nil && h.Via != ring.ViaStart {
+			hops++
+		}
+	}
+	return hops
 }
 
 func hopResult(h rpc.Hop) string {

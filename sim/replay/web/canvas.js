@@ -281,7 +281,7 @@ class RingPicture extends Sheet {
       this.pen(color);
       this.disc(p, 9);
       this.pen("sheet");
-      this.text(`${i + 1}`, [p[0], p[1] + 0.5], 700);
+      this.text(h.number, [p[0], p[1] + 0.5], 700);
     });
   }
 }

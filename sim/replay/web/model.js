@@ -69,12 +69,15 @@ class Model {
     this.events.sort((a, b) => a.at - b.at);
   }
 
-  /** Adds to each hop the time at which it began, and the last node that had answered by then. */
+  /** Adds to each RPC its hop number, the time at which it began, and the last node that had answered by then. */
   prepare(l) {
     Object.assign(l, { kind: "lookup", id: idOf(l.key), hops: l.hops ?? [] });
     l.troubled = l.outcome !== "done" || l.hops.some(h => !h.answered);
     let from = l.from, begin = l.at;
+    let hops = 0;
     for (const h of l.hops) {
+      if (h.answered) hops++;
+      h.number = h.answered ? `${hops}` : "×"; // an RPC without an answer is not a hop
       Object.assign(h, { from: from = h.retry ? l.from : from, begin });
       begin = h.end;
       if (h.answered) from = h.node;

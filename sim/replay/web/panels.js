@@ -104,7 +104,7 @@ function showLookup(model, l) {
   const done = l.hops.filter(h => h.end <= model.time).length;
   fill($("hops"), ...l.hops.map((h, i) => element("li", {},
     element("button", { "data-hop": i, class: i < done ? "" : "future", "aria-current": i === done - 1 },
-      span("", `${i + 1}`),
+      span("", h.number),
       span(h.answered ? "" : "bad", `${h.retry ? "Retry: " : ""}${model.name(h.node)} at `, span("id", model.short(model.ids[h.node])),
         sourceOf(h), h.answered ? "" : ", no answer"),
       span("", milliseconds(h.end - h.begin))))));
