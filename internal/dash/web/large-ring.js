@@ -76,8 +76,8 @@ function layOut({ state: { processes, nodes }, names, looks, selected, mark, sto
     });
     return place;
   };
-  const inner = radius - 48 * px;
-  seat(inside, inside.map((_, i) => i / inside.length), inner, Math.max(40, inner - labelLength), 11 * px);
+  const inner = radius - (width < 500 ? 34 : 48) * px;
+  seat(inside, inside.map((_, i) => i / inside.length), inner, Math.max(40, inner - labelLength), 10 * px);
   const place = seat(onRing, single ? nodes.map(n => n.at) : [], radius, radius, (width < 500 ? 16 : 24) * px,
     mark ? [mark.at, ...stops.map(s => s.at)] : []);
   return { px, radius, single, place, seats, dot: dotSize(2 * nodes.length, radius) };
@@ -90,7 +90,9 @@ function Nodes({ nodes, plan: { px, radius, single, place, seats, dot }, names, 
   const range = (n, r) => arc(place(n.at), (place(n.at) - place(n.at - n.size) + 1) % 1 || n.size, r);
   const pointer = (n, i) => {
     const from = place(n.at), to = place(turn(n.successor.id)), span = (to - from + 1) % 1;
-    const wrong = n.successor.id !== serving[(i + 1) % serving.length].id;
+    // A node of a server that has not reported yet may well be serving.
+    const unreported = nodes.some(m => m.id === n.successor.id && looks.get(m.process) === "unknown");
+    const wrong = n.successor.id !== serving[(i + 1) % serving.length].id && !unreported;
     const curve = wrong || span > 0.25 ? chord(from, to, radius, 26 * px)
       : [point(from, radius), point(from + span / 2, radius * (2 - Math.cos(Math.PI * span)) + 16 * px),
         point(to, radius)];
