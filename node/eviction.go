@@ -25,4 +25,9 @@ func (p *Process) OwnedArcs() (arcs []ring.Arc) {
 
 // ExpireSome removes one batch of expired values from the store without waiting for the periodic sweep. It reports
 // whether there may be more.
-func (p *Process) ExpireSome() (more bool) { return p.replica != nil && p.replica.ExpireSome() }
+func (p *Process) ExpireSome() (more bool) {
+	if p.replica == nil {
+		return false
+	}
+	return p.replica.ExpireSome()
+}

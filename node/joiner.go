@@ -112,8 +112,11 @@ func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Sources && j.Expect <= 1 {
 		return j.join(ctx) // join creates a ring only if discovery finds no other server; see mayBegin
 	}
-	if j.Expect <= 1 && len(j.look(ctx).Addrs) == 0 {
-		return j.begin()
+	if j.Expect <= 1 {
+		found := j.look(ctx)
+		if len(found.Addrs) == 0 {
+			return j.begin()
+		}
 	}
 	if _, known := j.Around.Cluster(); j.Expect > 0 && !known {
 		return j.bootstrap(ctx)

@@ -56,9 +56,13 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 		if err == nil && known && !h.Cluster.IsZero() && h.Cluster != own {
 			err = fmt.Errorf("%w: that server belongs to cluster %v, but this server belongs to %v", ErrWrongCluster, h.Cluster, own)
 		}
+		if errors.Is(err, ErrWrongCluster) {
+			leftOut := p.leftBehind(&h)
+			if leftOut {
+				return survey{}, ErrLeftOut
+			}
+		}
 		switch {
-		case errors.Is(err, ErrWrongCluster) && p.leftBehind(&h):
-			return survey{}, ErrLeftOut
 		case errors.Is(err, ErrWrongCluster) && slices.Contains(j.Seeds, g.Asked):
 			return survey{}, fmt.Errorf("join %s: %w", g.Asked, err)
 		case errors.Is(err, ErrEncryption) && !known:

@@ -231,7 +231,8 @@ func (rs *routes) Admit(ctx context.Context, from string) error {
 
 // AdmitProbe implements self.Links.
 func (rs *routes) AdmitProbe(from string) error {
-	if rs.table.AdmitProbe(from) == reach.Refuses {
+	answer := rs.table.AdmitProbe(from)
+	if answer == reach.Refuses {
 		return wire.ErrNoWayBack
 	}
 	return nil
