@@ -238,7 +238,8 @@ func accepts(promise *kv.Promise, by kv.Ballot) error {
 
 // Confirm implements Process.Confirm. An owner calls it to verify that it has not been deposed, before it answers reads
 // from its own store. refused[i] is true unless the ballot of ranges[i] is exactly the ballot that this server has
-// promised for all keys of that range. The slice is nil if no range is refused.
+// promised for all keys of that range. A replica whose disk was rolled back refuses too; see allPromisedTo. The slice
+// is nil if no range is refused.
 //
 // If a replica confirmed an owner after promising a newer ballot, that owner could return a value that the new owner
 // has already overwritten (mutant ConfirmSuperseded).
