@@ -32,7 +32,7 @@ func (p *Process) Backup(ctx context.Context, patience time.Duration, take, disc
 	waiting, cancel := p.env.Runtime.WithTimeout(ctx, patience)
 	defer cancel()
 	var why error
-	// Bound: patience.
+	// Bound: the loop ends when the caller's time limit has passed.
 	for {
 		owned, err := p.owner.CaughtUp(waiting)
 		if err == nil {

@@ -17,7 +17,7 @@ const (
 	// assembleInterval is the time between two rounds of handshakes during a bootstrap.
 	assembleInterval = 200 * time.Millisecond
 	// assemblePatience is the number of round timeouts for which a waiting server may fail to respond before the others
-	// bootstrap without it, provided that they are enough. The server joins the ring when it returns. The value is
+	// bootstrap without it, provided that enough servers remain. The server joins the ring when it returns. The value is
 	// generous, so that the unresponsive servers have little chance to bootstrap a second ring in the meantime.
 	assemblePatience = 10
 	// assembleSample is the number of known servers that a server contacts per round, in addition to the seeds. News
@@ -81,12 +81,12 @@ func (a *Assembly) Gather(
 }
 
 // gather runs rounds of handshakes until all servers agree on the founders of a new or re-created ring, and returns
-// those founders. It passes the responses of every round to the function each.
+// those founders. It passes the responses of every round to the given callback.
 func (a *Assembly) gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, each func(answers []Greeting) error,
 ) ([]Candidate, error) {
-	// Bound: the end of ctx.
+	// Bound: the loop ends when ctx does.
 	for {
 		answers, failed := a.ask(ctx, rt, timeout, hello, seeds(ctx))
 		a.dropSilent(answers, rt.Now(), assemblePatience*timeout)

@@ -50,6 +50,9 @@
 //
 // The files fingerprint.go, mutants.go and scramble.go are hooks for the simulator.
 //
+// The package comment of node/internal/serve explains why reads are linearizable and why a retried command takes effect
+// once. The package comment of node/internal/owner explains why an election loses no write.
+//
 // The Chord protocol itself is in node/internal/overlay. The documentation of package ring maps the paper's procedures
 // to its functions.
 package node

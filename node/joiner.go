@@ -154,7 +154,7 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 	a.Placement, a.provisional = j.Placement, j.choosing()
 	p.env.SetPlacement(j.Placement) // the others may complete the bootstrap first, and send records at once
 	j.Around.Announce(a)
-	// Bound: the end of ctx. The loop repeats only if a ring was found and has disappeared again.
+	// Bound: the loop ends when ctx does. It repeats only if a ring was found and has disappeared again.
 	for {
 		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloForBootstrap, j.seeds, p.env.Events.Gathering)
 		if err == nil {
@@ -240,14 +240,14 @@ func (j *Joiner) begin() error {
 // join keeps trying to join a ring until ctx ends. It does not give up on a seed that is down or is not in a ring,
 // because the seed may come up later.
 //
-// The argument more lists addresses to try in addition to the discovered ones. If more is not empty, join returns
+// The last argument lists addresses to try in addition to the discovered ones. If that list is not empty, join returns
 // errGone as soon as it finds no ring member.
 func (j *Joiner) join(ctx context.Context, more ...string) error {
 	p := j.Process
 	patience, cancel := p.env.Runtime.WithTimeout(ctx, resumeAfter)
 	defer cancel()
 	var waitingSince time.Time
-	// Bound: the end of ctx. The delay between attempts grows.
+	// Bound: the loop ends when ctx does. The delay between attempts grows.
 	for retry := minRetry; ; retry = min(2*retry, maxRetry) {
 		l := j.look(ctx)
 		l.Addrs = slices.Concat(l.Addrs, more)

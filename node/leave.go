@@ -101,9 +101,10 @@ func (p *Process) stepOut(ctx context.Context) bool {
 // been false for longer than patience.
 func (p *Process) waitForHandover(ctx context.Context, patience time.Duration, look func() (waits []Promise, possible bool)) error {
 	lastPossible := p.env.Steady()
-	// Bound: the end of ctx, or patience once the handover is impossible.
+	// Bound: the loop ends when ctx does, or when the handover has been impossible for too long.
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, p.env.Config.RingTimeout/2) {
-		// Read the clock first. With lost messages, look takes long, and its result says nothing about that time.
+		// Read the clock before the poll. If messages are lost, the poll takes a long time, and that time must not count
+		// toward the limit.
 		now := p.env.Steady()
 		waits, possible := look()
 		if len(waits) == 0 {

@@ -45,7 +45,7 @@ func (j *Joiner) walk(ctx context.Context, members []Hello) ([]ring.Ref, error) 
 		}
 	}
 	var failure error
-	// Bound: the end of ctx, and maxWalk, because each round asks nodes that have not been asked yet.
+	// Bound: the loop ends with ctx, or after maxWalk nodes, because each round asks nodes that have not been asked yet.
 	for widened := false; ; {
 		if len(w.nodes) > maxWalk {
 			return nil, fmt.Errorf("the ring has more than %d virtual nodes", maxWalk)
@@ -128,7 +128,7 @@ func (w *walk) next() (ask []ring.Ref, complete bool) {
 		if !open && n > smallRing {
 			continue
 		}
-		// If the node is down, the successor list of a node before it reaches past it.
+		// If the node is down, ask a node before it instead, whose successor list reaches past the failed node.
 		for back := 1; open && back < n && w.failed[r.Addr]; back++ {
 			r = w.nodes[(i+n-back)%n]
 		}

@@ -33,7 +33,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 	for _, n := range p.ring.Nodes {
 		n.Aside.Store(true)
 	}
-	// Bound: the deadline of ctx. The loop also ends when no neighbor responds.
+	// Bound: ctx has a deadline. The loop also ends when no neighbor responds.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
 		heard := p.announce(ctx)
 		if !heard {

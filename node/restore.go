@@ -53,7 +53,8 @@ type Legacy struct {
 	Merged func([]ring.Arc)
 }
 
-// recreateQuiet is how long no further server must have appeared before the known servers re-create the ring.
+// recreateQuiet is how long the known servers wait for further servers before they re-create the ring. Each new arrival
+// restarts the wait.
 const recreateQuiet = time.Second
 
 // ErrLeftOut means that the other servers have started the ring without this server. Joiner.Enter returns it in two

@@ -67,8 +67,8 @@ func (a *Assembly) Tell(h *Hello) {
 	}
 }
 
-// started records with as the founders, unless founders are already recorded. It returns the recorded founders, which
-// are nil while the bootstrap is incomplete. A server that arrives later does not change the list.
+// started records the given servers as the founders, unless founders are already recorded. It returns the recorded
+// founders, which are nil while the bootstrap is incomplete. A server that arrives later does not change the list.
 func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -270,8 +270,8 @@ func (a *Assembly) dropSilent(answers []Greeting, now time.Time, patience time.D
 	}
 }
 
-// replaces reports whether chosen is the server that was known as provisional, with its final ID. The two IDs are
-// adjacent in a sorted list.
+// replaces reports whether two candidates are the same server: the first with its final ID, and the second with its
+// provisional ID. The two IDs are adjacent in a sorted list.
 func replaces(chosen, provisional Candidate) bool {
 	return chosen.Addr == provisional.Addr && ring.ServerID(chosen.Process.Process).Seed() == provisional.Process.Process
 }

@@ -22,7 +22,7 @@ type survey struct {
 	tlsMismatch int     // servers that are up, but failed with ErrEncryption
 	errs        []error
 
-	turns int // how many times resumeTurn has passed since the surveys first found a waiting process
+	turns int // how many times resumeTurn has passed since the surveys first found a waiting server
 }
 
 // reason returns why the survey has found no member.

@@ -30,6 +30,9 @@
 //
 // For comparison, the type ton in model_test.go is the protocol as it was published, without Zave's corrections.
 //
+// The key-value store is built on top of this ring. The package comment of node/internal/serve explains its reads and
+// retries, and that of node/internal/owner explains its Paxos elections.
+//
 // # The invariant
 //
 // Let r be the length of a full successor list. A live node is a principal if no live node's successor list skips over

@@ -115,7 +115,7 @@ func (s *State) canFill(target ID, f Ref) bool {
 	return (f.ID == target || Between(target, f.ID, s.self.ID)) && f.ID != s.self.ID
 }
 
-// between returns the index of the first finger that lies strictly between after and before, and the number of such
+// between returns the index of the first finger that lies strictly between the two identifiers, and the number of such
 // fingers. If there are none, the index is len(s.fingers).
 func (s *State) between(after, before ID) (at, n int) {
 	for at < len(s.fingers) && !Between(after, s.fingers[at].ID, before) {
@@ -127,15 +127,15 @@ func (s *State) between(after, before ID) (at, n int) {
 	return at, n
 }
 
-// dropBeyond drops all fingers after the identifier last, if no further finger interval begins after it. No pass of
-// fix_fingers would ever refresh those fingers.
+// dropBeyond drops all fingers after the given identifier, if no further finger interval begins after that identifier.
+// No pass of fix_fingers would ever refresh those fingers.
 func (s *State) dropBeyond(last ID) {
 	if _, more := s.NextFinger(last); !more {
 		s.dropFingers(last, s.self.ID)
 	}
 }
 
-// dropFingers removes the fingers strictly between after and before.
+// dropFingers removes the fingers that lie strictly between the two identifiers.
 func (s *State) dropFingers(after, before ID) {
 	if at, n := s.between(after, before); n > 0 {
 		s.fingers = slices.Concat(s.fingers[:at], s.fingers[at+n:])

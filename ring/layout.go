@@ -72,7 +72,7 @@ func NewLayout(replicas, successors int, nodes []Ref) *Layout {
 	return l
 }
 
-// Add adds a server with the ID that it already has.
+// Add adds a server whose ID has already been chosen.
 func (l *Layout) Add(s Server) { l.place(s, l.enroll(s)) }
 
 // Shares returns the share of each server, in the order in which the layout was given the servers.

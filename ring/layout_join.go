@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	// The search rates candidates in rounds. It stops as soon as the ring is even, but runs at least minRounds and at
-	// most maxRounds. In two cases an even ring is often out of reach, so the limit is largeRingRounds instead. One is a
-	// large ring, because each node of the new server takes keys from only one other server. The other is a server with
-	// at most fewNodes nodes.
+	// The search rates candidates in rounds. It stops as soon as the ring is evenly balanced, but runs at least minRounds
+	// and at most maxRounds.
+	//
+	// In two cases an even balance is often impossible, so the limit is largeRingRounds instead. The first case is a
+	// large ring, because each node of the new server takes keys from only one other server. The second case is a server
+	// with at most fewNodes nodes.
 	minRounds, largeRingRounds, maxRounds = 2, 4, 60
 	fewNodes                              = 3
 
@@ -85,7 +87,7 @@ func (l *Layout) plan(servers []Server, free func(ServerID) bool) []Server {
 		}
 		inZone[s.Zone]++
 	}
-	// The zones take turns, so that each choice sees a ring that resembles the final one.
+	// Alternate between the zones, so that the ring at each choice resembles the final ring.
 	slices.SortStableFunc(waiting, func(a, b int) int { return cmp.Compare(turn[a], turn[b]) })
 	planned := slices.Clone(servers)
 	limit := l.work + maxWork

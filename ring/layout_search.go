@@ -10,11 +10,13 @@ import (
 // compiler may fuse the two operations on some processors, and founders could compute different IDs.
 
 const (
-	// A round rates roundSize candidates by ownership, which is cheap, and the best of them also by stored data.
+	// A round rates roundSize candidates by the keys that the servers would own, which is cheap. It then rates the best
+	// of them (the shortlist) also by the data that the servers would store.
 	roundSize, shortlist = 1000, 250
 
-	// A relative deviation of ownedScale in owned keys costs as much as one of storedScale in stored data. Stored data
-	// varies less, because it is the sum of more key ranges.
+	// These scales weigh the two ratings against each other. A relative deviation of ownedScale in owned keys costs as
+	// much as a relative deviation of storedScale in stored data. Stored data varies less, because it is the sum of more
+	// key ranges.
 	ownedScale, storedScale = 0.3, 0.12
 	// A ring is even if no server exceeds these multiples of its fair share.
 	evenOwned, evenStored = 1.18, 1.10
@@ -57,7 +59,8 @@ func newIDSearch(l *Layout, s Server) *idSearch {
 	c := &idSearch{Layout: l, seed: s.ID, own: slices.Repeat([]token{l.enroll(s)}, s.VNodes), best: rating{1, math.Inf(1)}}
 	c.lost = make([]int64, len(l.servers))
 	c.fair = make([]fairLoad, len(l.servers))
-	// While every server stores everything, a smaller replica set shows how well the servers' nodes are interleaved.
+	// If the ring is so small that every server stores every key, all candidates would get the same rating. Rating with a
+	// smaller replica set shows how well the servers' nodes are interleaved.
 	c.replicas = max(1, min(l.replicas, len(l.servers)-1))
 	perNode := l.storedPerNode(c.replicas)
 	total := float64(len(l.tokens) + s.VNodes)

@@ -42,7 +42,8 @@ func (e *ClosedError) Error() string {
 		}
 	}
 	fmt.Fprintf(&b, ": too few of the %d replicas of these keys are available", len(e.Keep))
-	// The word "back" already says that servers are unreachable, but not that a running server has an outdated disk.
+	// The text above already implies that the servers are unreachable. Add the cause only if it is a different one, such
+	// as a running server with an outdated disk.
 	if e.Err != nil && (!errors.Is(e.Err, ErrUnreachable) || errors.Is(e.Err, ErrNotFilled)) {
 		fmt.Fprintf(&b, "; %s", strings.ReplaceAll(e.Err.Error(), "\n", "; "))
 	}

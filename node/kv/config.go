@@ -74,8 +74,8 @@ type Config struct {
 	// between rounds backs off from StabilizeInterval to StabilizeQuiet. A value below StabilizeInterval disables the
 	// backoff.
 	StabilizeQuiet time.Duration
-	// FixFingersInterval is the time between refreshes of a virtual node's finger table. Each refresh is one step of
-	// the Chord paper's fix_fingers procedure. The interval grows as long as the table does not change.
+	// FixFingersInterval is the time between refreshes of a virtual node's finger table. Each refresh is one step of the
+	// Chord paper's fix_fingers procedure. After a pass over the whole table, the node waits ten times as long.
 	FixFingersInterval time.Duration
 	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. If the
 	// range's bounds or replica set change, the next repair starts after SettleDelay instead.
@@ -119,7 +119,7 @@ type Config struct {
 	// MaxHops is the number of RPCs after which a lookup gives up.
 	MaxHops int
 	// MaxAttempts limits the number of times that a server retries a join, a forwarded operation, or a write that failed
-	// with ErrSuperseded. A forwarded operation is retried four times as often, with shorter pauses.
+	// with ErrSuperseded. A forwarded operation gets four times as many retries, with shorter pauses between them.
 	MaxAttempts int
 	// BatchRecords is the maximum number of records in one message of a bulk transfer.
 	BatchRecords int

@@ -49,7 +49,7 @@ func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	return value, int64(len(value)), nil
 }
 
-// add returns the sum that an increment leaves.
+// add returns the value that results from an increment.
 func (o *Op) add(latest *Record) (int64, error) {
 	n := o.Initial
 	if latest.Exists() {

@@ -63,8 +63,8 @@ type Events struct {
 	// Moved is called during a repair, once for each batch of records that the server has sent to a peer or received from
 	// a peer.
 	Moved func(peer ring.Ref, sent, received, bytes int)
-	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes a
-	// record only after the current replicas of its key have confirmed that they store the record.
+	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes
+	// records only after the change to a replica set that excludes the server is complete.
 	Dropped func(arc ring.Arc, records int)
 	// Expired is called with the number of expired records that the server has turned into tombstones.
 	Expired func(records int)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A record that expires is a tombstone from then on, with the same version: reads and conditions on every member treat
-// it as one. Each process takes the value out of its store later, on its own. See docs/decisions/0011-expiry.md.
+// Once a record has expired, every replica treats it as a tombstone with the same version, in reads and in conditions.
+// Each server removes the value from its store later, independently of the others. See docs/decisions/0011-expiry.md.
 
 // Forever is a special value for Op.TTL that clears a key's expiry. It is needed only for operations that would
 // otherwise keep the key's existing expiry, such as an increment.

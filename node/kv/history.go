@@ -51,7 +51,7 @@ func (h History) Check() error {
 // Lost reports whether older outcomes have been discarded.
 func (h History) Lost() bool { return h != "" && h[0]&historyLost != 0 }
 
-// doubtful returns the history with the mark that older outcomes were forgotten.
+// doubtful returns the history, marked as having discarded older outcomes.
 func (h History) doubtful() History {
 	if h == "" {
 		return History([]byte{historyLost})
@@ -81,7 +81,7 @@ func (h History) Find(r RequestID) (Outcome, bool) {
 	return Outcome{}, false
 }
 
-// outcome returns the outcome that begins at byte at.
+// outcome returns the outcome that begins at the given byte offset.
 func (h History) outcome(at int) Outcome {
 	b := []byte(h[at:][:outcomeBytes])
 	return Outcome{

@@ -43,7 +43,7 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if err == nil {
 		err = writeFileList(to)
 	}
-	if err == nil { // last, so that it marks a complete backup and its format covers all the records
+	if err == nil { // chord.json comes last, so that it marks a complete backup and its format number covers all the records
 		d.mu.Lock()
 		id := d.id
 		d.mu.Unlock()
@@ -80,8 +80,8 @@ func (d *Dir) makeBackupDir(to string) error {
 	return fmt.Errorf("%w; back up to %s, which is inside the data directory, and then copy the backup from there", err, filepath.Join(own, "backup", filepath.Base(to)))
 }
 
-// markCopied marks the store in the directory records as a copy. The original store may make further promises that the
-// copy lacks, so the copy must not act as the same replica. See openPromises.
+// markCopied marks the Pebble store in the given directory as a copy. The original store may make further promises that
+// the copy lacks, so the copy must not act as the same replica. See openPromises.
 func markCopied(records string) error {
 	err := replaceFile(filepath.Join(records, copiedName), nil)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -127,7 +127,8 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 		return at, false
 	}
 	at.fingerprint = max(maphash.Bytes(c.idSeed, id[:])^maphash.Bytes(c.keySeed, key), 1)
-	// The first bytes of an identifier are equal for all keys with the same hash tag.
+	// Choose the shard by the last byte of the position, because the first bytes are equal for all keys with the same
+	// hash tag.
 	at.shard = &c.shards[id[len(id)-1]%cacheShards]
 	at.shard.mu.Lock()
 	if at.shard.buckets == nil {
@@ -272,7 +273,7 @@ func (s *cacheShard) append(slot, size int) (offset int) {
 func (s *cacheShard) evictBefore(offset int) {
 	for ; s.oldest < offset; s.oldest += entrySize(s.records[s.oldest:]) {
 		slot := binary.LittleEndian.Uint32(s.records[s.oldest:])
-		// The slot may have moved to another entry, or to another key.
+		// Clear the slot only if it still refers to this entry. It may have moved to another entry, or to another key.
 		if state := &s.buckets[slot/bucketSlots].states[slot%bucketSlots]; *state&slotEntry == entryAt(s.oldest) {
 			*state &^= slotEntry
 		}

@@ -44,7 +44,8 @@ type delta struct {
 	hash   uint64
 }
 
-// deltaOf returns the delta of a write that replaces a key's version old with new. A zero version means no record.
+// deltaOf returns the delta of a write that replaces one version of a key with another. A zero version means that there
+// is no record.
 func deltaOf(id ring.ID, key []byte, old, new kv.Version) delta {
 	d := delta{prefix: prefixOf(id)}
 	if !old.IsZero() {
@@ -91,8 +92,8 @@ func (s site) span() span {
 	return all
 }
 
-// add applies a delta to block b, whose site is at, and to each descendant that contains the delta's prefix. It returns
-// the leaf at the end of that path.
+// add applies a delta to block b, and to each descendant that contains the delta's prefix. The site argument is the
+// location of b. add returns the leaf at the end of that path.
 func (b *block) add(at site, d delta) (*block, site) {
 	for {
 		b.count.Add(d.count)
@@ -106,7 +107,7 @@ func (b *block) add(at site, d delta) (*block, site) {
 	}
 }
 
-// leaf returns the leaf that contains prefix, searching from block b, whose site is at.
+// leaf returns the leaf that contains prefix, searching from block b. The site argument is the location of b.
 func (b *block) leaf(at site, prefix uint64) (*block, site) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {
 		b = &kids[at.digit(prefix)]
@@ -198,7 +199,7 @@ func (b *block) joinAll() {
 	}
 }
 
-// digest adds to sum the records that are in both block b and the span in. If the span covers only part of a leaf,
+// digest adds to sum the records that are in both block b and the given span. If the span covers only part of a leaf,
 // digest calls read, which must add the records of that part to sum.
 func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error) error {
 	whole := at.span()

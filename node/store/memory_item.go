@@ -29,7 +29,7 @@ func (it *item) key() []byte { return it.bytes(0, it.keyBytes) }
 
 func (it *item) body() []byte { return it.bytes(it.keyBytes, it.bodyBytes) }
 
-// bytes returns n bytes, starting at the offset from after the header.
+// bytes returns n bytes of the data that follows the header, starting at the given offset.
 func (it *item) bytes(from, n uint32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(it), unsafe.Sizeof(*it)+uintptr(from))), n)
 }
@@ -71,7 +71,7 @@ func leafLess(a, b leaf) bool {
 	return !bytes.Equal(a.key(), b.key()) && b.after(place{a.place, a.key()})
 }
 
-// before reports whether the item sorts before at.
+// before reports whether the item sorts before the given cursor.
 func (l leaf) before(at place) bool {
 	if prefix := prefixOf(at.id); l.prefix != prefix {
 		return l.prefix < prefix
@@ -80,7 +80,7 @@ func (l leaf) before(at place) bool {
 	return c < 0 || (c == 0 && bytes.Compare(l.key(), at.key) < 0)
 }
 
-// after reports whether the item sorts after at.
+// after reports whether the item sorts after the given cursor.
 func (l leaf) after(at place) bool {
 	if prefix := prefixOf(at.id); l.prefix != prefix {
 		return l.prefix > prefix

@@ -120,9 +120,9 @@ func sameKey(records []kv.Record, slots []slot) int {
 	return n
 }
 
-// applied implements the rule of Apply for one key, whose records are same and whose stored version is was. It returns
-// the newest of the records if that record is newer than was, and otherwise nil. It writes the key's resulting version
-// to versions, for each of the records.
+// applied implements the rule of Apply for one key. The slots select the key's records, and the single version is the
+// key's stored version. applied returns the newest of those records if it is newer than the stored version, and
+// otherwise nil. For each of the records, it writes the key's resulting version to versions.
 func applied(records []kv.Record, same []slot, was kv.Version, versions []kv.Version) *kv.Record {
 	newest := &records[same[0].record]
 	if newest.Version.Newer(was) {
@@ -136,9 +136,9 @@ func applied(records []kv.Record, same []slot, was kv.Version, versions []kv.Ver
 	return newest
 }
 
-// replaced implements the rule of Replace for one key, whose records are same and whose stored version is was. It
-// performs the compare-and-swap of each record in the caller's order, and sets done for each that succeeds. It returns
-// the last successful record, or nil if there is none.
+// replaced implements the rule of Replace for one key. The slots select the key's records, and the single version is
+// the key's stored version. replaced performs the compare-and-swap of each record in the caller's order, and sets done
+// for each that succeeds. It returns the last successful record, or nil if there is none.
 func replaced(records []kv.Record, same []slot, was kv.Version, stored []kv.Version, done []bool) (last *kv.Record) {
 	slices.SortFunc(same, func(a, b slot) int { return a.record - b.record })
 	for _, s := range same {

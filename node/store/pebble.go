@@ -214,7 +214,8 @@ func (p *Pebble) usable() error {
 	return nil
 }
 
-// storeError wraps an error of Pebble or the file system. what is the step that failed, such as "open DIR".
+// storeError wraps an error of Pebble or the file system. The string argument names the step that failed, such as "open
+// DIR".
 func storeError(what string, err error) error {
 	what = "cannot " + what
 	switch {

@@ -73,7 +73,8 @@ func (p *Pebble) cachedVersion(id ring.ID, key []byte) (v kv.Version, t ticket, 
 	return v, t, ok
 }
 
-// cachedHead is for a writer, which has locked the key's stripe and so cannot overlap with a commit.
+// cachedHead returns the cached head of a key's record, and reports whether there is one. The caller must have locked
+// the key's stripe, so that no commit can overlap the call.
 func (p *Pebble) cachedHead(id ring.ID, key []byte) (head, bool) {
 	at, ok := p.cache.lock(id, key)
 	if !ok {
@@ -94,8 +95,8 @@ func (p *Pebble) offer(t ticket, id ring.ID, key []byte, h head, body []byte) {
 	}
 }
 
-// writeThrough applies a change to the cache and then publishes it. The order is forced, because Pebble may take over
-// the memory of a batch when it commits it.
+// writeThrough applies a change to the cache, and then commits it to the database. The cache must come first, because
+// Pebble may take over the memory of a batch when it commits the batch.
 func (p *Pebble) writeThrough(c *change) error {
 	advanceEpochs(c.stripes)
 	defer advanceEpochs(c.stripes)
@@ -109,9 +110,9 @@ func (p *Pebble) writeThrough(c *change) error {
 	return err
 }
 
-// cacheBatch caches the versions of a batch. Once the store has outgrown the record cache, it caches a record only if
-// the key has been read here. Most writes are replicas of keys that another server reads, and they would evict the keys
-// that this server reads.
+// cacheBatch caches the versions of a batch. If the record cache is too small for the whole store, cacheBatch caches a
+// whole record only if this server has read the key. Most writes are for keys that another server reads, and their
+// records would evict those that this server reads.
 func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 	_, recordBytes, _ := p.opts.cacheShares()
 	roomPerRecord := recordBytes / max(p.tree.root.count.Load(), 1)

@@ -46,7 +46,7 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 	return keys, errors.Join(err, p.awaitSyncAll(changes))
 }
 
-// leases returns up to limit entries of the expiry index whose time is less than before, oldest first.
+// leases returns up to limit entries of the expiry index whose time is earlier than the given bound, oldest first.
 func (p *Pebble) leases(before uint64, limit int) (entries [][]byte, err error) {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: appendIndexKey(nil, expirySpace, 0, nil), UpperBound: appendIndexKey(nil, expirySpace, before, nil)})
 	if err != nil {

@@ -39,11 +39,11 @@ func (p *Pebble) Strained() error {
 	return nil
 }
 
-// syncs tracks the latency of the write-ahead log's syncs. Each quick sync halves the total time of the slow syncs, so
-// a disk does not count as slow if half of its syncs are quick.
+// syncs tracks the latency of the write-ahead log's syncs. It adds up the durations of the slow syncs, and each quick
+// sync halves that total. A disk therefore does not count as slow if half of its syncs are quick.
 type syncs struct {
 	slowed chan struct{} // requests probes; has a capacity of one
-	clock  runClock      // a pause of the process says nothing about the disk
+	clock  runClock      // excludes pauses of the process, which say nothing about the disk
 
 	mu     sync.Mutex
 	began  []time.Duration // the start of each sync in progress, oldest first

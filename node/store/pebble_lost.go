@@ -38,7 +38,7 @@ func (l *lost) holds(id ring.ID) bool {
 	return slices.ContainsFunc(*spans, func(s span) bool { return !id.Less(s.first) && !s.last.Less(id) })
 }
 
-// covers reports whether one span in the list contains all of s.
+// covers reports whether one of the lost spans contains all of s.
 func (l *lost) covers(s span) bool {
 	return slices.ContainsFunc(l.all(), func(k span) bool { return !s.first.Less(k.first) && !k.last.Less(s.last) })
 }
@@ -55,7 +55,8 @@ func appendLostKey(dst []byte, s span) []byte {
 	return append(dst, s.last[:]...)
 }
 
-// openLost loads the list. If the list itself is corrupt, any record may have been lost, so the whole ring is listed.
+// openLost loads the list of lost spans. If the list itself is corrupt, any record may have been lost, so the whole
+// ring is listed.
 func (p *Pebble) openLost() error {
 	var spans []span
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
@@ -76,8 +77,8 @@ func (p *Pebble) openLost() error {
 	return err
 }
 
-// recordLost adds a span to the list. The change is durable unless the disk is full. In that case the corrupt data is
-// not removed either, so a read after a crash finds the corruption again.
+// recordLost adds a span to the list of lost spans. The change is durable unless the disk is full. In that case the
+// corrupt data is not removed either, so a read after a crash finds the corruption again.
 func (p *Pebble) recordLost(s span) error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
@@ -110,10 +111,11 @@ func (p *Pebble) recordLost(s span) error {
 	return errors.Join(err, b.Close())
 }
 
-// maxLost limits the length of the list, because every read that misses the cache searches the list.
+// maxLost limits the length of the list of lost spans, because every read that misses the cache searches the list.
 const maxLost = 64
 
-// recordDamage adds corrupt data to the list, before the caller omits that data from a result.
+// recordDamage adds the ring positions of some corrupt data to the list of lost spans. A caller must do that before it
+// omits the data from a result.
 func (p *Pebble) recordDamage(d damage) {
 	p.lost.met.Add(1)
 	s, ok := keySpan{[]byte(d.from), []byte(d.after)}.span()

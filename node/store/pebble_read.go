@@ -114,7 +114,8 @@ type newReader struct {
 // Get returns a key's value, which is valid until the next call.
 func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 	if r.it == nil {
-		// A table has a single filter, which is larger than many blocks. Filters help only while all of them stay cached.
+		// A table has a single Bloom filter, which is larger than many blocks together. The filters save reads only while
+		// all of them stay cached, so use them only if they fit in the cache.
 		_, _, blocks := r.p.opts.cacheShares()
 		fit := r.p.tree.root.count.Load()*filterBits/8 < blocks/2
 		if r.it, err = r.p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit}); err != nil {
@@ -133,7 +134,7 @@ func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 	return nil, nil, pebble.ErrNotFound
 }
 
-// Close implements io.Closer for a value.
+// Close implements io.Closer for the values that Get returns. It does nothing.
 func (r *newReader) Close() error { return nil }
 
 // finish releases the iterator.
@@ -252,8 +253,8 @@ func (p *Pebble) syncSeen() error {
 	return nil
 }
 
-// diskBounds returns the iterator bounds for the records from at through the ring position last. The lower bound is
-// inclusive, and the upper bound is exclusive.
+// diskBounds returns the iterator bounds for the records between a start cursor and an inclusive end position. The
+// lower bound is inclusive, and the upper bound is exclusive.
 func diskBounds(at place, last ring.ID) (lower, upper []byte) {
 	upper = []byte{recordSpace + 1}
 	if next := last.Next(); !next.IsZero() {
@@ -266,9 +267,9 @@ func diskBounds(at place, last ring.ID) (lower, upper []byte) {
 	return lower, upper
 }
 
-// scan calls visit for each valid record from at through the ring position last, until visit returns false. It calls
-// corrupt for each record or block that is unreadable, and continues after it. A key is valid only during the call of
-// visit.
+// scan calls visit for each valid record between a start cursor and an inclusive end position, until visit returns
+// false. It calls corrupt for each record or block that is unreadable, and continues after it. A key is valid only
+// during the call of visit.
 func (p *Pebble) scan(at place, last ring.ID, visit func(at ring.ID, key []byte, h head) bool, corrupt func(damage)) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -325,7 +326,7 @@ func (p *Pebble) walk(
 			after = it.Key()
 		}
 		if seen > 0 {
-			from = append(from, 0) // from itself was read, so the damage starts at the next possible key
+			from = append(from, 0) // that key was readable, so the damage starts at the next possible key
 		}
 		corrupt(damage{string(from), string(after), true})
 		if !ok {
@@ -347,7 +348,7 @@ func iteratorHead(it *pebble.Iterator) (head, error) {
 func (p *Pebble) gap() int { return ring.Bits - bits.Len64(uint64(max(p.tree.root.count.Load(), 1))) }
 
 // skipCorrupt moves an iterator past a corrupt table block, which the iterator met after the record at id. It returns
-// false if no readable record follows up to the ring position last.
+// false if no readable record follows up to the last position of the scan.
 //
 // The end of the block is unknown, so skipCorrupt seeks at doubling distances until it can read a record. A failed
 // attempt can cost about 100 ms (see damageFS), so the first distance is already 2^gap, the typical distance between

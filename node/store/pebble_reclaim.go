@@ -28,7 +28,7 @@ func (p *Pebble) reclaimAlways(ctx context.Context) {
 	}
 }
 
-// reclaim compacts the database piece by piece, starting at the disk key from. The pieces are small, because a
+// reclaim compacts the database piece by piece, starting at the given disk key. The pieces are small, because a
 // compaction needs additional space before it frees any. reclaim stops when the store accepts writes again or when it
 // has tried every piece, and returns the key at which to continue.
 func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {

@@ -53,8 +53,8 @@ func (p *Pebble) splitOverflowed(ctx context.Context) (err error) {
 	return err
 }
 
-// splitCrowded recounts the leaf that contains prefix, if that leaf is crowded or unsure. It splits a crowded leaf, and
-// repeats this for the new leaves until none is crowded.
+// splitCrowded recounts the leaf that contains prefix, if that leaf is crowded (has too many records) or contains
+// corrupt data. It splits a crowded leaf, and repeats this for the new leaves until none is crowded.
 func (p *Pebble) splitCrowded(ctx context.Context, prefix uint64) error {
 	// Bound: a leaf is split no deeper than maxDepth.
 	for open := []uint64{prefix}; len(open) > 0 && ctx.Err() == nil; {
@@ -142,8 +142,9 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	found.corrupt = len(unsound)
 	t.setUnsure(at, unsound)
 	if len(unsound) > 0 && len(written) > 0 {
-		// A write may have taken the version of a corrupt record from the cache, and so subtracted a record that the walk
-		// did not count. Later writes ask for a recount themselves, because the leaf is now unsure.
+		// A concurrent write may have taken the version of a corrupt record from the cache, and so subtracted a record that
+		// the walk did not count. The leaf therefore needs another recount. Later writes request one themselves, because
+		// the leaf is now listed in treeState.unsure.
 		t.ask(due{prefix, at})
 	}
 	found.off = delta{prefix, int64(found.sum.Count) - leaf.count.Load(), found.sum.Hash - leaf.hash.Load()}
@@ -194,7 +195,8 @@ func (t *treeState) answered(leaf due) {
 	delete(t.asked, leaf.at)
 }
 
-// setUnsure replaces the list of corrupt data in a leaf. If the list is empty, the leaf is no longer unsure.
+// setUnsure replaces the list of corrupt data in a leaf. If the list is empty, it removes the leaf from
+// treeState.unsure.
 func (t *treeState) setUnsure(at site, where []damage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -48,7 +48,8 @@ func (p *Pebble) Confirmed() bool {
 	return err == nil
 }
 
-// inSync omits ranges with a newer promise, because an election may have replaced some of their records.
+// inSync returns the key ranges in which the store was in sync with an owner. It omits ranges with a newer promise,
+// because an election may have replaced some of their records.
 func (p *Pebble) inSync() (ranges []kv.OwnedRange) {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()

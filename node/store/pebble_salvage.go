@@ -63,7 +63,7 @@ func (p *Pebble) salvage(d damage) error {
 	if !ok {
 		return nil
 	}
-	// Bound: the leaves that overlap the removed range.
+	// Bound: each iteration advances to the next leaf that overlaps the removed range.
 	for prefix, last := prefixOf(ids.first), prefixOf(ids.last); ; {
 		r, err := p.recount(prefix)
 		if err != nil {
@@ -177,7 +177,7 @@ type edges struct {
 	gap int // adjacent records are about 2^gap apart
 }
 
-// around returns the range of the corrupt block that an iterator met at the disk key from, or nil if the block no
+// around returns the range of the corrupt block that an iterator met at the given disk key, or nil if the block no
 // longer exists. The range starts with a readable key, if there is one. An attempt to read the block can cost 100 ms,
 // so around probes at doubling distances. If a probe also skips the next corrupt block, the range covers both blocks,
 // and the records between them are lost too.

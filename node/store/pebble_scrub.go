@@ -19,7 +19,7 @@ type ScrubReport struct {
 // during a scrub.
 func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scrub(ctx, 0) }
 
-// scrub is like Scrub, but sleeps after each leaf so that the whole pass lasts about as long as take.
+// scrub is like Scrub, but sleeps after each leaf so that the whole pass takes about the given duration.
 func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, err error) {
 	for prefix := uint64(0); ; {
 		found, err := p.recount(prefix)

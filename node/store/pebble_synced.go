@@ -14,8 +14,9 @@ import (
 //
 //	0x00 'h' | through (20)  synced (28) | members | CRC-32C (4)
 //
-// The row is optional, and is not part of the data format, so a program may change the promise without updating the
-// row. The checksum therefore covers the promise's key and row too, and a row with a wrong checksum counts as absent.
+// This row is optional, and is not part of the data format. A release that does not know the row may therefore change
+// the promise and leave the row as it is. To detect that, the checksum also covers this row's key and the encoded
+// promise. A row with a wrong checksum counts as absent.
 const syncedSpace = promiseSpace + 1
 
 func syncedKey(through ring.ID) []byte { return append([]byte{metaSpace, syncedSpace}, through[:]...) }

@@ -46,7 +46,8 @@ func (h head) entryKey(diskKey []byte) []byte {
 	return nil
 }
 
-// index updates the time index for a record whose head changes from was to now. A zero head means no record.
+// index updates the time index when a record's head changes. It takes the old head and the new head. A zero head means
+// that there is no record.
 func (c *change) index(diskKey []byte, was, now head) error {
 	if entry := was.entryKey(diskKey); entry != nil {
 		c.counted(entry, -1)

@@ -49,7 +49,7 @@ type treeState struct {
 	saved      atomic.Uint64 // number of the latest journal entry that the checkpoint includes
 	recounts   sync.Mutex    // serializes recounts
 	watch      *watch        // collects the deltas of the leaf being recounted; changed with all lanes held
-	toRecount  chan due      // leaves that are crowded or unsure
+	toRecount  chan due      // leaves that have too many records or contain corrupt data
 	overflowed atomic.Bool   // a request was dropped because toRecount was full
 	// due signals that the journal is long enough for a checkpoint.
 	due       chan struct{}
@@ -172,7 +172,7 @@ func (p *Pebble) openTree() error {
 	return p.buildTree()
 }
 
-// readTree loads the checkpoint and replays the journal. The result known is false if the checkpoint is missing or
+// readTree loads the checkpoint and replays the journal. The boolean result is false if the checkpoint is missing or
 // unreadable. A missing checkpoint is not an error.
 func (p *Pebble) readTree() (known bool, err error) {
 	p.tree.root = new(block)
@@ -190,7 +190,7 @@ func (p *Pebble) readTree() (known bool, err error) {
 	return known, err
 }
 
-// loadTree loads the checkpoint that note, the value of checkpointKey, describes.
+// loadTree loads a checkpoint. The argument is the value of checkpointKey, which describes that checkpoint.
 func (p *Pebble) loadTree(note []byte) error {
 	if len(note) != 1+8+8+4 || note[0] != treeFormat {
 		return fmt.Errorf("%w: its checkpoint %x is invalid", errTree, note)

@@ -21,8 +21,8 @@ const (
 	// a large batch from repair would block small client writes for the duration of all its version checks.
 	chunkRecords = 64
 
-	// The interval between the starts of two log syncs is syncPerWrite for each record that is waiting for a sync, up
-	// to maxSyncApart. See syncPause.
+	// These constants set the interval between the starts of two log syncs. Each record that is waiting for a sync adds
+	// syncPerWrite to the interval, up to a total of maxSyncApart. See syncPause.
 	syncPerWrite = 200 * time.Microsecond
 	maxSyncApart = 4 * time.Millisecond
 )
@@ -34,7 +34,8 @@ type stripe struct {
 	epoch    atomic.Uint64 // odd while the cache and the database may differ; see pebble_cache.go
 }
 
-// stripeOf uses the last bytes of an identifier, because the first bytes are similar for all keys of a server.
+// stripeOf returns the number of the stripe for a ring position. It uses the last bytes of the position, because the
+// first bytes are similar for all keys of a server.
 func stripeOf(id ring.ID) uint16 { return binary.BigEndian.Uint16(id[len(id)-2:]) % stripeCount }
 
 // lockStripes starts a change of the keys at the given ring positions, of which there must be at least one. It locks
@@ -127,7 +128,7 @@ func (p *Pebble) publish(c *change) error {
 	if err := p.db.ApplyNoSyncWait(c.batch, pebble.Sync); err != nil {
 		return err
 	}
-	p.waiting.Add(int64(len(c.deltas))) // awaitSync subtracts them; it is not called after an error
+	p.waiting.Add(int64(len(c.deltas))) // awaitSync subtracts this again, and runs only if the commit has succeeded
 	return nil
 }
 

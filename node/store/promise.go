@@ -82,8 +82,8 @@ func (r *promiseReader) take(n int) []byte {
 	return part
 }
 
-// length reads a count of elements that occupy at least each bytes apiece. It sets short if that many elements cannot
-// fit in the remaining input.
+// length reads the number of elements in a list. The argument is the minimum size of one element in bytes. If that many
+// elements cannot fit in the remaining input, length sets r.short.
 func (r *promiseReader) length(each int) int {
 	v, n := binary.Uvarint(r.rest)
 	if r.short || n <= 0 || v > uint64((len(r.rest)-n)/each) {

@@ -82,7 +82,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	return nil
 }
 
-// ownerFor returns the user and group that should own the files that root restores to the directory to. That is the
+// ownerFor returns the user and group that should own the files that root restores to the given directory. That is the
 // directory's owner. If the directory is missing or belongs to root, it is the owner of the nearest existing parent.
 func ownerFor(to string) (uid, gid int) {
 	for path := filepath.Clean(to); ; path = filepath.Dir(path) {

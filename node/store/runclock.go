@@ -8,13 +8,13 @@ import (
 const (
 	// runTick is the time between two readings of a runClock that is in use.
 	runTick = 50 * time.Millisecond
-	// maxRunStep is how far a runClock advances between two readings, however long the process was paused.
+	// maxRunStep is the most that a runClock advances between two readings, however long the process was paused.
 	maxRunStep = 2 * runTick
 )
 
 // runClock measures how long the process has been running. It leaves out the time in which the process was stopped by a
-// signal, frozen with its virtual machine, or starved of CPU time. By the system clock, an operation that spans such a
-// pause cannot be told from a slow one.
+// signal, frozen with its virtual machine, or starved of CPU time. Measured with the system clock, an operation that
+// spans such a pause looks the same as a slow operation.
 //
 // A timer reads the clock regularly, so a long gap between two readings shows that the process did not run. The timer
 // runs only during measurements, so that an idle server does not wake up for it.

@@ -70,7 +70,8 @@ func (c Coordinate) RoundTrip(to Coordinate) time.Duration {
 	return time.Duration(apart * float64(Unit))
 }
 
-// span returns the distance between two positions, including both heights, and the vector from to to p in the plane.
+// span returns the distance between two positions, including both heights. It also returns the vector in the plane that
+// leads from the other position to p.
 func (p Position) span(to Position) (apart, dx, dy float64) {
 	dx, dy = p.X-to.X, p.Y-to.Y
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy

@@ -19,7 +19,8 @@ func (s *AddrSet) all() []string {
 // Has reports whether addr is in the set.
 func (s *AddrSet) Has(addr string) bool { return slices.Contains(s.all(), addr) }
 
-// Set adds addr to the set if in is true, and otherwise removes it. It reports whether the set has changed.
+// Set adds addr to the set if the second argument is true, and otherwise removes addr. It reports whether the set has
+// changed.
 func (s *AddrSet) Set(addr string, in bool) bool {
 	// Bound: the loop repeats only if another task has changed the set.
 	for {

@@ -27,7 +27,7 @@ func (e *Env) RecheckClock() {
 	}
 }
 
-// RingTime implements Process.RingTime.
+// RingTime implements Process.RingTime. It reads the time on which the servers agree.
 func (e *Env) RingTime() kv.RingTime {
 	agreed, ok := e.Agreed()
 	if !ok {

@@ -77,7 +77,7 @@ func (e *Env) Timed(ctx context.Context, to ring.Ref, timeout time.Duration, f f
 // within runs f with a timeout. If f times out and returns long after its deadline, this server must have been paused.
 // Such a timeout says nothing about the peer, so within runs f again.
 func (e *Env) within(ctx context.Context, timeout time.Duration, f func(ctx context.Context) error) error {
-	// Bound: the deadline of ctx. The loop repeats only if this server was paused during the attempt.
+	// Bound: ctx has a deadline. The loop repeats only if this server was paused during the attempt.
 	for {
 		began := e.Steady()
 		callCtx, cancel := e.Runtime.WithTimeout(ctx, timeout)

@@ -89,11 +89,11 @@ func (e *Env) Present() error {
 	return nil
 }
 
-// Need returns how many replicas must respond to an operation. The argument quorum is the configured quorum (see
-// Quorum), and all is the size of the replica set.
+// Need returns how many replicas must respond to an operation. Its arguments are the consistency level, the configured
+// quorum (see Quorum), and the size of the replica set.
 //
-// At LevelQuorum, the result is a majority or the configured quorum, whichever is larger, but at most all. A configured
-// quorum that is not a majority of Config.Replicas guarantees nothing, so it counts as LevelOne.
+// At LevelQuorum, the result is a majority or the configured quorum, whichever is larger, but at most the size of the
+// set. A configured quorum that is not a majority of Config.Replicas guarantees nothing, so it counts as LevelOne.
 func (e *Env) Need(l kv.Level, quorum, all int) int {
 	switch {
 	case l == kv.LevelOne:

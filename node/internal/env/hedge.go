@@ -30,15 +30,15 @@ func (e *Env) Await(ctx context.Context, f func(wake func())) error {
 	return e.Runtime.Await(ctx, func(wake func()) { e.Runtime.Go(func() { f(wake) }) })
 }
 
-// Hedge makes up to n calls, of which any need successful calls are enough. It starts need calls at once, and runs the
-// last of them in the caller's task. It starts one more call whenever a call fails, and whenever patience elapses.
+// Hedge sends a hedged request. It makes up to n calls, and the argument need says how many of them must succeed. Hedge
+// starts that many calls at once, and runs the last of them in the caller's task. It starts one more call whenever a
+// call fails, and whenever the delay patience elapses.
 //
 // Hedge passes the result of each call to done, which runs under a lock and must not block. The operation is over when
-// done returns true, when no call is left in flight, or when patience elapses after all n calls have started. The task
-// that detects this calls then, exactly once.
+// done returns true, when no call is left in flight, or when patience elapses after all n calls have started. At that
+// point, the last argument is called exactly once, by the task that has detected the end.
 //
-// The return of Hedge says nothing about the operation. The call in the caller's task may end before or after the
-// operation is over.
+// Hedge returns when the caller's task has finished its own calls, which may be before or after the operation is over.
 func (e *Env) Hedge(n, need int, patience time.Duration, call func(i int) error, done func(i int, err error) (enough bool), then func()) {
 	if n == 0 || need == 0 {
 		then()

@@ -16,8 +16,8 @@ func (e *Env) Turn(place ring.ID) uint64 {
 	return 0
 }
 
-// Saw traces the response to an operation that started at the logical time began. It traces only a response that shows
-// a version that was current at some moment since then.
+// Saw reports a response to the consistency checker. The argument began is the logical time at which the operation
+// started. Saw reports only responses whose version was the key's current one at some moment during the operation.
 func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err error) {
 	if began == 0 || op.Kind == kv.OpTxn || op.Kind == kv.OpProgram {
 		return
@@ -63,7 +63,8 @@ func (e *Env) Gave(began uint64, r *kv.Record, kind kv.NoteKind, found kv.Versio
 	e.Events.Notes.Note(n)
 }
 
-// known converts a nil value to an empty value, because in a kv.Note, nil means that the value is unknown.
+// known returns the value for a kv.Note. It converts nil to an empty value, because in a note, nil means that the value
+// is unknown.
 func known(value []byte) []byte {
 	if value == nil {
 		return []byte{}

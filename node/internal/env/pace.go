@@ -44,7 +44,7 @@ type Portion float64
 // Of scales a limit by the fraction. The result is at least 1.
 func (f Portion) Of(most int) int { return max(1, int(float64(f)*float64(most))) }
 
-// Portion returns the allowed size of a batch for a peer whose round-trip time is travel.
+// Portion returns the allowed size of a batch for a peer with the given round-trip time.
 func (e *Env) Portion(travel time.Duration) Portion {
 	if !e.Busy() {
 		return 1
@@ -52,9 +52,8 @@ func (e *Env) Portion(travel time.Duration) Portion {
 	return Portion(min(max(smallBatch, float64(travel)/float64(farPeer)), 1))
 }
 
-// Rest pauses after a batch of records, for as long as Config.RepairRate and the priority of clients require. The
-// argument took is the batch's total duration, work is that duration without the network latency, and bytes is the
-// batch's size.
+// Rest pauses after a batch of records, in order to stay within Config.RepairRate and to give clients priority. The
+// arguments are the batch's total duration, that duration without the network latency, and the batch's size.
 func (e *Env) Rest(ctx context.Context, took, work time.Duration, bytes int) error {
 	now := e.Began.Add(e.Steady().Sub(e.Began))
 	forRate := e.Pace.debt(now, bytes, e.Config.RepairRate)
@@ -67,7 +66,7 @@ func (e *Env) Rest(ctx context.Context, took, work time.Duration, bytes int) err
 }
 
 // PauseForClients returns how long background work should pause in favor of clients. The result is 0 if no client is
-// active. Otherwise it is wish, capped at Config.RingTimeout.
+// active. Otherwise it is the requested duration, capped at Config.RingTimeout.
 func (e *Env) PauseForClients(wish time.Duration) time.Duration {
 	if !e.Busy() {
 		return 0

@@ -19,8 +19,9 @@ func (h *hedge) next() (i int) {
 	return h.begun - 1
 }
 
-// end records the result of the call with the index ended, and passes that result to done. If more is true, the caller
-// must start call i. If over is true, the operation is over. Only one call of end or late returns a true over.
+// end records the result of a call, whose index is ended, and passes that result to done. If more is true, the caller
+// must start call i. If over is true, the operation has just ended. Among all calls of end and late, only one reports
+// that.
 func (h *hedge) end(ended int, err error, done func(i int, err error) (enough bool)) (i int, more, over bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

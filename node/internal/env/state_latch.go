@@ -26,8 +26,8 @@ type Latch struct {
 
 // Enter starts a plain write. It reports false if a fence is raised, and the caller must then not call Leave.
 //
-// Enter increments Underway before it reads Fences, and a fence is raised before Quiet reads Underway. Of a concurrent
-// write and fence, at least one therefore sees the other.
+// Enter increments Underway before it reads Fences, and a fence is raised before Quiet reads Underway. If a write and a
+// fence start concurrently, at least one of them therefore sees the other.
 func (l *Latch) Enter() bool {
 	l.Underway.Add(1)
 	l.Begun.Add(1)

@@ -11,7 +11,7 @@ func (e *Env) Jitter(d time.Duration) time.Duration {
 	return d*3/4 + time.Duration(e.Runtime.Uint64()%uint64(d/2+1))
 }
 
-// Every runs f after the delay first, and then repeatedly until the server stops. Each call of f returns the delay
+// Every runs f after an initial delay, and then repeatedly until the server stops. Each call of f returns the delay
 // until the next call. All delays are jittered.
 func (e *Env) Every(first time.Duration, f func(ctx context.Context) (next time.Duration)) {
 	if e.Context.Err() != nil {

@@ -58,7 +58,8 @@ func (c *Clock) Trusted(last uint64, now time.Time) error {
 	if err := c.Known(now); err != nil {
 		return fmt.Errorf("%w: %w", kv.ErrClockSkew, err)
 	}
-	// With a correct wall clock, a version is at most MaxAhead in the future, and a saved bound at most noteAhead more.
+	// If the wall clock is correct, no version is more than MaxAhead in the future, and the saved bound is at most
+	// noteAhead later than that.
 	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
 		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(last, wall))
 	}
@@ -194,8 +195,8 @@ func (c *Clock) ExpiryTime() uint64 {
 }
 
 // hold advances the clock to a time that a caller is about to act on, so that the clock cannot return to an earlier
-// time. It does nothing while the correct time is unknown. If the wall clock turned out to be far ahead, the clock
-// could assign no versions until that time had really come.
+// time. It does nothing while the correct time is unknown. The wall clock might then be far ahead, and after its
+// correction, no version could be assigned until the wrong time had really come.
 func (c *Clock) hold(t uint64) {
 	if c.Known(c.Runtime.Now()) == nil {
 		Raise(&c.Last, t)
@@ -203,7 +204,7 @@ func (c *Clock) hold(t uint64) {
 }
 
 // Follow is like Observe, for a timestamp that other servers have already accepted. It never fails. If the timestamp is
-// too far ahead, Follow advances the clock only as far as still allows it to assign versions.
+// too far ahead, Follow advances the clock only to the latest time at which the clock can still assign versions.
 func (c *Clock) Follow(t uint64) {
 	Raise(&c.Last, min(t, c.Wall()+SpanOf(c.MaxAhead-time.Millisecond)))
 }

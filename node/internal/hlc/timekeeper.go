@@ -56,9 +56,9 @@ func (k *Timekeeper) Now() time.Time {
 	return now
 }
 
-// clocks returns three readings. The value wall is the system clock, and right is the correct time according to the
-// estimate f and the monotonic clock. The value now is the time that the server uses: wall if the two agree, and right
-// otherwise.
+// clocks returns three times: wall is the reading of the system clock, right is the correct time according to the
+// estimate f and the monotonic clock, and now is the time that the server uses. The server uses the system clock if it
+// agrees with the correct time.
 func (k *Timekeeper) clocks(estimate *timeEstimate) (now, wall, right time.Time) {
 	wall = k.Steadier.Now()
 	right = estimate.began.Add(k.Steady().Sub(k.began))
@@ -154,7 +154,7 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	k.found.CompareAndSwap(last, &estimate)
 }
 
-// agreeing returns the clocks that differ from the clock with by at most maxSkew, in ascending order.
+// agreeing returns the clocks that differ from a given clock by at most maxSkew, in ascending order.
 func (k *Timekeeper) agreeing(clocks []time.Duration, with time.Duration) []time.Duration {
 	agreeing := slices.DeleteFunc(slices.Clone(clocks), func(c time.Duration) bool { return (c - with).Abs() > k.maxSkew })
 	slices.Sort(agreeing)

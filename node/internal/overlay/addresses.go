@@ -9,11 +9,11 @@ import (
 // maxKnown is the number of other servers' addresses that a server remembers. Healing needs only a few.
 const maxKnown = 64
 
-// withAddrs returns known with the addresses of refs moved or added to its end, except own. If the list is full, the
-// oldest address is dropped.
+// withAddrs returns the list known with the addresses of refs moved or added to its end. It skips this server's own
+// address. If the list is full, the oldest address is dropped.
 //
-// withAddrs never modifies known. To avoid a copy in the common case, it does not move an address that is already among
-// the last maxKnown/2.
+// withAddrs never modifies its argument. To avoid a copy in the common case, it does not move an address that is
+// already among the last maxKnown/2.
 func withAddrs(known []string, refs []ring.Ref, own string) []string {
 	copied := false
 	i := -1 // the index of r.Addr in known, or -1

@@ -73,7 +73,7 @@ func (o *Overlay) callNotify(ctx context.Context, to, from ring.Ref) error {
 	})
 }
 
-// CallChanged tells the node to that the neighbors of the node from have changed.
+// CallChanged sends the Changed RPC, which tells the first node that the neighbors of the second node have changed.
 func (o *Overlay) CallChanged(ctx context.Context, to, from ring.Ref) error {
 	if to.Addr == o.Address {
 		return o.Changed(to.ID, from)

@@ -5,6 +5,11 @@
 // server hosts. The package comment of ring defines the citations [ToN] and [Zave], states Zave's invariant, and has a
 // table from the paper's procedures to the functions here.
 //
+// A comment that names a mutant refers to a deliberate bug that disables the rule in question, so that a test can show
+// what goes wrong without the rule. The mutant serve-early, for example, is the constant ServeEarly in package mutant.
+// Package ring has further mutants. "Mutant a, with b" means that the fault appears only if both mutants are enabled. A
+// comment that starts with "Bound:" explains why a loop terminates.
+//
 // # Invariants
 //
 // [Zave] treats "read a peer's state and update this node's state" as one atomic step. In a real server, an RPC

@@ -34,8 +34,8 @@ func (o *Overlay) Neighbors(node ring.ID) (ring.View, error) {
 	return s.View, nil
 }
 
-// Notify handles the claim of the node from that it may be a local node's predecessor. Verifying the claim takes RPCs,
-// so rectify does that in the background.
+// Notify handles a notification, in which the sender claims that it may be a local node's predecessor. Verifying the
+// claim takes RPCs, so rectify does that in the background.
 func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	n, s, err := o.hosted(node)
 	if err != nil {
@@ -52,8 +52,8 @@ func (o *Overlay) Notify(node ring.ID, from ring.Ref) error {
 	return nil
 }
 
-// Changed handles the news that the neighbors of the node from have changed. The local node stabilizes at once if the
-// sender is its first successor, or lies before its first successor.
+// Changed handles a report that the sender's neighbors have changed. The local node stabilizes at once if the sender is
+// its first successor, or lies before its first successor.
 func (o *Overlay) Changed(node ring.ID, from ring.Ref) error {
 	n, s, err := o.hosted(node)
 	if err != nil {

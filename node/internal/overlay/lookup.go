@@ -122,6 +122,7 @@ func (w *Walk) findSuccessor(ctx context.Context) (ring.View, error) {
 
 // Approach is the loop of find_successor. It asks one node after another for its closest_preceding_node, until a node's
 // successor list covers w.ID. It returns the candidates for the owner that this last node names, the most likely first.
+// The node that is asked runs Overlay.Route, which leads to ring.State.Route.
 //
 // If none of the candidates turns out to be the owner, the caller can call Approach again to continue the lookup.
 func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {

@@ -89,7 +89,7 @@ func (w *Walk) firstLiveAfter(ctx context.Context) (ring.Ref, bool) {
 		return ring.Ref{}, false
 	}
 	mayLive := func(r ring.Ref) bool { return !w.isDead(r) }
-	// Each iteration moves closer to w.ID, or finds another dead node.
+	// Each iteration either moves closer to w.ID or finds another dead node.
 	for len(w.Hops) < w.overlay.Config.MaxHops {
 		preceding, following := splitSuccessors(before, w.ID)
 		if !slices.ContainsFunc(preceding, mayLive) {

@@ -33,7 +33,7 @@ func (w *Walk) Hop(ctx context.Context, to ring.Ref, call func() (covered bool, 
 	return w.hop(ctx, lead{Ref: to}, call)
 }
 
-// hop is Hop for a node whose source is known.
+// hop is like Hop, but also records how the lookup learned of the node.
 func (w *Walk) hop(ctx context.Context, to lead, call func() (covered bool, err error)) error {
 	began := w.overlay.Runtime.Now()
 	covered, err := call()

@@ -81,8 +81,8 @@ func (w *Walk) pushByGossip(local ring.Step) {
 
 func viaGossip(ring.Ref) ring.Via { return ring.ViaGossip }
 
-// pushCloser adds the nodes of the step that the node from has returned. It accepts only nodes that are closer to w.ID
-// than from is, because a faulty response could otherwise send the lookup in circles.
+// pushCloser adds the next hops that a node has returned to the leads. It accepts only nodes that are closer to w.ID
+// than the responding node is, because a faulty response could otherwise send the lookup in circles.
 func (w *Walk) pushCloser(from lead, step ring.Step) {
 	w.push(step.Nodes, step.Via, func(r ring.Ref) bool { return from.isEntry() || ring.Between(from.ID, r.ID, w.ID) })
 }

@@ -79,7 +79,7 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 // nextRecursiveHop decides where a query goes from n. It returns either the next hop or the owner's view. If both are
 // zero, no route is left. It sets q.Last if the next hop is the presumed owner.
 //
-// The argument named says that the sender presumed n to be the owner. If n is not the owner, the query goes back to n's
+// If named is true, the sender has presumed that n is the owner. If n is not the owner, the query goes back to n's
 // predecessor, as in Walk.confirm.
 func (o *Overlay) nextRecursiveHop(n *Node, named bool, q *kv.Query) (owner ring.View, next lead) {
 	avoid := q.Avoid()

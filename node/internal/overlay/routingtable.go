@@ -78,8 +78,8 @@ func (r *Roster) preceding(id ring.ID) []ring.Ref {
 	return r.from(at-1, -1, rosterAnswer)
 }
 
-// from returns up to n consecutive nodes, starting at the index at. It goes clockwise if direction is 1, and
-// counterclockwise if it is -1.
+// from returns up to n consecutive nodes, starting at the given index. It goes clockwise if direction is 1, and
+// counterclockwise if direction is -1.
 func (r *Roster) from(at, direction, n int) []ring.Ref {
 	size := len(r.nodes)
 	nodes := make([]ring.Ref, min(size, n))

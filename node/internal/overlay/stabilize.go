@@ -88,7 +88,7 @@ func (n *Node) stabilizeOnce(ctx context.Context) {
 	var dropped ring.Ref
 	flapping := false // a successor was dropped, adopted again, and dropped again
 	for range n.overlay.Config.Successors + n.overlay.Config.MaxAttempts {
-		n.shortcut()
+		n.shortcut() // not in the paper; see heal.go
 		view := n.Snap.Load().View
 		succView := view // a node without successors is its own successor
 		if len(view.Succs) > 0 {

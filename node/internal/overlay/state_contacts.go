@@ -24,7 +24,8 @@ type contacts struct {
 	position vivaldi.Position // zero until the first round trip to a server with a coordinate
 }
 
-// move updates this server's network coordinate with a round-trip time to a server at the coordinate to.
+// move updates this server's network coordinate, given a round-trip time to another server and that server's
+// coordinate.
 func (c *contacts) move(rtt time.Duration, to kv.Coordinate, direction uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,8 +48,8 @@ func (c *contacts) recall(addrs []string) {
 	}
 }
 
-// Remember records the addresses of the given ring members, except own, which is this server's address. It keeps the
-// slice, so the caller must not modify it afterward.
+// Remember records the addresses of the given ring members, except this server's own address. It keeps the slice, so
+// the caller must not modify it afterward.
 //
 // The addresses are merged into known lazily, because most servers in a large simulation never read them.
 func (c *contacts) Remember(refs []ring.Ref, own string) {
@@ -96,7 +97,7 @@ func (c *contacts) removeFromRoster(nodes []ring.Ref) {
 	c.RosterSize.Store(int32(len(c.roster.nodes)))
 }
 
-// Consult calls question, such as (*Roster).Owners, on the routing table under the lock. It returns nil if the table is
+// Consult runs a query, such as (*Roster).Owners, on the routing table under the lock. It returns nil if the table is
 // empty.
 func (c *contacts) Consult(question func(*Roster, ring.ID) []ring.Ref, id ring.ID) []ring.Ref {
 	if c.RosterSize.Load() == 0 {

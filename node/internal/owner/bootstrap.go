@@ -57,7 +57,8 @@ func (o *Owner) Found(members kv.Membership) error {
 	return nil
 }
 
-// KeptIn returns a promise for each key range of which this server is a replica in the ideal ring of m.
+// KeptIn computes the ideal ring of the given members. It returns a promise for each key range of that ring that has
+// this server as a replica.
 func (o *Owner) KeptIn(m kv.Membership) (promises []kv.Promise) {
 	seen := make(map[int]bool)
 	for _, own := range o.ring.Nodes {

@@ -30,7 +30,7 @@ func (o *Owner) refill(ctx context.Context) {
 func (o *Owner) refillPart(ctx context.Context, promise kv.Promise) error {
 	self := o.replica.Self()
 	switch {
-	case !kv.Has(promise.Group, self): // An owner copies all records before it makes this server a replica.
+	case !kv.Has(promise.Group, self): // Nothing needs restoring: an owner copies all records before it makes this server a replica.
 		return nil
 	case promise.Filled != promise.Promised:
 		return o.RefillAnew(ctx, promise)

@@ -16,8 +16,8 @@ import (
 // owners (mutant DeferNever). It only postpones elections, so it does not affect safety.
 
 // deferToCloser removes the spans whose current owner responds and is closer to the keys than the candidate is. Such an
-// owner proves that the candidate's predecessor is wrong. If two virtual nodes can reach each other, only the closer
-// one therefore deposes the other.
+// owner proves that the candidate's predecessor is wrong. As a result, if two competing virtual nodes can reach each
+// other, only the closer one can depose the other.
 func (e *Election) deferToCloser(ctx context.Context) {
 	if e.Node.owner.Config.PlainMaintenance || mutant.DeferNever.On() {
 		return
@@ -37,8 +37,8 @@ func (e *Election) deferToCloser(ctx context.Context) {
 	e.limitTo(kept)
 }
 
-// closerOwner returns the last elected owner of a span, and reports whether it is a node of another server that comes
-// before the candidate, clockwise from the span.
+// closerOwner returns the last elected owner of a span. It also reports whether that owner is on another server and is
+// closer to the span's keys than the candidate is, measured clockwise from the end of the span.
 func (e *Election) closerOwner(span *Span) (incumbent ring.Ref, closer bool) {
 	if len(span.newest.Group) == 0 {
 		return ring.Ref{}, false
@@ -82,7 +82,8 @@ func (n *Node) misses(addr string) bool {
 	})
 }
 
-// reuniting reports whether a server that a quorum lacked has just returned, so that others are likely to follow.
+// reuniting reports whether a missing replica has just become reachable again, which suggests that other servers are
+// about to return too.
 func (o *Owner) reuniting() bool {
 	at := o.reunion.Load()
 	return at != nil && o.Steady().Sub(*at) < o.Config.RingTimeout/2

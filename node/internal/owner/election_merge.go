@@ -42,7 +42,8 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 		}
 	}
 	if haveNewest() {
-		// An owner synchronized this store just before the promise, and may have written records that the voter lacks.
+		// An owner synchronized this store just before the promise, so there is nothing to copy. The store may now have
+		// records that the voter lacks.
 		return nil
 	}
 	r := reconcile.Comparison{
@@ -67,7 +68,7 @@ func (e *Election) urgent() bool {
 }
 
 // source returns the voter whose records belong to the newest ballot (Promise.Filled), or nil if no voter has records.
-// It prefers the first of several such voters, which is this server. The function of returns a voter's state.
+// It prefers the first of several such voters, which is this server. The function argument returns a voter's state.
 func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	for _, v := range voters {
 		h := of(v)

@@ -142,9 +142,9 @@ func (e *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 	return arcs
 }
 
-// poll sends Grant RPCs to the voters in open, in parallel, and records the responses. It returns when enough is true
-// of all spans, or when all RPCs have ended. A nonzero ballot asks for promises, and the zero ballot only reads the
-// voters' state.
+// poll sends Grant RPCs to the given voters in parallel, and records the responses. It returns as soon as the function
+// enough returns true for every span, or when all RPCs have ended. A nonzero ballot asks for promises, and the zero
+// ballot only reads the voters' state.
 func (e *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, arcsFor func(*Voter) []ring.Arc, enough func(*Span) bool) {
 	o := e.Node.owner
 	answers := make([]kv.Granted, len(open))

@@ -10,8 +10,8 @@ import (
 )
 
 // quorum reports whether the voters for which f is true form a quorum for a span. A quorum is a majority of the newest
-// replica set, with enough members that are not outdated (see halfUpToDate). In a forced election, one replica is
-// enough.
+// replica set, and enough of its members must have disks that were not rolled back (see halfUpToDate). In a forced
+// election, one replica is enough.
 //
 // While a change of the replica set is unfinished, a quorum also needs a majority of the previous set. The election
 // that began the change may have failed before the previous set learned of it. That set may then have elected another

@@ -10,9 +10,9 @@ const (
 )
 
 // grace returns how long a replica that is down stays in its replica set. The period is the time that copying the
-// replica's records would take, but at least leastGrace and at most Config.Grace. Waiting that long and then copying
-// costs at most twice as much as the better choice in hindsight. The size of the local store serves as an estimate of
-// the replica's.
+// replica's records would take, but at least leastGrace and at most Config.Grace. Whenever the replica returns, this
+// policy costs at most twice as much time as the best decision would have. The size of the local store serves as an
+// estimate of the replica's.
 func (o *Owner) grace() time.Duration {
 	stored := o.replica.Store.Stats()
 	copying := time.Duration(max(stored.DiskBytes, stored.MemoryBytes)/copyRate) * time.Second

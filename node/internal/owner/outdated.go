@@ -71,7 +71,7 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 	var newest kv.Entry
 	blocked := func(rng *Range) bool { return !newest.Version.IsZero() && !rng.mayPurge(newest) }
 	unblocked := func(rng *Range) bool { return !blocked(rng) }
-	// Bound: the tombstones that are due. Each iteration advances by one page.
+	// Bound: each iteration advances by one page of the tombstones that are due.
 	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, unblocked); {
 		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
 		if err != nil || len(page) == 0 {
@@ -164,7 +164,7 @@ func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
 
 // checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its
 // promise to a newer owner, so at least half of the replicas must confirm this server's ballot without being outdated.
-// A newer owner had a majority, and a majority overlaps every half.
+// Half is enough, because any half of the replicas overlaps the majority that a newer owner would have needed.
 func (rng *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
 	o := rng.Node.owner
 	o.reportOutdated(outdated, rng.Arc)

@@ -100,9 +100,11 @@ func (o *Owner) CheckReplicas(ctx context.Context) error {
 
 // census collects the promises of several servers in order to check their replica sets.
 //
-// Until a server has passed the check once, the census covers the whole ring, and waits for every replica that the ring
-// is going to replace, because any of them may be the server's former identity. Afterward, it covers only the server's
-// own replica sets. It then ignores replicas that are down, so that one failure does not make all servers unready.
+// Until this server has passed the check once, the census covers the whole ring. The check then fails as long as any
+// replica is about to be replaced, because that replica may be this server's former identity.
+//
+// After the first success, the census covers only this server's own replica sets. It then ignores replicas that are
+// down, so that one failure does not make all servers unready.
 type census struct {
 	owner     *Owner
 	wholeRing bool
@@ -121,7 +123,7 @@ func (c *census) take(ctx context.Context) error {
 	}
 	c.asked = []string{o.Address}
 	named := c.add(o.Address, &own)
-	// Bound: the servers of the ring, each of which is asked once.
+	// Bound: each server of the ring is asked at most once.
 	for addrs := addressesOf(named, c.asked); len(addrs) > 0 && ctx.Err() == nil; addrs = addressesOf(named, c.asked) {
 		c.asked = append(c.asked, addrs...)
 		named = nil

@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Recover implements Process.Recover. It runs forced elections for the unavailable key ranges in within. A forced
-// election proceeds without a quorum, so it loses the writes that only the missing replicas have stored.
+// Recover implements Process.Recover. It runs forced elections for the unavailable parts of the given key range. A
+// forced election proceeds without a quorum, so it loses the writes that only the missing replicas have stored.
 func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 	if !o.Ready() {
 		return fmt.Errorf("recover: %w", kv.ErrNotReady)
@@ -36,7 +36,8 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 	return nil
 }
 
-// forceElection has the remaining replicas elect the node as the owner of arcs, and drops the other replicas.
+// forceElection makes the node the owner of arcs with the votes of only the remaining replicas, and drops the other
+// replicas.
 func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	if !n.electing.CompareAndSwap(false, true) {
 		return errBusy

@@ -52,7 +52,7 @@ func (o *Owner) WhyUnowned(id ring.ID) error {
 }
 
 // nearestNode returns the first virtual node of this server, clockwise from a ring position, that other servers may
-// take for the owner. Such a node has joined the ring, or is joining and has its successor on another server.
+// consider the owner. Such a node has joined the ring, or is joining and has its successor on another server.
 // nearestNode returns nil if there is none.
 func (o *Owner) nearestNode(id ring.ID) *Node {
 	i, _ := slices.BinarySearchFunc(o.Nodes, id, func(n *Node, id ring.ID) int { return n.Self.ID.Compare(id) })

@@ -73,8 +73,8 @@ func (n *Node) repairNow(ctx context.Context) {
 	if n.owner.Ranges.within(n, snap.Arc) {
 		n.syncStatus.settled.Store(doubts)
 	} else if n.Doubts() {
-		// The node still owns keys that the ring has assigned elsewhere, and this repair has skipped them. The doubtful
-		// write may be among those keys, so the doubt remains until their new owner is elected.
+		// The node still owns keys that the ring has assigned elsewhere, and this repair has skipped them. The write that
+		// caused the call of Doubt may be among those keys, so Doubts stays true until their new owner is elected.
 		next = min(next, 10*n.owner.Config.SettleDelay)
 	}
 	if left > 0 { // A replica is down. Check often, so that it catches up soon after it returns.
@@ -113,7 +113,8 @@ func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus
 
 // maintainGroup performs one repair of the node's ranges. It synchronizes every replica with this server, completes any
 // unfinished change of a replica set, and then starts the next change if the ring wants a different set. If a replica
-// is down, left is how much longer it may stay in its set. The argument then is the state in which the repair began.
+// is down, left is how much longer it may stay in its set. The argument of type state describes the conditions under
+// which the repair began.
 func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then state, report func(kv.Repaired)) (left time.Duration, err error) {
 	o := n.owner
 	if mutant.RepairNever.On() {
@@ -125,8 +126,8 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 		defer n.progress.Store(nil)
 	}
 	grace := o.grace()
-	// awaited is how much longer a replica that is down may return. Until then, a change of the set stays unfinished,
-	// because that replica may lack records that the old set has.
+	// awaited is the remaining grace period of a replica that is down. During that time, a change of the replica set
+	// stays unfinished, because that replica may lack records that the old set has.
 	var awaited time.Duration
 	var errs []error
 	// full is the error of a replica that is leaving and has no space for the records that it lacks. That error must
@@ -167,8 +168,8 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	if quorumLost {
 		return 0, ErrElecting
 	}
-	// Wait for a pending election, unless it lacks a quorum. Such an outage may last long, and must not keep the node's
-	// other ranges from getting their replica sets.
+	// Wait for a pending election, unless it lacks a quorum. Such an outage may last a long time, and must not block
+	// changes to the replica sets of the node's other ranges.
 	if len(o.Ranges.Unowned(n, snap.Arc)) > 0 && len(n.ClosedArcs()) == 0 {
 		return 0, ErrElecting
 	}
@@ -228,7 +229,8 @@ func (n *Node) markNoQuorum(owned []*Range) (some bool) {
 	return some
 }
 
-// Repair implements Process.Repair. It immediately synchronizes the replicas of this server's ranges in within.
+// Repair implements Process.Repair. It immediately synchronizes the replicas of the keys in the given range that this
+// server owns.
 func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repaired)) error {
 	if !o.Ready() {
 		return fmt.Errorf("repair: %w", kv.ErrNotReady)
@@ -246,8 +248,8 @@ func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repa
 	return errors.Join(errs...)
 }
 
-// repairWithin synchronizes the replicas in those parts of the node's ranges that lie in within. It returns the number
-// of such parts.
+// repairWithin synchronizes the replicas in those parts of the node's ranges that overlap the given key range. It
+// returns the number of such parts.
 func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv.Repaired)) (parts int, err error) {
 	snap := n.Snap.Load()
 	if !snap.Serving {

@@ -60,8 +60,8 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 	}, report)
 }
 
-// copyRangeTo has server m promise the range's ballot, and then replaces its records in the range with the local ones.
-// The server is either about to become a replica, or has missed the election that made it one.
+// copyRangeTo asks server m to promise the range's ballot, and then replaces its records in the range with the local
+// ones. The server is either about to become a replica, or has missed the election that made it one.
 func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) error {
 	if _, err := n.owner.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc}); err != nil {
 		var by *kv.SupersededError
@@ -78,7 +78,8 @@ func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progres
 	}, report)
 }
 
-// compare runs a comparison for a range, and passes the result to Events.Reconciled and to report, if not nil.
+// compare runs a comparison for a range, and passes the result to Events.Reconciled and to the optional callback
+// report.
 func (n *Node) compare(ctx context.Context, rng *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
 	err := r.Perform(ctx, rng.Arc)
 	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {

@@ -44,13 +44,13 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 	return o.Config.SweepInterval
 }
 
-// sweepPromise sweeps the key range of a promise, in one part for each virtual node that the ring assigns a part to. It
-// skips parts without records, unless this server is a replica: the owner of an empty part needs to know the replica
-// set too.
+// sweepPromise sweeps the key range of a promise. The ring may assign that range to several virtual nodes, so
+// sweepPromise handles each node's part separately. It skips the parts without records, unless this server is a
+// replica. A replica sweeps those parts too, because their owners need to learn the replica set.
 func (o *Owner) sweepPromise(ctx context.Context, promise kv.Promise) error {
 	var errs []error
 	rest := promise.Arc
-	// Bound: the virtual nodes of the ring. Each iteration advances past at least one of them.
+	// Bound: each iteration advances past at least one virtual node of the ring.
 	for ctx.Err() == nil {
 		if !kv.Has(promise.Group, o.replica.Self()) {
 			first, err := o.replica.Store.List(rest, kv.Cursor{}, 1)
@@ -77,11 +77,11 @@ func (o *Owner) sweepPromise(ctx context.Context, promise kv.Promise) error {
 	return ctx.Err()
 }
 
-// sweepArc sweeps a key range that the ring assigns to one virtual node, whose view of the ring is owner.
+// sweepArc sweeps a key range that the ring assigns to one virtual node. The last argument is that node's view.
 //
-// If the ring wants this server as a replica, there is nothing to drop, and sweepArc normally sends no RPC. The
-// exception is that this server still owns the position of that other node. The node may have been isolated, and may
-// need this server's promise to find the replicas.
+// If the ring wants this server as a replica, there is nothing to drop, and sweepArc normally sends no RPC. It does
+// contact the node if this server is still the elected owner of the node's position. In that case, the node may have
+// been isolated, and may need this server's promise to find the replicas.
 func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) error {
 	wanted := slices.ContainsFunc(owner.Group(o.Config.Replicas), kv.At(o.Address))
 	if wanted && (owner.Self.Addr == o.Address || o.Ranges.At(owner.Self.ID) == nil) {
@@ -101,8 +101,8 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 }
 
 // sweepPart compares this server's promise for a key range (own) with the promise of the server that the ring assigns
-// the range to (theirs). If own is newer, sweepPart sends it to that server. Otherwise it drops the local records if
-// they are no longer needed.
+// the range to (theirs). If this server's promise is newer, sweepPart sends it to that server. Otherwise it drops the
+// local records if they are no longer needed.
 //
 // The promise outlives the records. If the server forgot its ballot, a deposed owner could use it as a replica again
 // (mutant PromiseForgotten). If it forgot the replica set, it could not lead a candidate that knows only an old set to
@@ -124,7 +124,7 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 	}
 	// Before dropping anything, clear Promise.Filled and promise a new ballot. The new ballot rejects an owner that has
 	// begun to copy records here because the ring wants this server again. If the server has promised another ballot
-	// since own was read, the records stay, because that candidate may rely on them.
+	// since the caller read its promise, the records stay, because that candidate may rely on them.
 	o.replica.Promises.Observe(theirs.Settled.Epoch)
 	ballot := o.NewBallot(o.Nodes[0])
 	change, err := o.replica.Promises.Change([]ring.Arc{own.Arc}, func(promise *kv.Promise) error {
@@ -154,7 +154,7 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 // clear drops the records of a key range in batches. It stops if this server promises a ballot newer than the given
 // one, because that candidate may rely on the remaining records.
 func (o *Owner) clear(ctx context.Context, arc ring.Arc, ballot kv.Ballot) error {
-	// Bound: the records in the key range.
+	// Bound: the key range holds a finite number of records.
 	for ctx.Err() == nil {
 		entries, err := o.replica.Store.List(arc, kv.Cursor{}, o.Config.BatchRecords)
 		if err != nil || len(entries) == 0 {

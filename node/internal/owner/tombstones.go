@@ -34,19 +34,19 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 	}
 	previous := o.polled.Load()
 	latest := o.pollGrace(ctx)
-	// Bound: the old tombstones in the store. Each iteration advances by one page.
+	// Bound: each iteration advances by one page of the old tombstones in the store.
 	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil && o.replica.Clock.Known(now) == nil; {
-		if kv.Elapsed(latest.ended, o.Runtime.Now()) >= interval { // a long round must not look like a pause to the next one
+		if kv.Elapsed(latest.ended, o.Runtime.Now()) >= interval { // poll again, or a long round would be mistaken for a pause of this server
 			previous = latest
 			latest = o.pollGrace(ctx)
 		}
 		if previous == nil || kv.Elapsed(previous.ended, latest.began) > 3*interval {
-			break // this server may itself have been paused
+			break // there is no recent earlier poll, so this server may have been paused
 		}
 		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(rng *Range) bool {
 			return !previous.reached(rng) || !latest.reached(rng)
 		})
-		grace := max(previous.grace, latest.grace) // one lost response must not shorten the period
+		grace := max(previous.grace, latest.grace) // a poll that has missed a response may report too short a period
 		if len(ranges) == 0 || grace == kv.KeptForever {
 			break
 		}

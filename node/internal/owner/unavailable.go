@@ -77,8 +77,8 @@ func (n *Node) closed() error {
 	return current.err
 }
 
-// servedBy removes the key ranges of owners from the node's last error. Those ranges have an owner and a quorum again,
-// so they must not be reported as unavailable while the running election copies their records.
+// servedBy removes from the node's last error the key ranges that the given owners are serving. Those ranges have a
+// quorum again, so they must not be reported as unavailable while the running election copies their records.
 func (n *Node) servedBy(owners []kv.Promise) {
 	last := n.attempt.Load()
 	if last == nil || len(owners) == 0 {

@@ -117,7 +117,8 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 }
 
 // compare fetches the peer's outline of some key ranges. Where the peer lists record hashes, compare records the
-// differences. Where the peer has split a range, compare appends the subranges that differ to open, which it returns.
+// differences. Where the peer has split a range, compare appends the differing subranges to the list of unresolved
+// ranges, and returns that list.
 func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring.Arc, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

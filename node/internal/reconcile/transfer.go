@@ -12,7 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// transfer sends the queued records and fetches the queued keys. It skips a queue that has fewer than enough items.
+// transfer sends the queued records and fetches the queued keys. The last argument is a minimum length: a shorter queue
+// is left for a later call.
 func (r *Comparison) transfer(ctx context.Context, enough int) error {
 	if len(r.sends) >= enough {
 		if err := r.send(ctx, r.sends); err != nil {
@@ -213,7 +214,8 @@ func (r *Comparison) peerBallot() kv.Ballot {
 	return kv.Ballot{}
 }
 
-// batch returns how many records to fetch in one RPC. Clients are delayed by bytes, so small records allow more.
+// batch returns how many records to fetch in one RPC. The delay for clients depends on the number of bytes, so a batch
+// holds more records if they are small.
 func (r *Comparison) batch() int {
 	p, most := r.portion(), r.Replica.Config.BatchRecords
 	if r.averageSize == 0 {

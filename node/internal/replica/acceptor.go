@@ -114,9 +114,9 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 		}
 		r.Promises.Observe(result.Settled.Epoch)
 		change, _ = r.Promises.Change([]ring.Arc{result.Arc}, nil, func(promise *kv.Promise) {
-			// The memory of requests starts over if this server is new to the replica set, because it has missed the
-			// earlier requests. It also starts over if the quorum shrinks, because a smaller quorum need not overlap
-			// the quorums of earlier writes. See witness.go.
+			// If this server is new to the replica set, it has missed the earlier requests, so it counts as a witness only
+			// for later ones. The same applies if the quorum shrinks, because a smaller quorum need not overlap the quorums
+			// of earlier writes. See witness.go.
 			newcomer := !kv.Has(promise.Group, r.Self()) || (len(result.Before) > 0 && !kv.Has(result.Before, r.Self()))
 			smallerQuorum := len(result.Group)/2 < len(promise.Group)/2
 			if result.Filled != promise.Filled && !result.Filled.IsZero() && (newcomer || smallerQuorum) {

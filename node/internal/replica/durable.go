@@ -31,7 +31,7 @@ func (r *Replica) Durable(at ring.ID, v kv.Version) bool {
 func (r *Replica) AwaitDurable(ctx context.Context, at ring.ID, key []byte, v kv.Version) error {
 	ctx, cancel := r.Runtime.WithTimeout(ctx, r.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx. A further iteration needs another write of the same version, such as a read repair.
+	// Bound: ctx has a deadline. A further iteration needs another write of the same version, such as a read repair.
 	for r.unsynced.contains(at, v, nil) {
 		err := r.Runtime.Await(ctx, func(wake func()) {
 			registered := r.unsynced.contains(at, v, wake)

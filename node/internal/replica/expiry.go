@@ -37,7 +37,7 @@ func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err er
 // Expire removes the values of expired records from the store. It waits Config.MaxClockAhead beyond the expiry time, so
 // that the records have also expired on every server whose clock is within the tolerated skew.
 func (r *Replica) Expire(ctx context.Context) {
-	// Bound: the expired records in the store.
+	// Bound: the store holds a finite number of expired records.
 	for more := true; more && ctx.Err() == nil; {
 		more = r.ExpireSome()
 	}

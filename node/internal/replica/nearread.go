@@ -32,8 +32,8 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (promise *kv.Prom
 
 // mayVote reports whether a replica with the given promise may vote in a near read. It may not in two cases:
 //
-//   - It has promised a newer ballot than its records have. The new owner may already have overwritten the key on other
-//     replicas (mutant NearPromised).
+//   - It has promised a ballot that is newer than the ballot of its records. The new owner may already have overwritten
+//     the key on other replicas (mutant NearPromised).
 //   - A change of the replica set is unfinished. The old set may not know of the change. Another candidate could then
 //     win there and overwrite the key, while a majority of the new set still agrees on the old value (mutant
 //     NearUnfinished).

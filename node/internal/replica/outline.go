@@ -57,5 +57,6 @@ func DetailFor(arcs int) kv.Detail {
 	return d
 }
 
-// leafRecords is the number of records up to which listing their hashes takes fewer bytes than splitting further.
+// leafRecords is the size limit for listing a key range record by record. Up to this number of records, listing their
+// hashes takes fewer bytes than splitting the range further.
 const leafRecords = 8

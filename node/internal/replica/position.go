@@ -14,9 +14,9 @@ import (
 // A server that has not joined a ring does not know yet how that ring hashes keys, so it accepts no records. Any
 // records that it receives were meant for a previous server at the same address.
 
-// placeEach sets the ring positions of n received items. The function at returns an item's key and a pointer to its
-// position. If the sender runs in the same program, the items are shared and already have positions, so placeEach must
-// not write to them. It returns ErrNotReady if the server does not know yet how keys are hashed.
+// placeEach sets the ring positions of n received items. The function argument returns an item's key and a pointer to
+// its position. If the sender runs in the same program, the items are shared and already have positions, so placeEach
+// must not write to them. It returns ErrNotReady if the server does not know yet how keys are hashed.
 func (r *Replica) placeEach(n int, at func(i int) ([]byte, *ring.ID)) error {
 	rule, err := r.Placing()
 	for i := range n {

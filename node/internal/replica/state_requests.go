@@ -178,8 +178,8 @@ func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 	return v == refusedAsFull
 }
 
-// Forget removes a request if it is known with the version discarded, which no replica has stored. A later attempt of
-// the request can then still be applied.
+// Forget removes a request from the table, but only if the request has the given version. The caller guarantees that no
+// replica has stored that version. A later attempt of the request can then still be applied.
 func (w *requests) Forget(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()

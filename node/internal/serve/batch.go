@@ -76,7 +76,7 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 type batch struct {
 	server   *Server
 	keyRange *owner.Range      // of the first operation; all others have the same replica set
-	ops      []owned           // run sorts them by key range
+	ops      []owned           // sorted by key range once run has started
 	deliver  func([]kv.Answer) // passes answers to the caller of ServeAll
 	ready    []kv.Answer       // answers for the next call of deliver
 }
@@ -180,8 +180,9 @@ func (b *batch) run() {
 	}
 }
 
-// enterOrWait calls enter for each operation, and keeps those that have entered in the batch. Any other operation must
-// call await first. It does so in a new batch on a separate task, so that it does not delay the others.
+// enterOrWait passes each operation to the function enter, and keeps the operation in the batch if enter reports true.
+// Every other operation has to wait, by calling the function await. It waits in a new batch on a separate task, so that
+// it does not delay the others.
 func (b *batch) enterOrWait(enter func(*Server, *owned) bool, await func(*Server, *owned) error) {
 	// A single write waits on this task, because Server.serve expects its answer when run returns.
 	alone := len(b.ops) == 1 && !b.ops[0].Reads()

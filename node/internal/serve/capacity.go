@@ -15,7 +15,8 @@ const fullFor = 500 * time.Millisecond
 
 // rejectIfFull rejects the writes for which there is no space, before anything is changed. If the local store is full,
 // it first removes expired values. Deletes, touches and writes that shrink a value eventually free space, so they may
-// use the store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
+// use the store's reserve. Otherwise, if a job queue had filled the store, clients could not pop jobs from that queue
+// to free space.
 func (b *batch) rejectIfFull() {
 	s := b.server
 	full := s.replica.Store.Writable()

@@ -51,8 +51,9 @@ func (s *Server) overdueAt(now time.Time, deadline int64) bool {
 	return deadline != 0 && now.Add(-s.Config.MaxClockAhead).UnixMilli() > deadline && !mutant.DeadlineIgnored.On()
 }
 
-// noteOverdue has this server's clock checked if an owner has rejected a write as overdue. This server was still
-// waiting for the response, so its clock may be behind. That can happen unnoticed when a virtual machine is frozen.
+// noteOverdue schedules a check of this server's clock if an owner has rejected a write as overdue. This server was
+// still waiting for the response, so its clock may be behind. That can happen unnoticed when a virtual machine is
+// frozen.
 func (s *Server) noteOverdue(err error) {
 	if errors.Is(err, kv.ErrOverdue) {
 		s.RecheckClock()

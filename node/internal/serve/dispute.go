@@ -84,7 +84,7 @@ func (f *forwarder) disputeOperation(ctx context.Context, owner ring.Ref) bool {
 	if !f.disputeEnds.IsZero() {
 		return s.Steady().Before(f.disputeEnds)
 	}
-	at := ring.Arc{After: f.walk.ID.Prev(), Through: f.walk.ID} // a larger arc would make the replicas summarize it
+	at := ring.Arc{After: f.walk.ID.Prev(), Through: f.walk.ID} // only the key's position, because the response includes a digest of the range
 	g, err := s.replica.CallGrant(ctx, kv.Member{Addr: owner.Addr}, kv.Ballot{}, []ring.Arc{at})
 	replaced := kv.Dead(err) // an owner that has failed meanwhile is about to be replaced
 	if !replaced {

@@ -69,7 +69,7 @@
 //
 // In identifiers, a Group is a replica set, a Member is a replica, a place is a position on the ring, and a Node is a
 // virtual node. A comment that names a mutant refers to a switch in package mutant, which disables the rule so that a
-// test can show what goes wrong without it.
+// test can show what goes wrong without it. A comment that starts with "Bound:" explains why a loop terminates.
 //
 // Accepting and forwarding operations:
 //

@@ -22,10 +22,12 @@ import (
 //     (read repair). Only then does the client get the record. Otherwise the record could be lost with the minority
 //     that stores it, and a later read would return an older value (mutant.ReadUnrepaired).
 
-// gather answers the gets of the batch with gathered reads that each require need responses.
+// gather answers the gets of the batch with gathered reads. The argument is the number of responses that each read
+// requires.
 //
-// The reads first share one message to each of just enough replicas, which nearly always suffices. A read that needs
-// more responses, or a repair, continues on its own so that it does not delay the others.
+// At first, gather asks only the minimum number of replicas, with one message per replica for all reads. That is nearly
+// always enough. A read that needs more responses, or a repair, continues on its own so that it does not delay the
+// others.
 func (b *batch) gather(need int) {
 	reads := make([]quorumRead, len(b.ops))
 	n := 0
@@ -207,8 +209,8 @@ func (q *quorumRead) enough(need int) error {
 }
 
 // askFirst asks just as many replicas as the reads need, nearest first, and asks another whenever one fails or is slow.
-// It finally calls then, possibly on another task. The reads may still have too few responses at that point, in which
-// case the caller uses askRest.
+// At the end, it runs the callback, possibly on another task. The reads may still have too few responses at that point,
+// in which case the caller uses askRest.
 func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 	keyRange, missing := reads[0].keyRange, 0
 	for _, q := range reads {
@@ -223,8 +225,8 @@ func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 	s.Hedge(len(refs), missing, s.Late(refs[:min(missing, len(refs))]), a.ask, a.add, then)
 }
 
-// askRest asks all replicas that have not responded, and waits until the read has need responses or every RPC has
-// ended.
+// askRest asks all replicas that have not responded, and waits until the read has the required number of responses or
+// every RPC has ended.
 func (q *quorumRead) askRest(need int) {
 	s := q.server
 	var rest []int
@@ -257,7 +259,7 @@ type poll struct {
 	missing int               // number of responses that are still needed
 }
 
-// poll prepares a poll of the replicas refs, which ends after enough responses.
+// poll prepares a poll of the given replicas. The last argument is the number of responses after which the poll ends.
 func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 	var parts []kv.Part
 	wants := make([]kv.Want, len(reads))
@@ -323,11 +325,12 @@ func (p *poll) add(i int, err error) (enough bool) {
 	return p.missing <= 0
 }
 
-// repair ensures that holders replicas have the newest record, so that no later read can miss what this read returns.
-// It updates the local store first, if that is stale. It then sends the record to the other replicas that reported an
-// older version and, if too few of them accept it, to the replicas that have not responded.
+// repair ensures that the given number of replicas have the newest record, so that no later read can miss what this
+// read returns. It updates the local store first, if that is stale. It then sends the record to the other replicas that
+// reported an older version and, if too few of them accept it, to the replicas that have not responded.
 //
-// If the local store has moved on to another version in the meantime, repair restarts the read and returns again.
+// If the local store has moved on to another version in the meantime, repair restarts the read, and the result again is
+// true.
 func (q *quorumRead) repair(holders int) (again bool, err error) {
 	var stale []kv.Member
 	for i := range q.answers {

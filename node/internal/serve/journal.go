@@ -141,9 +141,9 @@ func (tx *txn) recoverJournal() error {
 	return err
 }
 
-// matchesJournal reports whether the key of part i is still as the transaction found it, or already as the transaction
-// leaves it. Any other state has one of two causes. Either the journal was never committed and has surfaced after later
-// writes, or the transaction was completed long ago.
+// matchesJournal reports whether the key of part i is either unchanged since the transaction read it, or holds the
+// transaction's own write. Any other state has one of two causes. Either the journal was never committed and has
+// surfaced after later writes, or the transaction was completed long ago.
 func (tx *txn) matchesJournal(i int) (bool, error) {
 	part := &tx.parts[i]
 	r, err := tx.stored(part.Key)
@@ -172,7 +172,8 @@ func (tx *txn) stored(key []byte) (kv.Record, error) {
 // deleteJournal returns. Otherwise a later owner could find the journal together with keys that have changed since.
 func (tx *txn) deleteJournal() {
 	s, pause := tx.server, time.Millisecond
-	// Bound: the ownership of the key range. After an election, the next operation on the tag recovers the journal.
+	// Bound: the loop ends when the server loses the key range. After an election, the next operation on the tag recovers
+	// the journal.
 	for {
 		_, err := tx.do(kv.Op{Kind: kv.OpDelete, Key: tx.journal})
 		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) {

@@ -55,8 +55,8 @@ func (b *nearBatch) nearest(calls *[]nearCall, r *nearRead) (best, member int) {
 	return best, member
 }
 
-// preferredTo reports whether c is a better call for a read to join than other. At equal distance the larger call
-// wins, so that the batch needs few messages.
+// preferredTo reports whether a read should join the call c rather than the given call. The nearer replica wins. At
+// equal distance the larger call wins, so that the batch needs few messages.
 func (c *nearCall) preferredTo(other *nearCall) bool {
 	if c.distance != other.distance {
 		return c.distance < other.distance

@@ -18,8 +18,8 @@ import (
 // chain, in which each record is computed from the previous one and inherits its History. A new owner continues the
 // chain from the newest record that its election finds at a quorum. See docs/decisions/0009-conditional-operations.md.
 
-// order evaluates the writes in the stage ordered, and puts their records into the local store. It answers the writes
-// that fail, and returns all writes that must still be replicated.
+// order evaluates the writes that take the ordered path (see batch.write), and puts their records into the local store.
+// It answers the writes that fail, and returns all writes that must still be replicated.
 func (b *batch) order(writes []write) []write {
 	undecided := toDecide(writes)
 	if len(undecided) == 0 {

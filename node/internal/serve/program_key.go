@@ -28,7 +28,7 @@ func (s *Server) runRound(r *keyRound) {
 	if others > 0 {
 		stop = s.Runtime.AfterFunc(handOff, func() { s.runRound(r) })
 	}
-	// Bound: the queues of the round.
+	// Bound: each iteration takes one of the round's queues.
 	for q != nil {
 		q, _, ready = r.next(s.runKeyTurn(q))
 	}

@@ -26,7 +26,7 @@ func (s *Server) drainTag(q *queue) {
 			continue
 		}
 		applied := s.runTagTurn(q, nil)
-		// Bound: as above.
+		// Bound: each iteration answers programs, or counts toward maxConflicts.
 		for applied != nil && !q.empty() && !latch.contended() {
 			applied = s.runTagTurn(q, applied)
 		}
@@ -50,7 +50,8 @@ func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
 	t := s.newTurn(q)
 	defer t.end()
 	ready := t.run(applied)
-	// After an election, readJournal has recovered the journal, as it would that of any earlier owner.
+	// If the ballot has changed, readJournal has already recovered the previous turn's journal, as if an earlier owner
+	// had left it.
 	if applied != nil && t.keyRange != nil && t.keyRange.Ballot != applied.ballot {
 		applied = nil
 	}

@@ -42,7 +42,7 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 }
 
 // readAny handles an operation on a key that currently has no owner. It answers a read at level one from any replica
-// that has the key. All other operations, and reads that no replica can answer, fail with the error why.
+// that has the key. All other operations, and reads that no replica can answer, fail with the given error.
 func (s *Server) readAny(ctx context.Context, op *kv.Op, why error) (kv.Result, error) {
 	if !op.Reads() || op.Level != kv.LevelOne {
 		return kv.Result{}, why

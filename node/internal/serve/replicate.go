@@ -26,8 +26,8 @@ type reply struct {
 }
 
 // replicate sends the records to all replicas in parallel, including the local store. It answers each write as soon as
-// need replicas have stored its record, provided that the local store is one of them. The RPCs to slower replicas
-// continue in the background. Writes that do not get enough acknowledgments are left unanswered.
+// the required number of replicas have stored its record, provided that the local store is one of them. The RPCs to
+// slower replicas continue in the background. Writes that do not get enough acknowledgments are left unanswered.
 //
 // Suspected replicas are skipped if enough others remain. Background repair sends them the records later.
 func (b *batch) replicate(writes []write, need int) {

@@ -27,7 +27,7 @@ func (s *Server) enterRequest(o *owned) bool {
 func (s *Server) awaitRequest(o *owned) error {
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx. Each iteration follows the end of another attempt.
+	// Bound: ctx has a deadline. Each iteration follows the end of another attempt.
 	for {
 		entered := s.enterRequest(o)
 		if entered {

@@ -95,7 +95,7 @@ func (w *write) needsRecall() bool {
 
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
 // sets w.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
-// than need replicas have responded.
+// replicas have responded than a quorum requires.
 func (w *write) finishRecall(need int) error {
 	q := w.past
 	if q == nil {

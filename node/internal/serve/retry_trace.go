@@ -36,7 +36,8 @@ func (w *write) oldestGiven(own kv.Version) kv.Version {
 }
 
 // discarded reports whether an election has discarded the earlier attempts of a request that a trace did not find, so
-// that the request can be executed. own and oldest are the argument and the result of oldestGiven.
+// that the request can be executed. Its arguments are the request's version in this server's request table, and the
+// result of oldestGiven.
 //
 // An attempt that this server has made under its current ownership cannot have been discarded by an election. An old
 // attempt does not count either, because the key may have been deleted since, and its History purged with the

@@ -23,8 +23,8 @@ type postponedRead struct {
 	bytes int
 }
 
-// hold reserves memory for a value and reports true, if the value fits. Otherwise it calls later to get a batch for the
-// read, queues that batch and reports false.
+// hold reserves memory for a value and reports true, if the value fits. Otherwise it gets a batch for the read from the
+// given function, queues that batch and reports false.
 func (l *largeReads) hold(bytes int, later func() *batch) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -95,7 +95,7 @@ func (q *queue) take() (jobs []*job) {
 	return jobs
 }
 
-// putBack returns programs to the front of the queue.
+// putBack puts programs back at the front of the queue.
 func (q *queue) putBack(jobs []*job) {
 	if len(jobs) > 0 {
 		q.shard.mu.Lock()

@@ -67,7 +67,7 @@ func (s *Server) awaitTag(o *owned) error {
 	}
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
-	// Bound: the deadline of ctx. Each further iteration follows the recovery of a journal.
+	// Bound: ctx has a deadline. Each further iteration follows the recovery of a journal.
 	for {
 		err := s.acquire(ctx, latch, false)
 		if err == nil {

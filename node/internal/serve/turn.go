@@ -46,7 +46,7 @@ func (s *Server) newTurn(q *queue) *turn {
 }
 
 // run runs the programs and prepares their commit. If it returns false, there is nothing to commit, and every program
-// has been answered or returned to the queue. The caller must call end in either case. See runTagTurn for the meaning
+// has been answered or put back into the queue. The caller must call end in either case. See runTagTurn for the meaning
 // of applied.
 func (t *turn) run(applied *txn) bool {
 	var out replies
@@ -112,8 +112,8 @@ func (t *turn) begin(applied *txn) error {
 	return nil
 }
 
-// execute calls the Runner and checks its result. The Runner may stop early, and execute returns the programs that it
-// has not run to the queue.
+// execute calls the Runner and checks its result. If the Runner stops early, execute puts the remaining programs back
+// into the queue.
 func (t *turn) execute() (err error) {
 	programs := make([][]byte, len(t.jobs))
 	for i, j := range t.jobs {
@@ -200,7 +200,7 @@ func (t *turn) shrinks() bool {
 }
 
 // reply answers the programs according to err, the result of the commit. If the commit certainly had no effect and
-// another turn may succeed, reply returns the programs to the queue instead.
+// another turn may succeed, reply puts the programs back into the queue instead.
 func (t *turn) reply(out *replies, acks int, err error) {
 	q := t.queue
 	requests := t.server.replica.Requests()

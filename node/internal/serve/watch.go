@@ -9,12 +9,13 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Watch implements Process.Watch. It calls send whenever the key's state differs from the last one that the client
-// knows, which is initially the version after. Changes are not queued, so a slow client gets only the newest state.
+// Watch implements Process.Watch. It calls send whenever the key's state differs from the last state that the client
+// knows. The version argument is the client's initial state. Changes are not queued, so a slow client gets only the
+// newest state.
 func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send func(kv.Result) error) error {
 	op := kv.Op{Kind: kv.OpGet, Key: key}
-	// lapsed is true if the client knows that the version after has expired. gone is true if the client knows that the
-	// key has no value.
+	// These variables describe what the client knows: lapsed is true if it knows that its latest version has expired, and
+	// gone is true if it knows that the key has no value.
 	lapsed, gone := false, false
 	w := s.replica.Watches().Add(string(key))
 	defer s.replica.Watches().Remove(string(key), w)
@@ -36,7 +37,7 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send f
 			if err := send(r); err != nil {
 				return err
 			}
-			if r.Left > 0 { // a slow client must not delay the report of the expiry
+			if r.Left > 0 { // subtract the time that send took, so that the expiry is reported on time
 				r.Left = max(r.Left-kv.Elapsed(read, s.Steady()), time.Millisecond)
 			}
 		}
@@ -79,8 +80,9 @@ func acknowledge(watched watch.Writes, writes []write) {
 // awaitChange waits until a record is stored under a watched key, or until this server's neighbors change, which may
 // change the keys that it owns. It reports whether one of those events has ended the wait.
 //
-// The wait also ends after left, the time until the value expires, unless left is 0. It never lasts longer than
-// RepairInterval, so that an owner that is partitioned from its replicas reads the key again and notices the partition.
+// The wait also ends when the value expires. The duration argument is the time until then, or 0 if the value has no
+// TTL. It never lasts longer than RepairInterval, so that an owner that is partitioned from its replicas reads the key
+// again and notices the partition.
 func (s *Server) awaitChange(ctx context.Context, w *watch.Watch, left time.Duration) bool {
 	most := s.Config.RepairInterval
 	if left > 0 {

@@ -151,7 +151,7 @@ func (b *batch) each(writes []write, f func(w *write) error) []write {
 }
 
 // begin chooses the path of a write. A plain write of a key without a History gets its record here, and holds the key's
-// latch until the local store has that record. Every other write is left in the stage ordered.
+// latch until the local store has that record. Every other write is marked for the ordered path.
 func (w *write) begin() error {
 	w.stage = ordered
 	l := w.latch()
@@ -289,7 +289,7 @@ func (w *write) unfence() {
 	}
 }
 
-// toDecide returns the writes that are in the stage ordered.
+// toDecide returns the writes that are marked for the ordered path and have not been evaluated yet.
 func toDecide(writes []write) (some []*write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == ordered {

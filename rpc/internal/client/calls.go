@@ -60,7 +60,7 @@ func deadServer(err error) bool {
 	return errors.Is(err, node.ErrUnreachable)
 }
 
-// send makes one attempt of an operation at a server, which ends at the deadline. If direct is true, the server does
+// send makes one attempt of an operation at a server, and gives up at the deadline. If direct is true, the server does
 // not forward the operation to another owner.
 func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline time.Time) (node.Result, error) {
 	acquired := s.acquire()

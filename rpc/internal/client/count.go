@@ -25,7 +25,7 @@ func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, er
 	byServer := make(map[string][]piece)
 	var owner ring.View
 	for i, arc := range arcs {
-		// Bound: the number of virtual nodes, because each iteration advances to the next owner.
+		// Bound: each iteration advances to the next owner, and the ring has a finite number of virtual nodes.
 		for rest, done := arc, false; !done; rest.After = owner.Self.ID {
 			if owner.Self.IsZero() || !owner.Arc().Contains(rest.After.Next()) {
 				trace, err := c.Lookup(ctx, rest.After.Next(), nil)

@@ -133,8 +133,8 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 	}
 }
 
-// neverSupported reports whether err refuses a transaction because of the ring's placement, which is permanent. The
-// other cause of node.ErrApart, a server of an older release, ends with the upgrade.
+// neverSupported reports whether err rejects a transaction because of the ring's key placement, which never changes.
+// node.ErrApart can also come from a server of an older release, and that cause disappears once the server is upgraded.
 func (c *Client) neverSupported(err error) bool {
 	hello := c.hello.Load()
 	return hello != nil && hello.Placement == ring.BySHA256 && errors.Is(err, node.ErrApart)
@@ -154,8 +154,8 @@ func (a *attempts) fail(err error, outcome Outcome) (final bool) {
 }
 
 // target chooses the server for the next attempt. In order of preference, that is the server in this program, the
-// server in a.hint, the cached owner of the key, or any server. entry is non-nil only for the cached owner, and the
-// operation is then sent as direct.
+// server in a.hint, the cached owner of the key, or any server. The cache entry is returned only for the cached owner.
+// The operation is then marked as direct, so that the server does not forward it.
 func (a *attempts) target() (s *server, entry *ownedArc) {
 	if here := a.c.cfg.Here; here != nil {
 		s = a.c.servers.get(here.Addr)
@@ -167,8 +167,8 @@ func (a *attempts) target() (s *server, entry *ownedArc) {
 		s = a.c.servers.learn(a.hint)
 		a.hint = ""
 		if a.worthTrying(s) {
-			// The operation is not sent as direct. The server then forwards it if the hint is wrong, and the response
-			// names the owner's key range for the cache.
+			// The operation is not marked as direct, so the server forwards it if the hint is wrong. The response then also
+			// names the owner's key range, which the client caches.
 			return s, nil
 		}
 	}

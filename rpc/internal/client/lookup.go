@@ -105,7 +105,8 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 	return ring.View{}, fmt.Errorf("%w: %w", node.ErrNoRoute, ctx.Err())
 }
 
-// leads returns the nodes of a response from the node at that have not failed yet.
+// leads returns the nodes in a routing response that have not failed yet. The first argument is the node that sent the
+// response.
 func (w *walker) leads(at lead, step ring.Step) (leads []lead) {
 	for _, n := range step.Nodes {
 		switch {

@@ -338,8 +338,7 @@ func (w *prefixWatch) check(ctx context.Context) error {
 				if !slices.Contains(mute, h.Addr) {
 					break
 				}
-				// The same server may always respond first, so ask the others until one is found whose stream has not
-				// failed.
+				// The server that responds first may always be one whose stream has failed, so ask the other servers too.
 				if other, err := w.c.askHello(ctx, s.addr); err == nil {
 					h = other
 				}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// probeInterval is the pause between the probes of a server on which the client has watches. Together with the time
-// that the local server needs to declare a peer down, it stays below a second.
+// probeInterval is the pause between the probes of a server on which the client has watches. The sum of this pause and
+// the time that the local server needs to declare a peer down is less than a second.
 const probeInterval = 400 * time.Millisecond
 
 // prober detects a server that hangs while the client waits on its watch streams. An idle stream is silent too, so the

@@ -18,7 +18,8 @@ type ringClock struct {
 const (
 	// refreshTime is the age of a reading at which one write renews it while the others keep using it.
 	refreshTime = time.Minute
-	// refreshUnknown replaces refreshTime if the server did not know the time, as while it starts.
+	// refreshUnknown is used instead of refreshTime if the server did not know the time, for example because it was
+	// starting.
 	refreshUnknown = 10 * time.Second
 	// maxReadingAge is the age at which a reading is no longer used. A monotonic clock drifts by about 30 ms in this time.
 	maxReadingAge = 5 * time.Minute

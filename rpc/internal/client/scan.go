@@ -176,7 +176,8 @@ func (s *scan) step(ctx context.Context) error {
 	return nil
 }
 
-// densePages is how many pages a scan lists with their tombstones after the replicas have omitted different ones.
+// densePages applies if the replicas have omitted different tombstones from a page. It is the number of pages that the
+// scan then lists with all their tombstones.
 const densePages = 16
 
 // resize plans the next request, so that its page holds about ScanOptions.Page keys that are not deleted. The arguments

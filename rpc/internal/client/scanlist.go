@@ -67,9 +67,10 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 	return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but only %d of %d servers responded: %w", node.ErrConsistency, piece.After.Short(), len(responses), len(asked), errors.Join(errs...))
 }
 
-// sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that
-// ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil. Listings from different
-// ballots need not overlap with the quorum of a write, so they could miss a key.
+// sameBallot returns the listings that have the same ballot as the last response. It returns nil unless two conditions
+// hold: those listings come from a majority of that ballot's replica set, and one of the replicas knows that the ballot
+// won its election. Listings from different ballots need not overlap with the quorum of a write, so they could miss a
+// key.
 func sameBallot(responses []keyPage) (same []keyPage) {
 	last := responses[len(responses)-1].Deed
 	owned := false

@@ -21,13 +21,14 @@ const (
 	// watchEstablished is how long a silent stream must have been open to count as a working watch. A server that
 	// rejects the watch or cannot read the key ends the stream sooner.
 	watchEstablished = 5 * time.Second
-	// maxWatchAttempt is the longest that one attempt and its backoff can take. If more time has passed, the program
-	// was suspended, as by Ctrl-Z.
+	// maxWatchAttempt is the longest that one attempt and its backoff can take. If more time has passed, the program must
+	// have been suspended, for example by Ctrl-Z.
 	maxWatchAttempt = 10 * time.Second
 )
 
-// failureTimer measures how long attempts have kept failing. Time during which the program was suspended, as by Ctrl-Z,
-// does not count: on resuming it finds every deadline expired and every connection broken, and must retry.
+// failureTimer measures how long attempts have kept failing. It does not count the time for which the program was
+// suspended, for example by Ctrl-Z. A program that resumes finds every deadline expired and every connection broken,
+// and must retry instead of giving up.
 type failureTimer struct {
 	spent time.Duration
 	last  time.Time // the time of the last call to renew or over
@@ -43,8 +44,8 @@ func (t *failureTimer) over(now time.Time) bool {
 	return t.spent > watchTimeout
 }
 
-// Watch calls fn whenever a key changes. The argument after is the latest version that the caller has seen, or zero if
-// it has seen none. If the key's current version is newer than after, Watch reports the current state first.
+// Watch calls fn whenever a key changes. The version argument is the latest version that the caller has seen, or zero
+// if it has seen none. If the key's current version is newer, Watch reports the current state first.
 //
 // A quorum has stored each result. Results arrive in version order, even across a failover. If several changes
 // happen in quick succession or during a failover, the watch may skip all but the last. An expiry is reported with the

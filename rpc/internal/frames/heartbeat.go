@@ -65,8 +65,8 @@ func (s *Stream) heartbeat() {
 	}
 }
 
-// largeMessage reads a large message and sends heartbeats while it makes progress, because on a slow network a ping
-// can be queued behind the message for a long time.
+// largeMessage is the reader for a large message. It sends heartbeats while data arrives, because on a slow network the
+// caller's ping can be queued behind the message for a long time.
 type largeMessage struct {
 	io.Reader
 	stream *Stream

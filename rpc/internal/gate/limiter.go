@@ -32,9 +32,10 @@ func isPeer(ctx context.Context) bool {
 }
 
 // connLimiter limits the connections to a server, except those from other servers. A connection counts as a client once
-// it has made a KVService call, so a Go client's second connection, which carries everything else, does not. The limit
-// on connections is somewhat higher than the limit on clients, so that servers and operators can still connect. A
-// client over the limit is refused unless an idle client can be evicted. An evicted client reconnects on its next call.
+// it has made a KVService call. A Go client may have a second connection for its other RPCs, and that connection does
+// not count as a client. The limit on connections is somewhat higher than the limit on clients, so that servers and
+// operators can still connect. A client over the limit is refused unless an idle client can be evicted. An evicted
+// client reconnects on its next call.
 type connLimiter struct {
 	credentials.TransportCredentials         // used in a plaintext ring
 	maxClients                       int     // maximum number of clients

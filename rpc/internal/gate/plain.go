@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// refusePlain speaks just enough HTTP/2 to fail each RPC of a plaintext client with the message why. It announces a
+// refusePlain speaks just enough HTTP/2 to fail each RPC of a plaintext client with the given message. It announces a
 // flow-control window of 0, so that the client does not send keys and values unencrypted.
 func refusePlain(conn net.Conn, why string) {
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))

@@ -159,9 +159,9 @@ func Allow(by *access.Grant, op *node.Op) error {
 	return by.AllowWrite(op.Key)
 }
 
-// AllowPart is Allow for an operation that may concern a block or the upload record of the large value stored under
-// valueKey. Such a part has the permissions of that key, but only for the operations that package chunk needs: a part
-// must not become a collection or a manifest, which would refer to further keys, and must not expire. AllowPart
+// AllowPart is like Allow, for an operation that may concern a block or the upload record of the large value stored
+// under valueKey. Such a part has the permissions of that key, but only for the operations that package chunk needs: a
+// part must not become a collection or a manifest, which would refer to further keys, and must not expire. AllowPart
 // also applies denyHeads, because its operations come directly from a client.
 func AllowPart(by *access.Grant, op *node.Op, valueKey []byte) error {
 	if wire.PartOfLargeValue(op.Key, valueKey) {

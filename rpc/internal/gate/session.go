@@ -177,7 +177,7 @@ func SpeaksFor(ctx context.Context, id ring.ID) error {
 	return &access.Refusal{Text: fmt.Sprintf("virtual node %v does not belong to the caller", id), Err: access.ErrDenied}
 }
 
-// SpeaksBy is SpeaksFor for the owner of a ballot. The zero ballot is always allowed.
+// SpeaksBy is like SpeaksFor, and checks the virtual node that a ballot belongs to. The zero ballot is always allowed.
 func SpeaksBy(ctx context.Context, t node.Ballot) error {
 	if t.IsZero() {
 		return nil

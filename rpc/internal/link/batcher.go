@@ -298,8 +298,8 @@ func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 }
 
 // take dequeues as many calls as fit in one message, marks them as sent, and appends them to calls. If the queue is not
-// due yet, take leaves it alone and reports in held whether any calls are waiting. If late is true, the calls have
-// waited for maxHold and are taken regardless.
+// due yet, take dequeues nothing, and its second result reports whether any calls are waiting. If late is true, the
+// calls have waited for maxHold and are taken regardless.
 func (b *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

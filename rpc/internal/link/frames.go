@@ -86,7 +86,8 @@ func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(setup, func() { _ = raw.Close() })
-	// The authority is the name to verify. Every server has the ring name in its certificate, but not every address.
+	// The second argument is the name that TLS verifies. It is the ring's name, because every server's certificate
+	// contains that name, but may lack the address that was dialed.
 	conn, auth, err := l.frames.Credentials.ClientHandshake(setup, access.RingName, raw)
 	if err != nil {
 		return nil, closeAfterError(err, raw)

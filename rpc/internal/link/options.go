@@ -81,7 +81,7 @@ func AcceptOptions(maxMessage int, memory int64) []grpc.ServerOption {
 func Invoke[Q, A any](
 	ctx context.Context, addr string, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (A, error) {
-	var to peer.Peer // stays empty unless the RPC obtains a connection, which shows that it was not sent
+	var to peer.Peer // gRPC fills this in when the RPC obtains a connection, so if it stays empty, nothing was sent
 	answer, err := method(ctx, request, grpc.Peer(&to))
 	if err != nil {
 		return answer, wire.ErrorFromStatus(ctx, addr, err, to.Addr != nil)

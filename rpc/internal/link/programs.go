@@ -81,8 +81,8 @@ func (l *Link) sendProgram(ctx context.Context, call *wire.OpCall, opts ...grpc.
 // Claim completes the result of a program with the reply that the server holds under the ticket. The context must have
 // a deadline.
 //
-// The program has already run, so an error matches node.ErrUnknown and nothing else: the cause could be mistaken for
-// proof that the program was not sent.
+// The program has already run, so every error matches only node.ErrUnknown. If the error wrapped its cause, a caller
+// could mistake that cause for proof that the program was not sent.
 func (l *Link) Claim(ctx context.Context, r node.Result, ticket uint64) (_ node.Result, err error) {
 	r.Value, err = l.receiveReply(ctx, ticket)
 	if err != nil {

@@ -96,7 +96,8 @@ func (p *Peers) explain(r *remote, err error) error {
 	}
 	sent := !errors.Is(err, wire.ErrNotSent)
 	if errors.Is(err, wire.ErrNoWayBack) {
-		// The sentinel is dropped, because a server that passed it on would seem to refuse its own caller.
+		// The result does not wrap wire.ErrNoWayBack. If this server passed that error on, it would seem to be refusing its
+		// own caller.
 		p.routes.table.Refused(r.addr)
 		return unusable(r.addr, reach.Refused, sent)
 	}

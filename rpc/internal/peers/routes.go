@@ -36,8 +36,9 @@ var (
 	_ self.Links    = (*routes)(nil)
 )
 
-// WithReach lets table choose the route to each server. The Server that shares the Local then bridges connections for
-// other servers, and refuses those that cannot be called back.
+// WithReach lets table choose the route to each server. It also affects the Server that shares the Local with this
+// Peers. That Server then bridges connections for other servers, and refuses the calls of servers that it cannot call
+// back.
 func WithReach(table *reach.Table) PeersOption {
 	return func(p *Peers) {
 		rs := &routes{peers: p, table: table, began: time.Now()}

@@ -11,7 +11,7 @@ type Links interface {
 	// Admit returns wire.ErrNoWayBack for a call from the server at from, if this server cannot call it back. It may
 	// first wait briefly for the link to recover.
 	Admit(ctx context.Context, from string) error
-	// AdmitProbe is Admit for a probe, and never waits.
+	// AdmitProbe is like Admit, but for a probe. It never waits.
 	AdmitProbe(from string) error
 	// Bridge opens a connection to the server at addr on behalf of another server.
 	Bridge(ctx context.Context, addr string) (net.Conn, error)

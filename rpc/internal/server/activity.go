@@ -14,8 +14,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/gate"
 )
 
-// track reports a finished operation to chord top, unless it is counted elsewhere. An operation from another server
-// was counted there, and a client sends an operation again if it has reached the wrong owner.
+// track reports a finished operation to the statistics behind the command "chord top". It skips operations that are
+// counted elsewhere. A forwarded operation has been counted by the forwarding server. An operation that has reached the
+// wrong owner is counted when the client sends it again.
 func (s *Server) track(ctx context.Context, by *access.Grant, op *node.Op, start, end time.Time, err error) {
 	redirected := err != nil && errors.Is(err, node.ErrNotOwner)
 	if !gate.IsClient(by) || start.IsZero() || redirected {

@@ -12,7 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// ticketGrace is how long a ticket outlives the program's deadline, which is a little earlier than its sender's.
+// ticketGrace is how long a ticket stays valid after the program's deadline. The sender's own deadline is slightly
+// later than the program's, so the sender may still claim the reply.
 const ticketGrace = time.Second
 
 // largeReplies holds the replies to programs that are too large for a batch, until their senders claim them.

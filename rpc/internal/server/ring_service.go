@@ -31,8 +31,8 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	}
 	r.s.awaitReturn(ctx, m.GetSelf().GetAddr())
 	answer := self.HelloResponse(r.s.local, err == nil && p.Ready(), m.GetSelf() != nil && len(m.GetCluster()) == 0)
-	// The placement must be read after the description. If the description says that this server is waiting to
-	// bootstrap a ring, the placement has then already been set to that ring's.
+	// Read the placement only after building the response. A server sets the placement of a new ring before it announces
+	// the bootstrap. If the response announces a bootstrap, this call therefore returns the new ring's placement.
 	rule := placementOf(p)
 	if m.GetSelf() == nil && self.Waits(r.s.local) {
 		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement

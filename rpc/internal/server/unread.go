@@ -22,8 +22,9 @@ const initialResponseSize = 256 << 10
 // unread limits the total bytes of one service's responses that callers have not read yet.
 //
 // Each connection may hold at most half of the bytes that are still free, and its further reads wait. A caller that
-// stops reading therefore blocks only itself. However many callers do that, the next one can still get as much as the
-// last of them. ReplicaService has a separate limit, because the responses of KVService can depend on its responses.
+// stops reading therefore blocks only itself. However many callers stop reading, the next caller can still get as many
+// bytes as the last of them holds. ReplicaService has a separate limit, because the responses of KVService can depend
+// on its responses.
 type unread struct {
 	limit int // bytes
 	count metrics.Counter

@@ -9,14 +9,14 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Conn is the end of a tunnel that a client or server uses.
+// Conn is the application's end of a tunnel. A client or a server reads and writes it like any other connection.
 type Conn struct {
 	net.Conn
 	remote net.Addr
 	Grant  *access.Grant // at the server, the client's permissions
 }
 
-// Tunnel is the end that Run connects to the stream.
+// Tunnel is the other end of a Conn. Run copies its data to and from a gRPC stream.
 type Tunnel struct {
 	pipe  io.ReadWriter
 	Close func() // closes the connection, so that its user sees the end of the data

@@ -15,8 +15,9 @@ import (
 // largest possible epoch could never be superseded.
 const maxEpoch = 1<<63 - 1
 
-// Terms are the target replica of a call on records and the ballot of the calling owner. They are packed, because every
-// write to a replica carries them, and as messages they would account for 5% of its cost.
+// Terms holds the two values that every call on records carries: the target replica, and the ballot of the calling
+// owner. They are encoded as packed bytes, because as protobuf messages they would account for 5% of the cost of a
+// write to a replica.
 type Terms struct {
 	To node.Member // without Addr
 	By node.Ballot

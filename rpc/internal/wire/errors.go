@@ -25,7 +25,8 @@ var (
 	// ErrRestored ends a prefix watch when the ring has been restored from a backup. Keys that were reported may be gone
 	// or have older values, so discard them and start a new watch.
 	ErrRestored = errors.New("the ring was restored from a backup")
-	// ErrNoWayBack refuses the call of a server that the callee cannot call back. Only package peers sees it.
+	// ErrNoWayBack means that the callee has refused a call because it cannot call the calling server back. Only package
+	// peers sees this error.
 	ErrNoWayBack = errors.New("the server refuses calls, because it cannot call this server back")
 	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = errors.New("the client has been closed")

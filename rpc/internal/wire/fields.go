@@ -40,14 +40,14 @@ func appendBytes[T []byte | ~string](b []byte, field protowire.Number, v T) []by
 }
 
 // begin starts a nested message, and reserves one byte for its length. The caller appends the contents, and then passes
-// at to end.
+// the returned offset to the function end.
 func begin(b []byte, field protowire.Number) (_ []byte, at int) {
 	b = append(protowire.AppendTag(b, field, protowire.BytesType), 0)
 	return b, len(b)
 }
 
-// end writes the length of the nested message that starts at offset at. If the length needs more than one byte, end
-// moves the contents to make room.
+// end writes the length of the nested message that starts at the given offset. If the length needs more than one byte,
+// end moves the contents to make room.
 func end(b []byte, at int) []byte {
 	n := len(b) - at
 	if more := protowire.SizeVarint(uint64(n)) - 1; more > 0 {
