@@ -10,13 +10,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// later returns a ballot above all that a ring has had so far.
+// later returns a ballot that is newer than all ballots that the ring has used so far.
 func later(n uint64) node.Ballot {
 	return node.Ballot{Epoch: uint64(time.Now().Add(time.Second).UnixMilli())<<16 + n, Owner: ring.ID{1}}
 }
 
-// What a member accepts: whoever has asked it for a promise and given it the records, until somebody newer has its
-// promise.
+// A replica accepts an owner that has obtained its promise and synchronized its records, until it promises a newer
+// ballot.
 func TestWhomAMemberHeeds(t *testing.T) {
 	inCluster(t, 390, node.DefaultConfig(), func(c *cluster) {
 		s := &crowded{Memory: store.NewMemory()}
@@ -74,7 +74,8 @@ func TestWhomAMemberHeeds(t *testing.T) {
 	})
 }
 
-// A store that has failed to note a promise has given none, and whoever asks next learns that it works again.
+// If the store cannot save a promise, the replica has promised nothing. The next request succeeds once the store works
+// again.
 func TestPromiseThatCannotBeNoted(t *testing.T) {
 	inCluster(t, 391, node.DefaultConfig(), func(c *cluster) {
 		s := &crowded{Memory: store.NewMemory()}
@@ -96,7 +97,7 @@ func TestPromiseThatCannotBeNoted(t *testing.T) {
 	})
 }
 
-// A process that comes back without its records is not the member that it was.
+// A server that returns without its records is a different replica than before.
 func TestMemberThatLostItsStore(t *testing.T) {
 	inCluster(t, 392, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -111,7 +112,7 @@ func TestMemberThatLostItsStore(t *testing.T) {
 	})
 }
 
-// Who gets the records of an owner remembers their requests, also when they are overwritten.
+// A replica that receives an owner's records remembers their requests, even after the records are overwritten.
 func TestRequestsOfRecordsThatWereSent(t *testing.T) {
 	inCluster(t, 394, node.DefaultConfig(), func(c *cluster) {
 		p, ballot, was := c.bootstrap(3, 1)[0], later(1), node.Version{}
@@ -128,8 +129,8 @@ func TestRequestsOfRecordsThatWereSent(t *testing.T) {
 	})
 }
 
-// Whatever an earlier proposer has sent, and arrives when somebody newer owns a place, changes nothing there but what
-// is known of groups; nor does what the owner has sent to fill the store before it was full.
+// A late message from an earlier candidate changes nothing but the known replica sets, once a newer owner exists. A
+// late synchronization message from the current owner changes nothing either, once the replica is in sync.
 func TestLateMessages(t *testing.T) {
 	inCluster(t, 393, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(3, 1)[0]
@@ -167,7 +168,7 @@ func TestLateMessages(t *testing.T) {
 		_, err = p.Apply(ctx, self, old, record(at(3), "late"), []node.Version{second})
 		wantIs(c.t, "late records", err, node.ErrSuperseded)
 		wantIs(c.t, "a late promise", settle(old, own, node.Member{Process: ring.ID{9}, Birth: 1}), node.ErrSuperseded)
-		for _, late := range [][]node.Record{record(first, "given"), {{Key: []byte("k")}}} { // put it in the place of what was written, or remove that
+		for _, late := range [][]node.Record{record(first, "given"), {{Key: []byte("k")}}} { // the first would replace the written record, and the second would remove it
 			if _, err := p.Apply(ctx, self, now, late, []node.Version{second}); err != nil {
 				c.t.Error(err)
 			}

@@ -41,7 +41,7 @@ func (c *cluster) batch(p *process, ops []node.Op) []outcome {
 	return outcomes
 }
 
-// ownKeys returns n keys that a process owns.
+// ownKeys returns n keys that a server owns.
 func (c *cluster) ownKeys(p *process, n int) []string {
 	var keys []string
 	for i := 0; len(keys) < n; i++ {
@@ -52,7 +52,7 @@ func (c *cluster) ownKeys(p *process, n int) []string {
 	return keys
 }
 
-// holders returns who has a record of a key, by address, and who should: the group of the owner.
+// holders returns the addresses of the servers that store a key, and the addresses of the owner's replica set.
 func (c *cluster) holders(owner *process, key string) (have, want []string) {
 	for _, p := range c.all() {
 		if v, _ := p.disk().Version([]byte(key)); !v.IsZero() {
@@ -86,7 +86,7 @@ func gets(keys []string) []node.Op {
 	return ops
 }
 
-// Operations that come together cost about as many calls as one, from whichever of a process's arcs they are.
+// A batch costs about as many RPCs as a single operation, even if its keys are in different key ranges of the server.
 func TestBatchIsCheap(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 16)
@@ -102,12 +102,12 @@ func TestBatchIsCheap(t *testing.T) {
 					c.t.Fatalf("get %q: got %q, want %q", keys[i], o.Result.Value, want)
 				}
 			}
-			// Two replicas are among four other processes: at most six batches, of two calls each. And each of 16 nodes asks its
-			// heir, before the first write in a while.
+			// The two other replicas are chosen from four servers, which gives at most six batches of two RPCs each. The
+			// limit also allows one further RPC for each of the 16 virtual nodes.
 			if calls := c.calls - before; calls > 20+16 {
 				c.t.Errorf("200 times %v took %d calls", ops[0].Kind, calls)
 			}
-			time.Sleep(2 * delay) // W of N were waited for
+			time.Sleep(2 * delay) // the writes have waited for only W of the N replicas
 			for _, key := range keys {
 				if have, want := c.holders(procs[0], key); !slices.Equal(have, want) {
 					c.t.Fatalf("%q is on %v, want %v", key, have, want)
@@ -120,8 +120,8 @@ func TestBatchIsCheap(t *testing.T) {
 	})
 }
 
-// Who has owned keys for less than a minute asks whether the requests of writes were given a version before, of all
-// that came together at once.
+// For a minute after its election, an owner asks the replicas whether a write's request already has a version. It asks
+// about all writes of a batch in one message.
 func TestBatchAtANewOwnerIsCheap(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		owner := c.join(c.bootstrap(3, 1)[0], 1)
@@ -133,7 +133,7 @@ func TestBatchAtANewOwnerIsCheap(t *testing.T) {
 				c.t.Fatal(o.Err)
 			}
 		}
-		if calls := c.calls - before; calls < 3 || calls > 10 { // a question and two writes, and what else goes on in the ring
+		if calls := c.calls - before; calls < 3 || calls > 10 { // one recall, two writes, and the ring's background RPCs
 			c.t.Errorf("200 puts took %d calls", calls)
 		}
 	})
@@ -174,7 +174,7 @@ func TestBatchOpsAreIndependent(t *testing.T) {
 	})
 }
 
-// A replica that does not answer holds up only what needs it.
+// A replica that does not respond delays only the operations that need it.
 func TestBatchWithASilentReplica(t *testing.T) {
 	inCluster(t, 3, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -208,7 +208,7 @@ func TestBatchWithASilentReplica(t *testing.T) {
 	})
 }
 
-// A key whose replicas disagree is repaired without its company.
+// If the replicas disagree about one key, that key is repaired separately from the rest of the batch.
 func TestBatchWithAStaleReplica(t *testing.T) {
 	inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return elder{w} }
@@ -237,7 +237,7 @@ func TestBatchWithAStaleReplica(t *testing.T) {
 	})
 }
 
-// A version that the replicas refuse because it lies too far ahead fails its own write and no other.
+// If the replicas reject a version for being too far ahead, only the write with that version fails.
 func TestBatchWithAVersionAhead(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		owner := c.bootstrap(1, 1)[0]
@@ -250,7 +250,7 @@ func TestBatchWithAVersionAhead(t *testing.T) {
 		if _, err := owner.disk().Apply([]node.Record{{Key: []byte(keys[4]), Value: []byte("ahead"), Version: ahead}}); err != nil {
 			c.t.Fatal(err)
 		}
-		// That write comes last: versions that the clock gives later are as far ahead.
+		// That write comes last, because all later versions from this clock are just as far ahead.
 		ops := puts(keys)
 		ops[4], ops[8] = ops[8], ops[4]
 		for i, o := range c.batch(owner, ops) {
@@ -273,8 +273,7 @@ func (u unsure) Do(context.Context, ring.Ref, node.Op) (node.Result, error) {
 	return node.Result{}, fmt.Errorf("%w: replica: %w", node.ErrUnknown, node.ErrNotReady)
 }
 
-// TestUnknownStaysUnknown: a write of which the owner does not know the outcome is not tried elsewhere, nor called not
-// applied.
+// If the owner reports an unknown outcome, the write is neither tried at another server nor reported as not applied.
 func TestUnknownStaysUnknown(t *testing.T) {
 	inCluster(t, 8, node.DefaultConfig(), func(c *cluster) {
 		var asked atomic.Int32
@@ -286,7 +285,7 @@ func TestUnknownStaysUnknown(t *testing.T) {
 			before := asked.Load()
 			_, err := procs[0].Do(c.t.Context(), op)
 			if n := asked.Load() - before; n == 0 && err == nil {
-				continue // the process owns it
+				continue // this server owns the key
 			} else if n != 1 || !errors.Is(err, node.ErrUnknown) {
 				c.t.Errorf("%s: %d owners were asked, and the outcome is: %v", op.Key, n, err)
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// losesHellos is a traveler whose introductions get lost, on the way there or back.
+// losesHellos is a traveler whose Hello requests and responses can get lost.
 type losesHellos struct {
 	*traveler
 	lose func() bool
@@ -35,8 +35,8 @@ func (l losesHellos) Hello(ctx context.Context, addr string) (node.Hello, error)
 	return h, err
 }
 
-// More processes than a new ring waits for begin one ring, whoever of them is the fastest, which messages are lost, and
-// who is killed on the way, and comes back or not.
+// If more servers start than the bootstrap expects, they still form exactly one ring. That holds whichever server is
+// fastest, whichever messages are lost, and even if a server is killed during the bootstrap.
 func TestMoreThanExpected(t *testing.T) {
 	for seed := range testtier.Pick[uint64](12, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -111,8 +111,8 @@ func TestMoreThanExpected(t *testing.T) {
 	}
 }
 
-// Of more processes than a new ring waits for, the first that knows of the ring is killed before another does. The
-// others begin without it. When it is back, it starts over, and joins them.
+// More servers start than the bootstrap expects. The first one to complete the bootstrap is killed before it tells the
+// others, so they bootstrap without it. When it returns, it starts over and joins their ring.
 func TestFounderThatIsLeftBehind(t *testing.T) {
 	for seed := range uint64(4) {
 		travel(t, seed, node.DefaultConfig(), func(ts *travelers) {
@@ -139,7 +139,7 @@ func TestFounderThatIsLeftBehind(t *testing.T) {
 				time.Sleep(100 * time.Microsecond)
 				first = slices.IndexFunc(all, func(tr *traveler) bool { _, founded := tr.Cluster(); return founded })
 			}
-			_ = ends[first]() // it has founded the ring, or was about to join it
+			_ = ends[first]() // the server has founded the ring, or was about to join it
 			ts.kill(all[first].process)
 			time.Sleep(30 * time.Second)
 			back := ts.again(all[first])

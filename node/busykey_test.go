@@ -39,7 +39,7 @@ func (b *busyKey) traffic(via *process) {
 	}
 }
 
-// hang cuts the owner off or reconnects it, and waits until the key has the right owner.
+// hang disconnects or reconnects the owner, and waits until the key has the right owner.
 func (b *busyKey) hang(on bool) {
 	b.t.Helper()
 	var fault error

@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// withCapacities starts a ring of processes in memory that have room for so many bytes each.
+// withCapacities starts a ring of in-memory servers with the given capacities in bytes.
 func (c *cluster) withCapacities(bytes ...int64) (procs []*process) {
 	c.t.Helper()
 	for i, most := range bytes {
@@ -26,8 +26,8 @@ func (c *cluster) withCapacities(bytes ...int64) (procs []*process) {
 	return procs
 }
 
-// fillUp writes keys until so many in a row are refused, and returns those that were stored. What is refused must not
-// be applied, and say so.
+// fillUp writes keys until the given number of consecutive writes is rejected, and returns the stored keys. It checks
+// that each rejected write is reported as not applied, and has had no effect.
 func (c *cluster) fillUp(p *process, inARow int) (stored []string) {
 	c.t.Helper()
 	for i, refused := 0, 0; refused < inARow; i++ {
@@ -47,8 +47,8 @@ func (c *cluster) fillUp(p *process, inARow int) (stored []string) {
 	return stored
 }
 
-// A full ring refuses writes and has applied nothing of them, while reads, touches and deletes go on; when deletes have
-// made room, it takes writes again.
+// A full ring rejects writes without applying them, while reads, touches and deletes keep working. It accepts writes
+// again once deletes have freed space.
 func TestFullRing(t *testing.T) {
 	const mib = 1 << 20
 	for name, capacities := range map[string][]int64{
@@ -76,7 +76,7 @@ func TestFullRing(t *testing.T) {
 						c.t.Fatalf("delete %q of a full ring: %v", key, err)
 					}
 				}
-				time.Sleep(time.Second) // until the owners ask again
+				time.Sleep(time.Second) // until the owners try the full replicas again
 				for i := range len(keys) / 8 {
 					if _, err := procs[0].Do(c.t.Context(), node.Op{Kind: node.OpPut, Key: fmt.Append(nil, "again-", i), Value: make([]byte, 4000)}); err != nil {
 						c.t.Fatalf("put %d after all was deleted: %v", i, err)
@@ -87,7 +87,8 @@ func TestFullRing(t *testing.T) {
 	}
 }
 
-// What `chord doctor` advises where records have no room: one more process takes a share, and writes go on.
+// If the stores are full, `chord doctor` advises adding a server. The new server takes a share of the keys, and writes
+// succeed again.
 func TestAnotherProcessAddsCapacity(t *testing.T) {
 	const mib = 1 << 20
 	inCluster(t, 31, node.DefaultConfig(), func(c *cluster) {
@@ -99,7 +100,7 @@ func TestAnotherProcessAddsCapacity(t *testing.T) {
 		}
 		for i := range len(stored) / 8 {
 			op := node.Op{Kind: node.OpPut, Key: fmt.Append(nil, "again-", i), Value: make([]byte, 4000)}
-			c.eventually(time.Minute, func() error { // until those that have given records away drop them
+			c.eventually(time.Minute, func() error { // until the former replicas have dropped their records
 				_, err := procs[0].Do(c.t.Context(), op)
 				return err
 			})
@@ -112,7 +113,7 @@ func TestAnotherProcessAddsCapacity(t *testing.T) {
 	})
 }
 
-// The same where one of three is full: the others own its keys, and with one more process it has room again.
+// If one of three servers is full, the others take over its keys. Adding a server frees space on the full one.
 func TestAnotherProcessRelievesAFullOne(t *testing.T) {
 	const mib = 1 << 20
 	inCluster(t, 32, node.DefaultConfig(), func(c *cluster) {
@@ -128,7 +129,8 @@ func TestAnotherProcessRelievesAFullOne(t *testing.T) {
 	})
 }
 
-// A process that has no room for what the others have written meanwhile can leave: it has to keep nothing any more.
+// A server can leave even if it has no space for the writes that it has missed, because it no longer needs to store
+// them.
 func TestFullProcessLeaves(t *testing.T) {
 	const mib = 1 << 20
 	for _, others := range []int{2, 3} {
@@ -161,7 +163,7 @@ func TestFullProcessLeaves(t *testing.T) {
 	}
 }
 
-// Values whose time is over make way for a write that comes before anybody would have cleaned up.
+// Expired values are removed to make space for a write, even before the periodic sweep has run.
 func TestExpiryFreesCapacity(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.SweepInterval = time.Hour
@@ -187,11 +189,11 @@ func TestExpiryFreesCapacity(t *testing.T) {
 	})
 }
 
-// crowded is a store that takes nothing while it is full, and has not said so before.
+// crowded is a store that rejects all records while it is full, although Writable reports that it has space.
 type crowded struct {
 	*store.Memory
 	full, slow atomic.Bool
-	deaf       atomic.Bool // it notes no promises either
+	deaf       atomic.Bool // the store cannot save promises either
 }
 
 func (s *crowded) Apply(records []node.Record) ([]node.Version, error) {
@@ -211,8 +213,8 @@ func (s *crowded) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 	return s.Memory.SetDeeds(gone, promises)
 }
 
-// A write that only its owner has room for is taken back, but not so that another one goes with it which is on its way
-// to the others still.
+// A write for which only the owner has space is rolled back. The rollback must not also remove another write that is
+// still in flight to the other replicas.
 func TestTakenBackAlone(t *testing.T) {
 	inCluster(t, 30, node.DefaultConfig(), func(c *cluster) {
 		var procs []*process
@@ -229,7 +231,7 @@ func TestTakenBackAlone(t *testing.T) {
 		others := slices.DeleteFunc(procs, func(p *process) bool { return p == owner })
 		stores[others[0]].full.Store(true)
 		c.setFar(others[1].addr, 100*time.Millisecond)
-		stores[owner].slow.Store(true) // both are under way before one is stored
+		stores[owner].slow.Store(true) // both writes are in flight before either is stored
 		slow := make(chan error, 1)
 		owner.rt.Go(func() {
 			_, err := owner.Do(c.t.Context(), put("k", "slow", node.Always))
@@ -252,8 +254,8 @@ func TestTakenBackAlone(t *testing.T) {
 	})
 }
 
-// A put that all have taken but the owner's store may have been read by who does not ask the owner. So what the owner
-// decides next is decided on that.
+// A put that all replicas but the owner have stored may already have been returned by a near read. The owner's next
+// conditional operation must therefore be evaluated against that put.
 func TestPutThatMissesItsOwner(t *testing.T) {
 	inCluster(t, 31, node.DefaultConfig(), func(c *cluster) {
 		s := &crowded{Memory: store.NewMemory()}

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// notes is the clock that a disk remembers.
+// notes simulates the clock's high-water mark on a disk.
 type notes struct {
 	mu    sync.Mutex
 	upTo  time.Time
@@ -40,7 +40,7 @@ func (n *notes) now() (upTo time.Time, count int) {
 	return n.upTo, n.count
 }
 
-// alone starts a process that is a ring of its own, with the store and the clock that its disk remembers.
+// alone starts a server that forms a ring by itself, with the given store and saved clock mark.
 func (c *cluster) alone(st node.Store, n *notes) *process {
 	c.t.Helper()
 	p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.0.1:7400", st)
@@ -51,14 +51,14 @@ func (c *cluster) alone(st node.Store, n *notes) *process {
 	return p
 }
 
-// writeAlone puts a key where one replica does.
+// writeAlone puts a key at consistency level one.
 func (c *cluster) writeAlone(p *process, key string) (node.Version, error) {
 	r, err := p.Serve(c.t.Context(), node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("value"), Level: node.LevelOne})
 	return r.Version, err
 }
 
-// TestRecallClock: whatever the wall clock shows after a restart, no version lies at or below one that was given
-// before, also where nothing is stored that tells of it.
+// Whatever the wall clock shows after a restart, every new version is newer than all earlier ones. That holds even if
+// no stored record has the earlier version.
 func TestRecallClock(t *testing.T) {
 	for _, back := range []time.Duration{0, 300 * time.Millisecond, 10 * time.Second, time.Hour} {
 		t.Run(fmt.Sprint(back), func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestRecallClock(t *testing.T) {
 				p = c.alone(st, disk)
 				p.ahead.Store(int64(-back))
 				began := time.Now()
-				v, err := c.writeAlone(p, "another key") // which has expired by any clock
+				v, err := c.writeAlone(p, "another key") // this key has expired by every clock
 				if back > 2*time.Second {
 					if !errors.Is(err, node.ErrClockSkew) || errors.Is(err, node.ErrUnknown) || !errors.Is(p.Status().ClockError, node.ErrClockSkew) {
 						t.Errorf("got %v, status says %v, want that nothing was applied because the clock was set back", err, p.Status().ClockError)
@@ -91,7 +91,7 @@ func TestRecallClock(t *testing.T) {
 				if err != nil || !v.Newer(last) || p.Status().ClockError != nil {
 					t.Errorf("got %v, %v after %v; status says %v", v, err, last, p.Status().ClockError)
 				}
-				if ahead := v.Millis() - time.Now().Add(-back).UnixMilli(); ahead > 450 { // peers refuse 500
+				if ahead := v.Millis() - time.Now().Add(-back).UnixMilli(); ahead > 450 { // peers reject a version that is 500 ms ahead
 					t.Errorf("the version lies %d ms ahead of the clock", ahead)
 				}
 				if took := time.Since(began); back <= 2*time.Second && took > back+600*time.Millisecond {
@@ -102,7 +102,8 @@ func TestRecallClock(t *testing.T) {
 	}
 }
 
-// TestEndClock: after an end in order, a process gives its first version at once, above all that were given.
+// After a clean shutdown, a server assigns its first version without waiting, and that version is newer than all
+// earlier ones.
 func TestEndClock(t *testing.T) {
 	inCluster(t, 136, node.DefaultConfig(), func(c *cluster) {
 		st, disk := store.NewMemory(), new(notes)
@@ -129,7 +130,7 @@ func TestEndClock(t *testing.T) {
 	})
 }
 
-// TestClockIsNotedSeldom: while versions are given, the time is noted twice a second, and else not at all.
+// The clock's mark is saved twice a second while the server assigns versions, and never while it is idle.
 func TestClockIsNotedSeldom(t *testing.T) {
 	inCluster(t, 132, node.DefaultConfig(), func(c *cluster) {
 		disk := new(notes)
@@ -152,8 +153,8 @@ func TestClockIsNotedSeldom(t *testing.T) {
 	})
 }
 
-// TestRequestTwiceWhileTheClockIsNoted: a message that comes again while the first is being given a version, which may
-// take as long as the disk does, is of that version too.
+// Assigning a version can take as long as a disk write. A duplicate request that arrives in that time gets the same
+// version.
 func TestRequestTwiceWhileTheClockIsNoted(t *testing.T) {
 	inCluster(t, 134, node.DefaultConfig(), func(c *cluster) {
 		p := c.alone(store.NewMemory(), &notes{takes: 50 * time.Millisecond})
@@ -165,7 +166,7 @@ func TestRequestTwiceWhileTheClockIsNoted(t *testing.T) {
 			{Kind: node.OpPut, Key: []byte("new"), Value: []byte("value"), If: node.IfAbsent},
 		} {
 			for _, apart := range []time.Duration{0, 10 * time.Millisecond, 70 * time.Millisecond} {
-				time.Sleep(5 * time.Second) // no version is covered any more
+				time.Sleep(5 * time.Second) // the saved mark no longer covers the next version
 				op.Level, op.Request = node.LevelOne, node.RequestID{byte(i + 1), byte(apart / time.Millisecond)}
 				if op.If == node.IfAbsent {
 					op.Key = fmt.Append(nil, "new after ", apart)
@@ -188,8 +189,8 @@ func TestRequestTwiceWhileTheClockIsNoted(t *testing.T) {
 	})
 }
 
-// TestClockWaitsForSlowDisk: a write that waits for its time to be noted, while others are given later versions, takes
-// nobody's clock for one that was set back.
+// A write waits for the clock's mark to be saved while other writes get later versions. That write must not conclude
+// that the clock was set back.
 func TestClockWaitsForSlowDisk(t *testing.T) {
 	inCluster(t, 135, node.DefaultConfig(), func(c *cluster) {
 		disk := &notes{takes: 2 * time.Second}
@@ -211,7 +212,7 @@ func TestClockWaitsForSlowDisk(t *testing.T) {
 	})
 }
 
-// TestClockThatCannotBeNoted: no version is given that is not covered by a note.
+// No version is assigned unless the saved mark covers it.
 func TestClockThatCannotBeNoted(t *testing.T) {
 	inCluster(t, 133, node.DefaultConfig(), func(c *cluster) {
 		broken := errors.New("no pen")
@@ -232,8 +233,8 @@ func TestClockThatCannotBeNoted(t *testing.T) {
 	})
 }
 
-// TestWritesBesideAFastClock: a process that hears all the time from one whose clock is nearly as far ahead as is
-// allowed gives its own versions all the same, with hardly a wait.
+// A server constantly receives versions from a peer whose clock is almost as far ahead as is tolerated. The server
+// still assigns its own versions, and hardly has to wait.
 func TestWritesBesideAFastClock(t *testing.T) {
 	inCluster(t, 137, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -265,7 +266,7 @@ func TestWritesBesideAFastClock(t *testing.T) {
 		if len(owners) != len(procs) {
 			t.Fatalf("writes at %v, want some at each", owners)
 		}
-		procs[0].ahead.Store(int64(time.Hour)) // it decides by its clock whether a key has expired, and others follow as far as they may
+		procs[0].ahead.Store(int64(time.Hour)) // this clock decides on expiry, and the others follow it only within the tolerated skew
 		for _, p := range procs[1:] {
 			c.do(procs[0], get(owners[procs[0].addr][0], node.LevelQuorum))
 			c.do(p, put(owners[p.addr][0], "value", node.Always))
@@ -273,8 +274,8 @@ func TestWritesBesideAFastClock(t *testing.T) {
 	})
 }
 
-// TestClockSetBackWhileRunning: a process whose clock is set back gives no versions that it may have given, until their
-// time has come again. If that takes a moment only, writes wait for it.
+// If a server's clock is set back, the server assigns no versions until the clock has passed those that it may already
+// have assigned. If that takes only a moment, writes wait instead of failing.
 func TestClockSetBackWhileRunning(t *testing.T) {
 	inCluster(t, 134, node.DefaultConfig(), func(c *cluster) {
 		p := c.start(1)

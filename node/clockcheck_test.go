@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// TestCheckClock: a process that must not trust its clock refuses the writes that it would give a version, having
-// applied nothing, and answers reads.
+// A server that cannot trust its clock rejects the writes that need a version from it, and applies nothing. It still
+// serves reads.
 func TestCheckClock(t *testing.T) {
 	inCluster(t, 121, node.DefaultConfig(), func(c *cluster) {
 		p := c.start(1)

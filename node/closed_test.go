@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The error of a closed key says what opens it again.
+// The error for an unavailable key says what would make the key available again.
 func TestClosedErrorSaysWhatHelps(t *testing.T) {
 	member := func(addrs ...string) (list []node.Member) {
 		for _, addr := range addrs {
@@ -39,8 +39,8 @@ func TestClosedErrorSaysWhatHelps(t *testing.T) {
 	}
 }
 
-// Who was told that a key is closed refuses it for a moment without asking again, and asks as soon as somebody who is
-// missed is there. Keys beside it are served all the time.
+// A server that has learned that a key is unavailable briefly rejects operations on that key without an RPC. It asks
+// the owner again as soon as a missing replica returns. Other keys stay available throughout.
 func TestClosedIsRemembered(t *testing.T) {
 	inCluster(t, 303, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(6, 1)
@@ -60,7 +60,7 @@ func TestClosedIsRemembered(t *testing.T) {
 			defer c.mu.Unlock()
 			return c.calls - before, err
 		}
-		var via *process // which asks another for the key
+		var via *process // a server that forwards operations on the key
 		var key []byte
 		for _, p := range c.all() {
 			for _, k := range keys {

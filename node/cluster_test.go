@@ -17,32 +17,32 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// cluster is a ring of processes in one program: the shipped node and stores over a network that is a map. It runs in a
-// synctest bubble, where time is virtual.
+// cluster is a ring of servers in one program. It uses the production code and stores, and a map as its network. It
+// runs in a synctest bubble, where time is virtual.
 type cluster struct {
 	t          *testing.T
 	cfg        node.Config
 	randomSeed uint64
 	rng        *rand.Rand
 
-	started int // processes, each at an address of its own
+	started int // number of servers started; each has its own address
 
 	mu    sync.Mutex
-	procs map[string]*process      // by address; those that answer
-	fault map[string]error         // what calls to an address end with; errSilent: never answered
-	far   map[string]time.Duration // by address: how much longer than delay calls take
+	procs map[string]*process      // the running servers, by address
+	fault map[string]error         // the error of RPCs to an address; with errSilent, they never get a response
+	far   map[string]time.Duration // by address: the latency of RPCs in addition to delay
 	calls int
 	runs  uint64         // calls of restart
-	moved map[string]int // by address: records that were sent there, or that it has fetched
+	moved map[string]int // by address: the records that the server has received or fetched
 
-	stored  int64                          // bytes that each process says it has on disk
-	peers   func(w *wire) node.Peers       // what a process has for network in place of w; nil: w
-	timed   bool                           // processes go by the time of most: see keepTime
-	settled func()                         // called when an arc has settled; nil: nothing is
-	notes   *node.Notes                    // that processes take
-	gone    func(key string, expired bool) // called when an owner tells that a key is gone; nil: nobody wants to know
+	stored  int64                          // the disk usage that each server reports, in bytes
+	peers   func(w *wire) node.Peers       // wraps the network of each server; may be nil
+	timed   bool                           // the servers use the time on which a majority agrees; see keepTime
+	settled func()                         // called when the replicas of a key range are in sync; may be nil
+	notes   *node.Notes                    // Events.Notes of the servers
+	gone    func(key string, expired bool) // called when an owner reports a deleted or expired key; may be nil
 
-	orphaned func(key string, pages uint64)    // called when an owner tells that the pages of a key are useless; may be nil
+	orphaned func(key string, pages uint64)    // called when an owner reports that a key's pages are unused; may be nil
 	retain   func(place ring.ID) time.Duration // Events.Retain of the servers; may be nil
 
 	outdated atomic.Int64 // calls of Events.Outdated
@@ -54,13 +54,13 @@ type process struct {
 	addr  string
 	store node.Store
 	rt    *node.Live
-	clock wallClock    // the Runtime around rt that the process uses
-	ahead atomic.Int64 // of its clock
-	taken atomic.Int64 // arcs that its nodes have come to own: Events.Opened
+	clock wallClock    // the server's Runtime, which wraps rt
+	ahead atomic.Int64 // how far the server's clock is ahead
+	taken atomic.Int64 // number of calls of Events.Opened
 	time  *node.Timekeeper
 }
 
-// sized is a store that says how much it has on disk.
+// sized is a store that reports a fixed disk usage.
 type sized struct {
 	node.Store
 	bytes int64
@@ -72,7 +72,7 @@ func (s sized) Stats() node.StoreStats {
 	return stats
 }
 
-// strained is a store that somebody else can tell the strain of.
+// strained is a store that reports the health of another store.
 type strained struct {
 	node.Store
 	of node.Strainer
@@ -103,7 +103,7 @@ func (w wallClock) Now() time.Time { return w.Live.Now().Add(time.Duration(w.ahe
 
 var errSilent = fmt.Errorf("silent")
 
-// inCluster runs f in a bubble of virtual time with a cluster, all of whose processes are stopped at the end.
+// inCluster runs f with a cluster in virtual time, and stops all servers at the end.
 func inCluster(t *testing.T, seed uint64, cfg node.Config, f func(c *cluster)) {
 	t.Helper()
 	raced.Bubble(t, func(t *testing.T) {
@@ -123,7 +123,7 @@ func inCluster(t *testing.T, seed uint64, cfg node.Config, f func(c *cluster)) {
 	})
 }
 
-// start makes a process that is not a member yet, with a new identity and a store in memory.
+// start creates a server with a new identity and an in-memory store. The server is not in a ring yet.
 func (c *cluster) start(vnodes int) *process {
 	var id node.Identity
 	binary.BigEndian.PutUint64(id.Process[:8], c.rng.Uint64())
@@ -133,7 +133,7 @@ func (c *cluster) start(vnodes int) *process {
 	return c.restart(id, fmt.Sprintf("10.0.0.%d:7400", c.started), store.NewMemory())
 }
 
-// restart makes a process with a given identity and store.
+// restart creates a server with the given identity and store.
 func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process {
 	c.t.Helper()
 	p := &process{id: id, addr: addr, store: st, rt: node.NewLive()}
@@ -184,7 +184,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 	return p
 }
 
-// bootstrap starts n processes as one ideal ring.
+// bootstrap starts n servers as one ideal ring.
 func (c *cluster) bootstrap(n, vnodes int) []*process {
 	c.t.Helper()
 	var procs []*process
@@ -195,7 +195,7 @@ func (c *cluster) bootstrap(n, vnodes int) []*process {
 	return procs
 }
 
-// assemble makes one ideal ring of processes that are not members yet.
+// assemble bootstraps one ideal ring from servers that are not in a ring yet.
 func (c *cluster) assemble(procs []*process) {
 	c.t.Helper()
 	var members []ring.Ref
@@ -213,7 +213,7 @@ func (c *cluster) assemble(procs []*process) {
 	}
 }
 
-// join starts a process and joins it through another.
+// join starts a server, which joins the ring through another server.
 func (c *cluster) join(via *process, vnodes int) *process {
 	c.t.Helper()
 	p := c.start(vnodes)
@@ -223,7 +223,7 @@ func (c *cluster) join(via *process, vnodes int) *process {
 	return p
 }
 
-// kill stops a process as SIGKILL would: calls to it are refused from now on.
+// kill stops a server as SIGKILL would. Later RPCs to the server are refused.
 func (c *cluster) kill(p *process) {
 	c.setFault(p.addr, fmt.Errorf("%w: connection refused", node.ErrUnreachable))
 	p.Stop()
@@ -249,7 +249,7 @@ func (c *cluster) setFar(addr string, d time.Duration) {
 	c.far[addr] = d
 }
 
-// all returns the live processes, by address.
+// all returns the live servers, sorted by address.
 func (c *cluster) all() []*process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -261,7 +261,7 @@ func (c *cluster) all() []*process {
 	return procs
 }
 
-// views returns what all nodes of live processes say of themselves.
+// views returns the views of all virtual nodes of the live servers.
 func (c *cluster) views() []ring.View {
 	var views []ring.View
 	for _, p := range c.all() {
@@ -288,13 +288,13 @@ func (c *cluster) eventually(within time.Duration, f func() error) {
 	}
 }
 
-// ideal waits until the ring is.
+// ideal waits until all predecessors and successor lists are correct.
 func (c *cluster) ideal(within time.Duration) {
 	c.t.Helper()
 	c.eventually(within, func() error { return ring.CheckIdeal(c.views(), c.cfg.Successors) })
 }
 
-// converge waits until the ring is ideal and every arc is settled.
+// converge waits until the ring is ideal and the replicas of every key range are in sync.
 func (c *cluster) converge(within time.Duration) {
 	c.t.Helper()
 	c.eventually(within, func() error {
@@ -312,7 +312,7 @@ func (c *cluster) converge(within time.Duration) {
 	})
 }
 
-// count notes records that arrive somewhere.
+// count records that the server at addr has received some records.
 func (c *cluster) count(addr string, records int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -325,13 +325,13 @@ func (c *cluster) clearMoved() {
 	clear(c.moved)
 }
 
-// copies waits until each key is stored by exactly the processes that should have it.
+// copies waits until each key has the right number of replicas.
 func (c *cluster) copies(within time.Duration, keys [][]byte) {
 	c.t.Helper()
 	c.eventually(within, func() error { return c.copied(keys) })
 }
 
-// copied returns nil if each key is stored by as many processes as should have it.
+// copied returns nil if each key has the right number of replicas.
 func (c *cluster) copied(keys [][]byte) error {
 	want := min(c.cfg.Replicas, len(c.all()))
 	for _, key := range keys {
@@ -342,7 +342,7 @@ func (c *cluster) copied(keys [][]byte) error {
 	return nil
 }
 
-// with returns the addresses of the live processes that have a key.
+// with returns the addresses of the live servers that store a key.
 func (c *cluster) with(key []byte) (at []string) {
 	for _, p := range c.all() {
 		if v, err := p.disk().Version(key); err == nil && !v.IsZero() {
@@ -367,7 +367,7 @@ func (c *cluster) wantValue(p *process, key, want string) {
 	}
 }
 
-// wire is the network as one process sees it.
+// wire is the network as one server sees it.
 type wire struct {
 	c    *cluster
 	from string
@@ -375,10 +375,10 @@ type wire struct {
 
 var _ node.Peers = (*wire)(nil)
 
-// delay is what every call takes, there and back.
+// delay is the round-trip time of every RPC.
 const delay = 2 * time.Millisecond
 
-// to returns the process at an address after the delay, or the error that a call to it ends with.
+// to waits for the delay, and returns the server at an address or the error of an RPC to that address.
 func (w *wire) to(ctx context.Context, to ring.Ref) (*process, error) {
 	w.c.mu.Lock()
 	w.c.calls++

@@ -12,11 +12,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// meddled is a network in which a test has a say about messages with records, and about confirmations.
+// meddled is a network in which a test can intercept the Apply and Confirm RPCs.
 type meddled struct {
 	*wire
-	apply     *atomic.Pointer[func() error] // runs before each message with records, which an error keeps from its member
-	confirmed *atomic.Pointer[func()]       // runs before each confirmation reaches who has asked for it
+	apply     *atomic.Pointer[func() error] // runs before each Apply; if it returns an error, the message is not delivered
+	confirmed *atomic.Pointer[func()]       // runs before each response to Confirm reaches the caller
 }
 
 func (m meddled) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
@@ -36,14 +36,15 @@ func (m meddled) Confirm(ctx context.Context, to node.Member, ranges []node.Owne
 	return refused, err
 }
 
-// meddle gives the processes that are started from now on such a network.
+// meddle gives a meddled network to all servers that are started from now on.
 func (c *cluster) meddle() meddled {
 	m := meddled{apply: new(atomic.Pointer[func() error]), confirmed: new(atomic.Pointer[func()])}
 	c.peers = func(w *wire) node.Peers { return meddled{w, m.apply, m.confirmed} }
 	return m
 }
 
-// wantKept reads a key. Most of the members that keep it must have what the read returns, or a later one could miss it.
+// wantKept reads a key, and checks that a majority of the replicas has the returned record. Otherwise a later read
+// could miss that record.
 func (c *cluster) wantKept(members []*process, key string) {
 	c.t.Helper()
 	r, err := members[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte(key)})
@@ -61,15 +62,15 @@ func (c *cluster) wantKept(members []*process, key string) {
 	}
 }
 
-// What a read by quorum returns is not lost with one process, though the owner's own store shows a write before most
-// members have it.
+// The result of a quorum read survives the loss of one server, although the owner's store shows a write before a
+// majority has it.
 func TestReadBesideAWrite(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		level node.Level
-		err   error         // that the messages of the write end with, all members but the owner get none
-		after time.Duration // that
-		wait  time.Duration // before the read
+		err   error         // the error of the write's RPCs; if set, only the owner gets the record
+		after time.Duration // the delay of those RPCs
+		wait  time.Duration // the time between the start of the write and the read
 	}{
 		{name: "under way", after: time.Second, wait: time.Millisecond},
 		{name: "of unknown outcome", err: node.ErrUnreachable, wait: 10 * time.Millisecond},
@@ -97,7 +98,7 @@ func TestReadBesideAWrite(t *testing.T) {
 					defer close(over)
 					op := put("k", "after", node.Always)
 					op.Level = test.level
-					_, _ = owner.Do(c.t.Context(), op) // whatever becomes of it
+					_, _ = owner.Do(c.t.Context(), op) // the outcome does not matter
 				})
 				time.Sleep(test.wait)
 				c.wantKept(procs, "k")
@@ -107,7 +108,7 @@ func TestReadBesideAWrite(t *testing.T) {
 	}
 }
 
-// interrupted is a store that runs a function, once, in the place of a read.
+// interrupted is a store that runs a function instead of its next read.
 type interrupted struct {
 	*store.Memory
 	reading atomic.Pointer[func(read func())]
@@ -123,7 +124,7 @@ func (s *interrupted) GetAt(at ring.ID, key []byte) (r node.Record, ok bool, err
 	return r, ok, err
 }
 
-// broken is a store that stores what it says it could not.
+// broken is a store that stores records but reports a failure.
 type broken struct {
 	*store.Memory
 	on atomic.Bool
@@ -137,7 +138,7 @@ func (s *broken) Replace(records []node.Record, stored []node.Version) ([]bool, 
 	return done, err
 }
 
-// The owner's store may have a record though it has failed to say so.
+// The owner's store may have a record although the write has returned an error.
 func TestReadAfterTheStoreFailed(t *testing.T) {
 	inCluster(t, 365, node.DefaultConfig(), func(c *cluster) {
 		s := &broken{Memory: store.NewMemory()}
@@ -155,7 +156,7 @@ func TestReadAfterTheStoreFailed(t *testing.T) {
 	})
 }
 
-// A read that finds a record in the owner's store which is about to be taken back does not return it.
+// A read does not return a record from the owner's store that is about to be rolled back.
 func TestReadOfWhatIsTakenBack(t *testing.T) {
 	inCluster(t, 361, node.DefaultConfig(), func(c *cluster) {
 		network := c.meddle()
@@ -173,7 +174,7 @@ func TestReadOfWhatIsTakenBack(t *testing.T) {
 				_, err := owner.Do(c.t.Context(), put(key, "refused", node.Always))
 				refused <- err
 			})
-			time.Sleep(delay / 2) // the local store has it, and the others have not answered
+			time.Sleep(delay / 2) // the local store has the record, and the other replicas have not responded
 			read()
 			wantIs(c.t, "a put that no other member has room for", <-refused, node.ErrStoreFull)
 		}
@@ -182,7 +183,7 @@ func TestReadOfWhatIsTakenBack(t *testing.T) {
 	})
 }
 
-// A member that accepted an owner before a read began may have accepted another one since, and that one may have
+// A replica that confirmed an owner before a read began may have accepted a new owner since, and the new owner may have
 // changed the key.
 func TestConfirmedBeforeTheRead(t *testing.T) {
 	inCluster(t, 362, node.DefaultConfig(), func(c *cluster) {
@@ -204,7 +205,7 @@ func TestConfirmedBeforeTheRead(t *testing.T) {
 			return value
 		}
 		early := get()
-		c.setFault(owner.addr, errSilent) // and it does not notice
+		c.setFault(owner.addr, errSilent) // the owner does not notice that it is unreachable
 		asker := procs[0]
 		if asker == owner {
 			asker = procs[1]
@@ -222,8 +223,8 @@ func TestConfirmedBeforeTheRead(t *testing.T) {
 	})
 }
 
-// The reads of several clients wait for one question to the members. A client that does not take its answer holds up no
-// other one.
+// The reads of several clients share one round of confirmations. A client that is slow to take its response delays no
+// other client.
 func TestConfirmedReaderThatIsBusy(t *testing.T) {
 	inCluster(t, 364, node.DefaultConfig(), func(c *cluster) {
 		c.bootstrap(3, 1)
@@ -247,8 +248,8 @@ func TestConfirmedReaderThatIsBusy(t *testing.T) {
 	})
 }
 
-// A process goes on with keys that the ring has given to a newcomer until that one is elected. Repair of what the ring
-// has left to the process settles nothing there.
+// A server keeps serving the keys that the ring has assigned to a new server until the new server is elected. A repair
+// of the server's remaining keys does not resolve an unknown outcome among the reassigned keys.
 func TestDoubtBeyondTheArc(t *testing.T) {
 	inCluster(t, 363, node.DefaultConfig(), func(c *cluster) {
 		network := c.meddle()
@@ -269,8 +270,8 @@ func TestDoubtBeyondTheArc(t *testing.T) {
 	})
 }
 
-// powerless is the network of a process that nobody elects. The others refuse: if they did not answer, it would drop
-// them from its successor list at each attempt, and the ring would not come to rest.
+// powerless is the network of a server that can win no election. The other servers reject its requests. If they did not
+// respond, it would drop them from its successor list at each attempt, and the ring would not converge.
 type powerless struct{ *wire }
 
 func (p powerless) Grant(ctx context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error) {
@@ -280,7 +281,7 @@ func (p powerless) Grant(ctx context.Context, to node.Member, ballot node.Ballot
 	return p.wire.Grant(ctx, to, ballot, arcs)
 }
 
-// unsettling is a network in which nobody takes the records of a new owner.
+// unsettling is a network in which no replica stores the result of an election.
 type unsettling struct {
 	*wire
 	refuses *atomic.Bool
@@ -293,8 +294,8 @@ func (u unsettling) Settle(ctx context.Context, to node.Member, promises []node.
 	return u.wire.Settle(ctx, to, promises)
 }
 
-// Who was elected serves nothing before most members have his records, though they accept him: another owner might find
-// others.
+// An elected owner serves nothing until a majority has stored its records, even though the replicas have promised its
+// ballot. Otherwise the next owner could find different records.
 func TestOwnedWhenFilled(t *testing.T) {
 	inCluster(t, 411, node.DefaultConfig(), func(c *cluster) {
 		var refuses atomic.Bool

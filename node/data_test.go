@@ -38,8 +38,8 @@ func (c *cluster) wantAll(keys [][]byte) {
 	}
 }
 
-// The first promise: whatever is acknowledged survives the death of one process, repair makes the lost copies again,
-// and then another may die; what comes back, joins or leaves ends with exactly what it should hold.
+// Every acknowledged write survives the loss of one server. Repair then restores the lost replicas, so that another
+// server may fail. After restarts, joins and leaves, each key has exactly the right number of replicas.
 func TestDataSurvivesChurn(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Grace = 0
@@ -85,7 +85,7 @@ func TestDataSurvivesChurn(t *testing.T) {
 	}
 }
 
-// Every write that was acknowledged while a process died in the middle is readable, at once and later.
+// Every write that was acknowledged while a server crashed is readable afterward.
 func TestWritesDuringACrash(t *testing.T) {
 	for seed := range uint64(5) {
 		inCluster(t, 100+seed, node.DefaultConfig(), func(c *cluster) {
@@ -141,7 +141,7 @@ func TestDeleteAndOverwrite(t *testing.T) {
 		if err != nil || r.Found || r.Version.IsZero() {
 			c.t.Errorf("get of a deleted key: got %+v, %v; want not found, with the version of the delete", r, err)
 		}
-		// A deleted key stays deleted when a replica that slept through the delete comes back.
+		// A deleted key stays deleted when a replica that has missed the delete returns.
 		c.put(procs[0], "ghost", "boo")
 		sleeper := procs[1]
 		c.kill(sleeper)
@@ -193,7 +193,7 @@ func TestLevels(t *testing.T) {
 		})
 		_, err = procs[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("k")})
 		wantIs(c.t, "get at quorum with 1 of 3 processes", err, node.ErrConsistency)
-		// Once the ring knows that there are too few processes, nothing is sent and the outcome is known.
+		// Once the ring knows that too few servers are left, the write is not sent, so its outcome is known.
 		op.Level = node.LevelQuorum
 		c.eventually(10*time.Second, func() error {
 			if _, err := procs[0].Do(c.t.Context(), op); !errors.Is(err, node.ErrConsistency) || errors.Is(err, node.ErrUnknown) {
@@ -228,8 +228,8 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// A request that is repeated takes effect once, even after another write, at the same owner and at the one that
-// replaced it; that one cannot tell which of the two was first.
+// A retried request takes effect once, even after another write. That holds at the same owner and after a failover, but
+// the new owner cannot tell which of the two writes came first.
 func TestRepeatedRequest(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
@@ -274,7 +274,7 @@ func ownerOf(c *cluster, key []byte) *process {
 	return nil
 }
 
-// A read that finds replicas disagreeing repairs them before it answers.
+// If a read finds that the replicas disagree, it repairs them before it responds.
 func TestReadRepair(t *testing.T) {
 	inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return elder{w} }
@@ -299,7 +299,7 @@ func TestReadRepair(t *testing.T) {
 	})
 }
 
-// stopping is a network in which some processes answer reads, but take no records any more, as one that is about to
+// stopping is a network in which some servers respond to reads but accept no records, like a server that is about to
 // leave.
 type stopping struct {
 	elder
@@ -313,7 +313,8 @@ func (s stopping) Apply(ctx context.Context, to node.Member, by node.Ballot, rec
 	return s.wire.Apply(ctx, to, by, records, replaces)
 }
 
-// What only one replica has is not returned before another has taken it: any of them, and if none does it is an error.
+// A record that only one replica has is not returned until a second replica has stored it. If no other replica accepts
+// the record, the read fails.
 func TestReadRepairIsRefused(t *testing.T) {
 	for refusing := range 3 {
 		inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
@@ -341,7 +342,8 @@ func TestReadRepairIsRefused(t *testing.T) {
 	}
 }
 
-// A process that is about to stop, and that its peers miss already, keeps what it has: it may be back at once.
+// A server that is about to stop keeps its records, even if its peers already consider it down, because it may restart
+// at once.
 func TestStopSoonKeepsRecords(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 2)
@@ -359,7 +361,7 @@ func TestStopSoonKeepsRecords(t *testing.T) {
 	})
 }
 
-// Equal replicas compare themselves with a constant number of messages; a difference costs in proportion to itself.
+// Comparing equal replicas takes a constant number of messages. Otherwise the cost is proportional to the difference.
 func TestRepairCost(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -403,8 +405,8 @@ func groupOf(c *cluster, key []byte) []string {
 	return addrs
 }
 
-// All processes die at once and come back one by one. Until enough are back a read may fail, but it never denies what
-// was acknowledged.
+// All servers crash at once, and restart one by one. A read may fail until enough of them are back, but it never
+// reports an acknowledged key as missing.
 func TestWholeRingRestart(t *testing.T) {
 	for seed := range testtier.Pick[uint64](1, 3) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
@@ -448,8 +450,8 @@ func TestWholeRingRestart(t *testing.T) {
 	}
 }
 
-// All processes die at once and come back one by one, knowing of each other that they do. Nobody reads, nor adds to, a
-// value that was replaced, while those that have the new one are missing.
+// All servers crash at once, and restart one by one. While the replicas with the newest value are down, no read returns
+// an overwritten value, and no append builds on one.
 func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 	for seed := range uint64(5) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
@@ -457,7 +459,7 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 			keys := c.putMany(200)
 			c.copies(30*time.Second, keys)
 			write, _ := c.cfg.Quorums()
-			for _, key := range keys { // what was acknowledged last is with W of the N replicas
+			for _, key := range keys { // the last acknowledged write is on W of the N replicas
 				group := groupOf(c, key)
 				v := node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: 77}
 				for _, addr := range group[:write] {
@@ -485,7 +487,7 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 				}
 				for n, key := range keys {
 					if n%2 == 0 {
-						_, _ = back.Do(c.t.Context(), node.Op{Kind: node.OpAppend, Key: key, Value: []byte("1")}) // what it was added to shows
+						_, _ = back.Do(c.t.Context(), node.Op{Kind: node.OpAppend, Key: key, Value: []byte("1")}) // the read below shows which value the append has used
 					}
 					r, err := back.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: key})
 					if err != nil {
@@ -494,7 +496,7 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 						c.t.Fatalf("%d of 5 are back: %q is %q, which was replaced", i+1, key, r.Value)
 					}
 				}
-				time.Sleep(700 * time.Millisecond) // enough to settle, if nobody was awaited
+				time.Sleep(700 * time.Millisecond) // long enough for an election, if the servers did not wait for the missing replicas
 			}
 			c.t.Logf("%d of %d reads were refused", refused, len(procs)*len(keys))
 			c.converge(30 * time.Second)
@@ -505,8 +507,8 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 	}
 }
 
-// A process dies in a ring that has only just come to be: successor lists still lack the newest nodes, nothing is
-// settled.
+// A server crashes in a ring that has only just formed. The successor lists still lack the newest nodes, and no
+// replicas are in sync yet.
 func TestCrashInAYoungRing(t *testing.T) {
 	seeds := testtier.Pick[uint64](2, 20)
 	if raced.Enabled {
@@ -546,13 +548,13 @@ func TestCrashInAYoungRing(t *testing.T) {
 	}
 }
 
-// fillable is a store that has room only at times, and cannot tell beforehand.
+// fillable is a store that is sometimes full, although Writable reports that it has space.
 type fillable struct {
 	node.Store
 	full atomic.Bool
 }
 
-// fillable returns a ring of three processes with such stores.
+// fillable returns a ring of three servers with fillable stores.
 func (c *cluster) fillable() (procs []*process, stores []*fillable) {
 	for i := range 3 {
 		s := &fillable{Store: store.NewMemory()}
@@ -571,7 +573,7 @@ func (r *fillable) Apply(records []node.Record) ([]node.Version, error) {
 	return r.Store.Apply(records)
 }
 
-// TestFullStores: a write for which too few replicas had room was not applied, and says so.
+// If too few replicas have space for a write, the write is not applied, and the error says so.
 func TestFullStores(t *testing.T) {
 	inCluster(t, 141, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.fillable()
@@ -591,7 +593,7 @@ func TestFullStores(t *testing.T) {
 		c.wantValue(procs[0], "key", "before")
 		stores[slices.IndexFunc(procs, func(p *process) bool { return p.addr == before.Owner.Addr })].full.Store(false)
 		op.Request = node.RequestID{1}
-		for range 3 { // what is known of the others grows old between
+		for range 3 { // the owner's record of the full replicas expires between the attempts
 			if _, err := procs[0].Do(c.t.Context(), op); !errors.Is(err, node.ErrStoreFull) || errors.Is(err, node.ErrUnknown) {
 				c.t.Errorf("with room at the owner alone: got %v, want node.ErrStoreFull and that nothing was applied", err)
 			}
@@ -607,8 +609,8 @@ func TestFullStores(t *testing.T) {
 	})
 }
 
-// A put that was refused for want of room stays so: a copy of its message that arrives late does not undo what has been
-// acknowledged since, also where the key remembers the outcomes of earlier writes.
+// A put that was rejected for lack of space stays rejected. A late duplicate of it does not overwrite a write that has
+// been acknowledged since. That also holds for a key with a History.
 func TestRefusedForGood(t *testing.T) {
 	inCluster(t, 142, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.fillable()

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// hearing makes all processes of a ring know each other by hearsay.
+// hearing tells every server of a ring about all servers, as gossip would.
 func hearing(c *cluster, procs []*process) {
 	for _, subject := range procs {
 		tell(procs, func(p *process) { p.HearAlive(c.t.Context(), subject.Nodes()) })
@@ -22,8 +22,7 @@ func tombstones(procs []*process) (n int64) {
 	return n
 }
 
-// TestTombstonesAreCollected: a delete is remembered for as long as it must, and longer if one of those who keep the
-// key cannot be asked.
+// A tombstone is kept for the grace period, and is purged afterward, even if a replica was unreachable for a while.
 func TestTombstonesAreCollected(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.TombstoneGrace = time.Hour

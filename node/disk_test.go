@@ -5,7 +5,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// disk is the store of a process as a test looks into it: by keys.
+// disk wraps a server's store, so that a test can access records by key without computing ring positions.
 type disk struct {
 	node.Store
 	rule ring.Placement

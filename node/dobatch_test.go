@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// batcher is a network that takes several operations in one message. It notes how many.
+// batcher is a network that carries several operations in one message. It records the size of each message.
 type batcher struct {
 	*wire
 	sent *messages
@@ -21,7 +21,7 @@ type batcher struct {
 type messages struct {
 	mu   sync.Mutex
 	ops  []int
-	next int // how many answers of the next message are lost
+	next int // how many responses to the next message are lost
 }
 
 func (b batcher) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
@@ -41,8 +41,8 @@ func (b batcher) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer f
 	}
 }
 
-// TestDoBatch: operations that came together go to each owner in one message, each is answered for itself, and one
-// whose answer was lost has an unknown outcome, which the same request settles.
+// DoBatch sends one message to each owner, and each operation has its own outcome. If a response is lost, the outcome
+// is unknown, and a retry with the same request ID resolves it.
 func TestDoBatch(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
@@ -58,7 +58,7 @@ func TestDoBatch(t *testing.T) {
 				ops = append(ops, op)
 			}
 		}
-		const bad = 9 // of which no answer is lost
+		const bad = 9 // an operation whose response is not lost
 		c.put(p, string(ops[bad].Key), "no number")
 		ctx, cancel := context.WithTimeout(c.t.Context(), 1500*time.Millisecond)
 		defer cancel()
@@ -90,8 +90,7 @@ func TestDoBatch(t *testing.T) {
 	})
 }
 
-// TestDoBatchEnds: what a silent owner has does not keep the others from being answered, nor the caller longer than
-// he wants to wait.
+// An unresponsive owner does not block the operations of other owners, and DoBatch returns when its context ends.
 func TestDoBatchEnds(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
@@ -126,11 +125,11 @@ func TestDoBatchEnds(t *testing.T) {
 	})
 }
 
-// TestDoBatchWhileOthersJoin: whoever joins copies its share for as long as that takes. Until it has all, operations
-// that came together reach the old owner, too, from whatever process.
+// A joining server may take a long time to copy its share of the keys. Until it has finished, batches through any
+// server reach the old owner.
 func TestDoBatchWhileOthersJoin(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.RepairRate = 20 << 10 // it takes seconds
+	cfg.RepairRate = 20 << 10 // copying takes several seconds
 	inCluster(t, 600, cfg, func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return batcher{w, new(messages)} }
 		procs := c.bootstrap(3, 8)

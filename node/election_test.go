@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// closed returns what nobody can own, as those say that should.
+// closed returns the key ranges that the servers report as unavailable.
 func (c *cluster) closed() (all []*node.ClosedError) {
 	for _, p := range c.all() {
 		for _, n := range p.Status().Nodes {
@@ -25,8 +25,8 @@ func (c *cluster) closed() (all []*node.ClosedError) {
 	return all
 }
 
-// Two deaths within the grace close the places that had both, which errors and status name, and no others. Recovery
-// opens them with what is left.
+// If two servers fail within the grace period, exactly the key ranges that both replicate become unavailable. The
+// errors and the status name those servers. Recover makes the ranges available with the surviving replicas.
 func TestTwoDeathsCloseWhatHadBoth(t *testing.T) {
 	inCluster(t, 301, node.DefaultConfig(), func(c *cluster) {
 		c.stored = 1 << 30 // which would take two minutes to copy
@@ -52,7 +52,7 @@ func TestTwoDeathsCloseWhatHadBoth(t *testing.T) {
 		if shut == 0 || shut == len(keys) || len(c.closed()) == 0 {
 			t.Fatalf("%d of %d keys are closed, status says %v", shut, len(keys), c.closed())
 		}
-		c.eventually(10*time.Second, func() error { // an owner finds out one after the other what is short of members
+		c.eventually(10*time.Second, func() error { // an owner finds its ranges without a quorum one at a time
 			for _, p := range c.all() {
 				if err := p.Recover(c.t.Context(), ring.FullArc()); err != nil && !errors.Is(err, node.ErrInvalid) {
 					return err
@@ -67,8 +67,8 @@ func TestTwoDeathsCloseWhatHadBoth(t *testing.T) {
 	})
 }
 
-// Two processes that die one after the other, with time to copy what they had in between, close nothing: there is not
-// much to copy, so nobody waits for the first to come back.
+// If two servers fail with enough time in between to replace the first, all keys stay available. There is little data
+// to copy, so the grace period is short.
 func TestTwoDeathsApartCloseNothing(t *testing.T) {
 	inCluster(t, 302, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 2)
@@ -88,8 +88,8 @@ func TestTwoDeathsApartCloseNothing(t *testing.T) {
 	})
 }
 
-// Who leaves serves until others do, also when several leave at once, or all but one: no operation waits for longer
-// than a change takes, and afterwards the others have the copies.
+// A leaving server serves its keys until other servers take over, even if several servers or all but one leave at once.
+// No operation waits longer than an election takes, and afterward the remaining servers have all replicas.
 func TestLeaveWithoutAGap(t *testing.T) {
 	for _, size := range []struct{ ring, leave int }{{3, 1}, {6, 1}, {6, 2}, {6, 3}, {2, 1}, {3, 2}} {
 		t.Run(fmt.Sprintf("%d of %d", size.leave, size.ring), func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestLeaveWithoutAGap(t *testing.T) {
 	}
 }
 
-// deafToTheEnd loses what tells the last process of a test that a change of a group is over.
+// deafToTheEnd drops the messages that tell the fifth server that a change of a replica set is complete.
 type deafToTheEnd struct{ *wire }
 
 func (w deafToTheEnd) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
@@ -146,7 +146,7 @@ func (w deafToTheEnd) Settle(ctx context.Context, to node.Member, promises []nod
 	return w.wire.Settle(ctx, to, promises)
 }
 
-// Who leaves need not be told that nobody needs it any more: it asks.
+// A leaving server finds out by itself that it is no longer needed, even if the owners' messages are lost.
 func TestLeaveUntold(t *testing.T) {
 	inCluster(t, 318, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return deafToTheEnd{w} }
@@ -163,7 +163,7 @@ func TestLeaveUntold(t *testing.T) {
 	})
 }
 
-// A ring of one takes writes, and so do two, and three; each keeps all that was written before it came.
+// A ring can grow from one server, and keeps all earlier writes as each server joins.
 func TestGroupsGrow(t *testing.T) {
 	inCluster(t, 320, node.DefaultConfig(), func(c *cluster) {
 		first := c.start(1)
@@ -182,15 +182,14 @@ func TestGroupsGrow(t *testing.T) {
 	})
 }
 
-// An owner that stood still for longer than the others wait decides nothing any more, and has nothing to say about what
-// has been written since.
+// An owner that was unreachable for long enough to be replaced does not return a value that has been overwritten since.
 func TestReplacedOwner(t *testing.T) {
 	inCluster(t, 330, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
 		c.converge(time.Minute)
 		c.put(procs[0], "k", "before")
 		owner := ownerOf(c, []byte("k"))
-		c.setFault(owner.addr, errSilent) // and it does not notice
+		c.setFault(owner.addr, errSilent) // the owner does not notice that it is unreachable
 		var asker *process
 		for _, p := range procs {
 			if p != owner {
@@ -214,14 +213,13 @@ func TestReplacedOwner(t *testing.T) {
 	})
 }
 
-// While a member refuses a ballot, because somebody with a newer one has asked it and did not get far, its owner claims
-// anew and goes on.
+// If a failed candidate has left replicas with a newer promise, the owner runs a new election and continues to serve.
 func TestClaimantThatDiesHalfWay(t *testing.T) {
 	for granted := 1; granted <= 3; granted++ {
 		inCluster(t, uint64(340+granted), node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(3, 1)
 			keys := c.putMany(50)
-			for _, key := range keys[:25] { // from now on they remember the outcomes of writes
+			for _, key := range keys[:25] { // from now on, these keys have a History
 				c.do(procs[0], node.Op{Kind: node.OpAppend, Key: key, Value: []byte("!")})
 			}
 			c.converge(time.Minute)
@@ -243,7 +241,7 @@ func TestClaimantThatDiesHalfWay(t *testing.T) {
 	}
 }
 
-// A member that is meant is not another one at its address, nor the same without its memory.
+// A replica rejects an RPC that is addressed to another server at the same address, or to another generation of itself.
 func TestAnotherMember(t *testing.T) {
 	inCluster(t, 350, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(3, 1)[0]
@@ -263,8 +261,8 @@ func TestAnotherMember(t *testing.T) {
 	})
 }
 
-// Processes that come back at other addresses, one or all, are the members that they were: nobody waits for them at
-// the old ones, and nothing is copied. They may have changed places.
+// Servers that restart at new addresses are still the same replicas, so no owner waits for the old addresses, and
+// nothing is copied. That holds for one server and for all, even if they have swapped addresses.
 func TestMembersMove(t *testing.T) {
 	for _, all := range []bool{false, true} {
 		inCluster(t, 370, node.DefaultConfig(), func(c *cluster) {
@@ -299,7 +297,7 @@ func TestMembersMove(t *testing.T) {
 			}
 			c.converge(30 * time.Second)
 			for addr, n := range c.moved {
-				if n > 5 && all { // a member may have missed something when it was killed
+				if n > 5 && all { // a replica may have missed a few writes when it was killed
 					c.t.Errorf("%d records were copied to %s", n, addr)
 				}
 			}
@@ -310,7 +308,7 @@ func TestMembersMove(t *testing.T) {
 
 var errLost = errors.New("lost on the way")
 
-// picky is a network on which some calls of proposers do not arrive.
+// picky is a network that drops some Grant and Settle RPCs.
 type picky struct {
 	*wire
 	lost func(to node.Member, ballot node.Ballot, promises []node.Promise) bool
@@ -330,7 +328,7 @@ func (p picky) Settle(ctx context.Context, to node.Member, promises []node.Promi
 	return p.wire.Settle(ctx, to, promises)
 }
 
-// holdings returns what a process has of an arc.
+// holdings returns a server's identity as a replica, and its state for a key range.
 func (c *cluster) holdings(p *process, arc ring.Arc) (node.Member, []node.Holding) {
 	c.t.Helper()
 	g, err := p.Grant(c.t.Context(), node.Member{}, node.Ballot{}, []ring.Arc{arc})
@@ -340,13 +338,13 @@ func (c *cluster) holdings(p *process, arc ring.Arc) (node.Member, []node.Holdin
 	return g.Member, g.Holdings
 }
 
-// A proposer dies when it has told two groups that others are to keep their halves of an arc. Whoever owns the arc by
-// the ring finishes that, though it has no part in it; but not for the half of which the new group gets nothing: the
-// old one counts until it does.
+// A candidate fails after it has begun to move the two halves of a key range to two new replica sets. The node to which
+// the ring assigns the range completes that change, although it is in neither new set. For the half whose new set
+// cannot receive the records, the change stays unfinished, and the old set still counts.
 func TestChangesThatOthersHaveBegun(t *testing.T) {
 	inCluster(t, 380, node.DefaultConfig(), func(c *cluster) {
 		var cut atomic.Bool
-		var group []node.Member // that cannot be filled
+		var group []node.Member // the new replica set that cannot be synchronized
 		c.peers = func(w *wire) node.Peers {
 			return picky{w, func(to node.Member, _ node.Ballot, promises []node.Promise) bool {
 				return cut.Load() && len(promises) > 0 && !promises[0].Filled.IsZero() && slices.ContainsFunc(group, to.Is)
@@ -399,8 +397,9 @@ func TestChangesThatOthersHaveBegun(t *testing.T) {
 	})
 }
 
-// A node finishes a change of two of three members that another has begun. As long as most of the group before do not
-// promise it anything, or do not hear of the new one, it serves nothing: they might still serve somebody else.
+// A node completes another candidate's change of two of the three replicas. It serves nothing until a majority of the
+// old replica set has promised its ballot and has stored the new set. Until then, the old set could still elect another
+// owner.
 func TestGroupBeforeCounts(t *testing.T) {
 	for name, lost := range map[string]func(ballot node.Ballot, promises []node.Promise) bool{
 		"promises nothing": func(ballot node.Ballot, _ []node.Promise) bool { return !ballot.IsZero() },
@@ -447,10 +446,11 @@ func TestGroupBeforeCounts(t *testing.T) {
 	}
 }
 
-// What an owner that was replaced has left with one member may be newer than what was decided since: it does not count.
+// A deposed owner may have left a record on one replica, with a newer version than the value that was committed since.
+// An election must ignore that record.
 func TestLeftoversDoNotCount(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.SettleDelay = time.Minute // nobody is given anything but by claims
+	cfg.SettleDelay = time.Minute // only elections copy records
 	inCluster(t, 382, cfg, func(c *cluster) {
 		var cut atomic.Bool
 		var apart node.Member
@@ -470,22 +470,22 @@ func TestLeftoversDoNotCount(t *testing.T) {
 		if _, err := others[0].Apply(c.t.Context(), apart, here[0].Deed.Filled, []node.Record{left}, nil); err != nil {
 			c.t.Fatal(err)
 		}
-		for _, without := range []bool{true, false} { // the member
+		for _, without := range []bool{true, false} { // whether the election runs without the replica that has the leftover record
 			cut.Store(without)
 			if !without {
-				c.setFar(others[1].addr, 50*time.Millisecond) // so that it is one of two that count
+				c.setFar(others[1].addr, 50*time.Millisecond) // so that the replica with the leftover record is part of the quorum
 			}
 			if _, err := owner.Grant(c.t.Context(), node.Member{}, later(1), []ring.Arc{at}); err != nil {
 				c.t.Fatal(err)
 			}
 			c.wantValue(owner, "k", "decided")
-			time.Sleep(10 * time.Second) // until the first repair has been in vain
+			time.Sleep(10 * time.Second) // until the first repair has failed
 		}
 	})
 }
 
-// A proposer that fetches the newest records from a process which is about to drop them, as it has promised nothing,
-// keeps its own.
+// A candidate copies the newest records from a server that has promised it nothing, and that drops those records at the
+// same moment. The candidate must keep its own records.
 func TestFetchedFromWhoDrops(t *testing.T) {
 	fetchesNothing(t, 1, func(other disk, v node.Version) error {
 		_, err := other.Drop([]node.Entry{{Key: []byte("k"), Version: v}})
@@ -493,8 +493,8 @@ func TestFetchedFromWhoDrops(t *testing.T) {
 	})
 }
 
-// A proposer whose store somebody has filled since it looked fetches nothing: what others have besides may be left from
-// an older owner.
+// If an owner has synchronized a candidate's store since the survey, the candidate copies nothing. Any additional
+// records on other replicas may be left over from an older owner.
 func TestFilledMeanwhile(t *testing.T) {
 	fetchesNothing(t, 0, func(other disk, v node.Version) error {
 		left := node.Record{Key: []byte("k"), Value: []byte("of an older owner"), Version: node.Version{Time: v.Time + 1, Origin: v.Origin}}
@@ -503,8 +503,9 @@ func TestFilledMeanwhile(t *testing.T) {
 	})
 }
 
-// fetchesNothing has a proposer fetch records from a member that has changed the one of a key. They seem to be newer by
-// so many epochs than the own ones.
+// fetchesNothing changes a key's record on one replica, lets a candidate catch up from that replica, and checks that
+// the candidate's record is unchanged. The replica's ballot appears to be newer than the candidate's by the given
+// number of epochs.
 func fetchesNothing(t *testing.T, epochs uint64, change func(other disk, v node.Version) error) {
 	inCluster(t, 383, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -528,7 +529,8 @@ func fetchesNothing(t *testing.T, epochs uint64, change func(other disk, v node.
 	})
 }
 
-// returning is the network of a process that was alone, and meets the others again while it copies from one of them.
+// returning is the network of a server that was isolated, and that rejoins the ring while it is copying records from a
+// peer.
 type returning struct {
 	*wire
 	back *atomic.Bool
@@ -542,20 +544,20 @@ func (r returning) Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]
 	return r.wire.Digest(context.WithoutCancel(ctx), to, arcs)
 }
 
-// A process that was cut off from all others takes the whole ring for its own. Once it is back, its keys do not stay
-// closed until it has copied everybody's, nor does it call closed what others serve meanwhile.
+// An isolated server assumes that it owns the whole ring. When it returns, it does not copy all keys of the ring before
+// it serves its own. Nor does it report keys as unavailable that other servers are serving.
 func TestBackFromSolitude(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.HealInterval = time.Hour // it meets others when the test says so
+	cfg.HealInterval = time.Hour // the rings merge only when the test calls Meet
 	inCluster(t, 5, cfg, func(c *cluster) {
 		var procs []*process
 		var back atomic.Bool
 		meet := func() {
-			if closed := c.closed(); len(closed) > 0 { // others serve its keys until it is elected
+			if closed := c.closed(); len(closed) > 0 { // other servers serve its keys until it is elected
 				c.t.Errorf("%v", closed)
 			}
 			procs[0].Meet(c.t.Context(), procs[1].addr)
-			time.Sleep(time.Minute) // until the ring has taken back what is not its
+			time.Sleep(time.Minute) // until the ring has reassigned the keys of the other servers
 		}
 		c.peers = func(w *wire) node.Peers { return returning{w, &back, meet} }
 		procs = c.bootstrap(12, 1)

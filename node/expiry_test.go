@@ -21,7 +21,7 @@ func get(key string, l node.Level) node.Op {
 	return node.Op{Kind: node.OpGet, Key: []byte(key), Level: l}
 }
 
-// wantAbsent reads a key at these levels, or all.
+// wantAbsent checks that a key is absent at the given consistency levels, or at all levels if none is given.
 func (c *cluster) wantAbsent(p *process, key string, levels ...node.Level) {
 	c.t.Helper()
 	if len(levels) == 0 {
@@ -34,8 +34,8 @@ func (c *cluster) wantAbsent(p *process, key string, levels ...node.Level) {
 	}
 }
 
-// TestExpiry: a key is there until its time has come, and absent from then on, at every level, whoever is asked, and to
-// every condition.
+// A key exists until its expiry time, and is absent from then on: at every consistency level, through every server, and
+// for every condition.
 func TestExpiry(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
@@ -81,8 +81,8 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// TestWhatKeepsTheExpiry: a put states all there is about a key, what builds on its value keeps its expiry unless it
-// says otherwise, and touch changes that alone.
+// A put replaces the key's expiry. An operation that builds on the value keeps the expiry unless it sets a new one. A
+// touch changes only the expiry.
 func TestWhatKeepsTheExpiry(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 1)
@@ -91,7 +91,7 @@ func TestWhatKeepsTheExpiry(t *testing.T) {
 		key := []byte("7")
 		for _, test := range []struct {
 			op   node.Op
-			want time.Duration // TTL afterwards
+			want time.Duration // the TTL after the operation
 		}{
 			{node.Op{Kind: node.OpPut}, 0},
 			{node.Op{Kind: node.OpPut, If: node.IfPresent}, 0},
@@ -129,11 +129,10 @@ func TestWhatKeepsTheExpiry(t *testing.T) {
 	})
 }
 
-// TestRepeatedExpiry: a request that is repeated gets its first answer, its first expiry too, and does not prolong it,
-// also when it comes to another owner.
+// A retry gets the original result and does not extend the expiry, even at a new owner.
 func TestRepeatedExpiry(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.Grace = 0 // or level all could not be had for a while
+	cfg.Grace = 0 // otherwise level all would be unavailable until the failed replica is replaced
 	inCluster(t, 3, cfg, func(c *cluster) {
 		procs := c.bootstrap(5, 1)
 		c.converge(10 * time.Second)
@@ -193,8 +192,8 @@ func (c *cluster) processAt(addr string) *process {
 	return nil
 }
 
-// TestExpiredAreCleanedAlone: every replica takes expired values out of its store, without a message, and none finds a
-// difference to another by that.
+// Every replica removes expired values from its store without sending a message, and repair finds no difference as a
+// result.
 func TestExpiredAreCleanedAlone(t *testing.T) {
 	inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 2)
@@ -227,9 +226,8 @@ func TestExpiredAreCleanedAlone(t *testing.T) {
 	})
 }
 
-// TestAwayAcrossTheExpiry: a process that has an old value of a key, and was away when another was written and expired,
-// does not bring the old one back; nor does it when the others have forgotten what expired, or were about to when it
-// came.
+// A server that has an old value of a key is down while a new value is written and expires. The old value does not come
+// back when the server returns, even if the other replicas have purged the tombstone or are about to.
 func TestAwayAcrossTheExpiry(t *testing.T) {
 	for _, test := range []struct {
 		grace, away time.Duration
@@ -297,8 +295,9 @@ func TestAwayAcrossTheExpiry(t *testing.T) {
 	}
 }
 
-// TestExpiryIsOneMoment: by quorum the owner's clock decides, so whoever has been told that a key has expired is not
-// told otherwise later, while clocks differ. That moment is as far from the right one as the owner's clock.
+// In a quorum read, the owner's clock decides whether a key has expired. Once a client has seen the key expire, no
+// later read returns the value, even if the clocks differ. The moment of expiry is off by at most the tolerated clock
+// skew.
 func TestExpiryIsOneMoment(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
@@ -330,8 +329,8 @@ func TestExpiryIsOneMoment(t *testing.T) {
 	})
 }
 
-// TestClockThatRanAhead: a process whose clock is an hour ahead takes values out of its store. When the clock is right
-// again they are read all the same, and it gets them back.
+// A server whose clock is an hour ahead removes values too early. Once its clock is correct again, those values are
+// still readable, and the server gets them back.
 func TestClockThatRanAhead(t *testing.T) {
 	inCluster(t, 7, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
@@ -342,7 +341,7 @@ func TestClockThatRanAhead(t *testing.T) {
 		for i := range wrote {
 			wrote[i] = c.do(procs[0], expiring(fmt.Sprint("key", i), "7", 10*time.Minute))
 		}
-		time.Sleep(time.Second) // to the last replica
+		time.Sleep(time.Second) // until the last replica has the records
 		procs[2].ahead.Store(int64(time.Hour))
 		time.Sleep(10 * time.Second)
 		procs[2].ahead.Store(0)
@@ -362,7 +361,7 @@ func TestClockThatRanAhead(t *testing.T) {
 				for _, l := range []node.Level{node.LevelOne, node.LevelQuorum, node.LevelAll} {
 					r, err := p.Do(c.t.Context(), get(key, l))
 					if l == node.LevelAll && errors.Is(err, node.ErrConsistency) {
-						continue // that takes all three
+						continue // this level needs all three replicas
 					}
 					if err != nil || string(r.Value) != "7" || r.Expires != w.Expires {
 						t.Errorf("get %q, level %v, by %s: got %+v, %v", key, l, p.addr, r, err)
@@ -386,7 +385,7 @@ func TestClockThatRanAhead(t *testing.T) {
 	})
 }
 
-// TestTTLLimits: what makes no sense is refused before anything is sent, with words that say why.
+// An invalid TTL or expiry time is rejected before anything is sent, and the error gives the reason.
 func TestTTLLimits(t *testing.T) {
 	inCluster(t, 8, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(4, 1)[0]
@@ -425,7 +424,7 @@ func TestTTLLimits(t *testing.T) {
 		if want := "expiry time must be positive, but is -7"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("a negative expiry: got %v, want %q", err, want)
 		}
-		// What is to expire at a time that is over has expired.
+		// A value whose expiry time is in the past has already expired.
 		c.do(p, node.Op{Kind: node.OpPut, Key: key, Value: []byte("v"), Expires: 1})
 		c.wantAbsent(p, "k")
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// PrefixWatches returns how many watch prefixes, and of how many keys they have to tell still.
+// PrefixWatches returns the number of prefix watches, and the number of changed keys that they have yet to report.
 func (p *Process) PrefixWatches() (watches, untold int) {
 	w := p.replica.Watches()
 	w.Mu.Lock()
@@ -20,11 +20,11 @@ func (p *Process) PrefixWatches() (watches, untold int) {
 	return len(w.Prefixes), untold
 }
 
-// NewSighting returns where a process is said to be.
+// NewSighting packs a server's address and network coordinate into a Sighting.
 func NewSighting(addr string, at kv.Coordinate) kv.Sighting { return kv.NewSighting(addr, at) }
 
-// CopyFrom is what a proposer of an arc does that has nothing there, when it has heard that a member has the records of
-// an owner.
+// CopyFrom runs the catch-up step of an election for a key range. It acts as if this server had no records of the
+// range, and the replica m had reported the records of the given ballot.
 func (p *Process) CopyFrom(ctx context.Context, m kv.Member, arc ring.Arc, filled kv.Ballot) error {
 	c := &owner.Election{Node: p.owner.Nodes[0], Ballot: p.owner.NewBallot(p.owner.Nodes[0]), Spans: []*owner.Span{{Arc: arc}}, Voters: []*owner.Voter{
 		{Member: p.replica.Self(), Seen: []kv.Holding{{Deed: kv.Promise{Arc: arc}}}}, {Member: m, Seen: []kv.Holding{{Deed: kv.Promise{Arc: arc, Filled: filled}}}},
@@ -32,27 +32,27 @@ func (p *Process) CopyFrom(ctx context.Context, m kv.Member, arc ring.Arc, fille
 	return c.CatchUp(ctx, c.Spans[0])
 }
 
-// Give notes that a request was given a version.
+// Give records in the request table that a request was assigned a version.
 func (p *Process) Give(r kv.RequestID, v kv.Version) { p.replica.Requests().Add(r, v) }
 
-// RefillAnew fetches what the store has lost of a promise, of which something newer was promised since.
+// RefillAnew restores the lost records of a key range for which a newer ballot has been promised.
 func (p *Process) RefillAnew(ctx context.Context, d kv.Promise) error {
 	return p.owner.RefillAnew(ctx, d)
 }
 
-// Level makes this process and a peer equal in an arc, both of which have the records of one owner.
+// Level synchronizes a key range with a peer in both directions. Both servers must be in sync under the given ballot.
 func (p *Process) Level(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (sent, received int, err error) {
 	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.Level, Hurry: true}
 	err = r.Perform(ctx, arc)
 	return r.Sent, r.Received, err
 }
 
-// GiveAll makes a peer that has promised a ballot equal to this process.
+// GiveAll makes a peer's records equal to this server's. The peer must have promised the ballot.
 func (p *Process) GiveAll(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (received int, err error) {
 	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.GiveAll, Hurry: true}
 	err = r.Perform(ctx, arc)
 	return r.Received, err
 }
 
-// Owned returns of how many arcs the process is the owner.
+// Owned returns the number of key ranges that the server owns.
 func (p *Process) Owned() int { return len(p.owner.Ranges.All()) }

@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// A process that comes back with its identity and without its records gets them from the others at once: they do not
-// wait for what it was before, however long Config.Grace is.
+// A server that returns with its identity but without its records gets the records at once. The owners do not wait for
+// the former replica, however long Config.Grace is.
 func TestBackWithoutRecords(t *testing.T) {
 	for seed := range uint64(4) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
@@ -24,7 +24,7 @@ func TestBackWithoutRecords(t *testing.T) {
 			}
 			c.converge(30 * time.Second)
 			c.copies(30*time.Second, keys)
-			c.kill(procs[3]) // any of the others
+			c.kill(procs[3]) // any other server would do
 			c.wantAll(keys)
 		})
 	}

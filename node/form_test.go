@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// A put sets flags and form, what builds on the value keeps them, and every process has them: owner, replicas, and
-// those that read from these.
+// A put sets the flags and the data type, and operations that build on the value keep them. A read returns them through
+// every server, whether it is the owner, a replica or neither.
 func TestFlagsAndForm(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 2)
@@ -65,7 +65,7 @@ func TestFlagsAndForm(t *testing.T) {
 	})
 }
 
-// A strict increment takes what it writes itself, and nothing else that can be read as a number.
+// A strict increment accepts only numbers in the canonical form that it writes itself.
 func TestStrictIncrement(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(3, 1)[0]

@@ -10,7 +10,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// TestGone: one process tells that a key was deleted or has expired, once, whoever deletes it and whatever follows.
+// Events.Gone reports each deleted or expired key exactly once, whichever server receives the delete and whichever
+// writes follow.
 func TestGone(t *testing.T) {
 	inCluster(t, 7, node.DefaultConfig(), func(c *cluster) {
 		var mu sync.Mutex
@@ -28,12 +29,12 @@ func TestGone(t *testing.T) {
 			c.put(p, key("stays"), "v")
 			c.do(p, expiring(key("deleted"), "v", time.Hour))
 			c.do(p, node.Op{Kind: node.OpDelete, Key: []byte(key("deleted"))})
-			c.do(p, node.Op{Kind: node.OpDelete, Key: []byte(key("deleted"))}) // it is gone already
+			c.do(p, node.Op{Kind: node.OpDelete, Key: []byte(key("deleted"))}) // the key is already deleted
 			removal := node.Op{Kind: node.OpDelete, Key: []byte(key("removed")), If: node.IfVersion}
 			removal.Version = c.do(p, put(key("removed"), "v", node.IfAbsent)).Version
 			c.do(p, removal)
 			want[key("deleted")+" false"], want[key("removed")+" false"] = 1, 1
-			for _, what := range []string{"expired", "overwritten", "created", "late"} { // late is deleted then
+			for _, what := range []string{"expired", "overwritten", "created", "late"} { // the key "late" is deleted after it has expired
 				c.do(p, expiring(key(what), "v", time.Second))
 				want[key(what)+" true"] = 1
 			}
@@ -55,8 +56,8 @@ func TestGone(t *testing.T) {
 	})
 }
 
-// TestGoneBefore: a process that comes back, and finds values that have expired meanwhile, says nothing of them: others
-// have.
+// A server that restarts does not report the values that expired while it was down, because other servers have already
+// reported them.
 func TestGoneBefore(t *testing.T) {
 	inCluster(t, 8, node.DefaultConfig(), func(c *cluster) {
 		var mu sync.Mutex
@@ -90,8 +91,8 @@ func TestGoneBefore(t *testing.T) {
 	})
 }
 
-// TestOrphaned: the owner of a collection that has expired tells that its pages are useless, and of no other key. Who
-// overwrites one, expired or not, learns of it.
+// The owner of an expired collection reports its pages as unused, and reports no other keys. A write that overwrites a
+// collection returns the old value, whether or not the collection has expired.
 func TestOrphaned(t *testing.T) {
 	inCluster(t, 9, node.DefaultConfig(), func(c *cluster) {
 		var mu sync.Mutex

@@ -13,15 +13,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// hearsayOnly is a configuration in which nothing periodic happens while a test lasts, so that what changes, changes by
-// hearsay.
+// hearsayOnly returns a configuration in which no periodic task runs during a test, so that only gossip can cause
+// changes.
 func hearsayOnly() node.Config {
 	cfg := node.DefaultConfig()
 	cfg.StabilizeInterval, cfg.FixFingersInterval, cfg.HealInterval, cfg.SweepInterval = time.Hour, time.Hour, time.Hour, time.Hour
 	return cfg
 }
 
-// tell calls hear for every process at once, and returns when all have heard.
+// tell calls a function for all servers concurrently, and waits until all calls have returned.
 func tell(procs []*process, hear func(p *process)) {
 	var hearing sync.WaitGroup
 	for _, p := range procs {
@@ -36,8 +36,9 @@ func (c *cluster) callsMade() int {
 	return c.calls
 }
 
-// Where the connection to a successor breaks, it is asked at once: a dead one is gone from every list before a round of
-// stabilization would have found out, one that lives stays, and a connection to somebody else is nothing.
+// When the connection to a successor breaks, the node calls that successor at once. A dead successor leaves every list
+// without waiting for a stabilization round, and a live one stays. A broken connection to any other server has no
+// effect.
 func TestHearLost(t *testing.T) {
 	cfg := hearsayOnly()
 	cfg.SettleDelay = time.Hour
@@ -64,8 +65,8 @@ func TestHearLost(t *testing.T) {
 	})
 }
 
-// A dead process is gone from every list as soon as all have heard, whether its death shows by refused calls or by
-// silence; even two that are neighbors cost few deadlines, not one for each of their nodes.
+// A dead server leaves every successor list as soon as gossip reports it, whether it refuses RPCs or ignores them. Even
+// two adjacent dead servers cost only a few timeouts, and not one for each of their virtual nodes.
 func TestHearDead(t *testing.T) {
 	for name, silent := range map[string]bool{"refuses": false, "is silent": true} {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +92,7 @@ func TestHearDead(t *testing.T) {
 	}
 }
 
-// Hearsay that a live process is dead costs each process that knows it one call, and changes nothing.
+// A false report that a server is dead costs each server that knows it one RPC, and changes nothing.
 func TestHearDeadOfTheLiving(t *testing.T) {
 	inCluster(t, 72, hearsayOnly(), func(c *cluster) {
 		procs := c.bootstrap(8, 2)
@@ -100,7 +101,7 @@ func TestHearDeadOfTheLiving(t *testing.T) {
 		for _, subject := range procs {
 			tell(procs, func(p *process) { p.HearDead(c.t.Context(), subject.Nodes()) })
 		}
-		time.Sleep(time.Second) // whatever that set off
+		time.Sleep(time.Second) // until any background work has ended
 		if after := c.views(); !reflect.DeepEqual(after, before) {
 			t.Errorf("views changed from\n%v to\n%v", before, after)
 		}
@@ -110,8 +111,8 @@ func TestHearDeadOfTheLiving(t *testing.T) {
 	})
 }
 
-// A process that was cut off, and so left all lists, is back in exactly its place when the others hear that it is
-// alive.
+// An unreachable server is dropped from all successor lists. It regains its exact position when gossip reports that it
+// is alive.
 func TestHearAliveAfterWrongSuspicion(t *testing.T) {
 	inCluster(t, 73, hearsayOnly(), func(c *cluster) {
 		procs := c.bootstrap(8, 2)
@@ -119,7 +120,7 @@ func TestHearAliveAfterWrongSuspicion(t *testing.T) {
 		lost, rest := procs[0], procs[1:]
 		c.setFault(lost.addr, errSilent)
 		tell(rest, func(p *process) { p.HearDead(c.t.Context(), lost.Nodes()) })
-		time.Sleep(5 * time.Second) // until no call waits for it any more
+		time.Sleep(5 * time.Second) // until all RPCs to that server have timed out
 		for _, p := range rest {
 			for _, n := range p.Status().Nodes {
 				if slices.ContainsFunc(n.View.Succs, func(r ring.Ref) bool { return r.Addr == lost.addr }) {
@@ -140,7 +141,7 @@ func TestHearAliveAfterWrongSuspicion(t *testing.T) {
 	})
 }
 
-// Two rings of one cluster become one as soon as each hears of the other's processes.
+// Two rings of one cluster merge as soon as gossip tells each of them about the other's servers.
 func TestHearAliveMergesRings(t *testing.T) {
 	inCluster(t, 74, hearsayOnly(), func(c *cluster) {
 		one, other := c.bootstrap(4, 2), c.bootstrap(5, 2)
@@ -157,8 +158,8 @@ func TestHearAliveMergesRings(t *testing.T) {
 	})
 }
 
-// Forged hearsay changes nothing: nodes that nobody hosts, a live node under an address where it is not, a process that
-// is no member.
+// Forged gossip changes nothing. The cases are a node that no server hosts, a live node with a wrong address, and a
+// server that is not in the ring.
 func TestHearAliveForged(t *testing.T) {
 	inCluster(t, 75, hearsayOnly(), func(c *cluster) {
 		procs := c.bootstrap(6, 2)
@@ -183,8 +184,8 @@ func TestHearAliveForged(t *testing.T) {
 	})
 }
 
-// TestLookupsByHearsay: who has heard of everybody asks the owner at once, and who has heard what is not true finds it
-// all the same: dead nodes said to be alive, live ones said to be dead, some never heard of, and none that exists.
+// With a complete routing table, a lookup asks the owner directly. It still finds the owner if gossip is wrong, by
+// reporting dead nodes as alive, live nodes as dead, or nodes that do not exist.
 func TestLookupsByHearsay(t *testing.T) {
 	inCluster(t, 75, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(60, 2)
@@ -222,14 +223,14 @@ func TestLookupsByHearsay(t *testing.T) {
 		find(8)
 		for i := range 200 {
 			op := node.Op{Kind: node.OpPut, Key: fmt.Appendf(nil, "key-%d", i), Value: []byte("v")}
-			if _, err := asker.Do(c.t.Context(), op); err != nil && !errors.Is(err, node.ErrConsistency) { // two of those that keep it are dead
+			if _, err := asker.Do(c.t.Context(), op); err != nil && !errors.Is(err, node.ErrConsistency) { // two replicas of the key may be dead
 				c.t.Fatal(err)
 			}
 		}
 	})
 }
 
-// TestLookupsByMuchHearsay: of more processes than there is room for, those that have it are as good as fingers.
+// If the ring is too large for the routing table, the servers in the table serve as additional fingers.
 func TestLookupsByMuchHearsay(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Successors, cfg.RoutingPeers = 4, 40
@@ -261,7 +262,7 @@ func TestLookupsByMuchHearsay(t *testing.T) {
 	}
 }
 
-// TestLookupWhereAllHeardOfAreDead: it ends, and asks nobody twice.
+// If all servers in the routing table are dead, a lookup still ends after a few RPCs.
 func TestLookupWhereAllHeardOfAreDead(t *testing.T) {
 	inCluster(t, 77, hearsayOnly(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)

@@ -17,17 +17,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// counts is clients that increment a counter each, again and again, and what they have seen.
+// counts holds the results of clients that each keep incrementing one counter.
 type counts struct {
 	tasks   sync.WaitGroup
 	mu      sync.Mutex
 	over    bool
-	longest time.Duration // in which a counter was not incremented
+	longest time.Duration // the longest time between two increments of a counter
 	of      string
 	errs    []error
 }
 
-// countOn begins clients with a counter each. They ask the given processes in turn.
+// countOn starts one client for each counter. The clients use the given servers in turn.
 func (c *cluster) countOn(keys []string, ask []*process) *counts {
 	k := new(counts)
 	for i, key := range keys {
@@ -64,7 +64,7 @@ func (k *counts) note(key string, gap time.Duration, err error) {
 	}
 }
 
-// wantNoGap ends the clients. None may have had an error, or have waited for longer than a change of owner takes.
+// wantNoGap stops the clients. It fails if any client has had an error, or has waited for longer than the given time.
 func (c *cluster) wantNoGap(k *counts, most time.Duration) {
 	c.t.Helper()
 	k.mu.Lock()
@@ -87,12 +87,12 @@ func counters(n int) (keys []string) {
 	return keys
 }
 
-// Whoever joins copies its share for as long as that takes. Until it has all, the old owner goes on, also if it is the
-// last that the newcomer hears of.
+// A joining server may take a long time to copy its share of the keys. Until it has finished, the old owner keeps
+// serving, even if the old owner is the last to respond to the new server.
 func TestJoinsWithoutAGap(t *testing.T) {
 	for _, far := range testtier.Pick([]time.Duration{20 * time.Millisecond}, []time.Duration{0, 20 * time.Millisecond}) {
 		cfg := node.DefaultConfig()
-		cfg.RepairRate = 20 << 10 // it takes seconds
+		cfg.RepairRate = 20 << 10 // copying takes several seconds
 		inCluster(t, 600, cfg, func(c *cluster) {
 			procs := c.bootstrap(3, 8)
 			c.seed(procs[0], 2000, 100)
@@ -110,8 +110,8 @@ func TestJoinsWithoutAGap(t *testing.T) {
 	}
 }
 
-// One member of three that refuses an owner, because it copies for itself what the ring has at another node by now, is
-// no reason for the owner to give that up: the others accept it.
+// One of three replicas rejects the owner, because it has promised a newer ballot for keys that the ring has assigned
+// to another node. The owner keeps serving those keys, because a majority still accepts it.
 func TestOneRefusalIsNoMajority(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.RepairRate = 20 << 10
@@ -145,8 +145,8 @@ func TestOneRefusalIsNoMajority(t *testing.T) {
 	})
 }
 
-// Processes that step aside before they stop, and are back a moment later, cost no client anything: also not one that
-// increments a counter so often that its History is full all the time.
+// Clients see no errors and no long pauses if servers step aside before a quick restart. That also holds for a client
+// that increments a counter so often that the key's History is always full.
 func TestStepAside(t *testing.T) {
 	inCluster(t, 602, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 8)
@@ -174,11 +174,11 @@ func TestStepAside(t *testing.T) {
 			}
 			c.converge(time.Minute)
 		}
-		c.wantNoGap(k, 150*time.Millisecond) // of which a client that was refused waits 100
+		c.wantNoGap(k, 150*time.Millisecond) // includes a backoff of 100 ms after a rejection
 	})
 }
 
-// strainedStore is a store that says that it serves worse than others could.
+// strainedStore is a store whose health check the test controls.
 type strainedStore struct {
 	*store.Memory
 	strain atomic.Pointer[error]
@@ -193,8 +193,8 @@ func (s *strainedStore) Strained() error {
 	return nil
 }
 
-// A process whose store is full or slow lets others own its keys, as long as most of their stores are well, keeps its
-// copies, and takes its places back when its store is well again.
+// A server whose store is full or slow transfers its keys to other owners, provided that a majority of the replicas is
+// healthy. It remains a replica, and takes its positions back when its store has recovered.
 func TestRelief(t *testing.T) {
 	inCluster(t, 603, node.DefaultConfig(), func(c *cluster) {
 		var procs []*process
@@ -242,8 +242,8 @@ func TestRelief(t *testing.T) {
 	})
 }
 
-// A process that has let others take its places takes them back when these are gone, though its store is no better: who
-// is started again could not join through it otherwise.
+// A server that has stepped aside takes its positions back if all other servers fail, even though its store is still
+// unhealthy. Otherwise restarted servers could not join through it.
 func TestReliefEndsAlone(t *testing.T) {
 	inCluster(t, 604, node.DefaultConfig(), func(c *cluster) {
 		var procs []*process
@@ -280,7 +280,7 @@ func TestReliefEndsAlone(t *testing.T) {
 	})
 }
 
-// relieved returns three processes, and their stores, which can be strained.
+// relieved returns a ring of three servers, and their strainedStores.
 func (c *cluster) relieved(vnodes int) (procs []*process, stores []*strainedStore) {
 	for i := range 3 {
 		s := &strainedStore{Memory: store.NewMemory()}
@@ -293,8 +293,8 @@ func (c *cluster) relieved(vnodes int) (procs []*process, stores []*strainedStor
 	return procs, stores
 }
 
-// Stores that are slow one after the other, for a moment each, are no reason for all processes to step aside: one that
-// has done so takes nothing over, though its store is well again.
+// If the stores are briefly slow one after another, not all servers step aside. A server that has stepped aside cannot
+// take over keys, even if its store has recovered.
 func TestReliefOneByOne(t *testing.T) {
 	inCluster(t, 605, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.relieved(4)
@@ -314,7 +314,7 @@ func TestReliefOneByOne(t *testing.T) {
 	})
 }
 
-// A process whose neighbors do not answer when it takes its places back has all of them later.
+// If a server's neighbors are unreachable when it takes its positions back, it still regains all of them later.
 func TestReliefEndsWhileCutOff(t *testing.T) {
 	inCluster(t, 606, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.relieved(4)
@@ -335,7 +335,7 @@ func TestReliefEndsWhileCutOff(t *testing.T) {
 	})
 }
 
-// A process of one node finds its way through the ring while its neighbors have not accepted that node again.
+// A server with a single virtual node can run lookups while it waits for its neighbors to accept that node again.
 func TestReliefEndsWithOneNode(t *testing.T) {
 	inCluster(t, 607, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.relieved(1)
@@ -348,7 +348,7 @@ func TestReliefEndsWithOneNode(t *testing.T) {
 			return nil
 		})
 		stores[0].strain.Store(nil)
-		c.setFar(procs[1].addr, 20*time.Millisecond) // so that it takes a while
+		c.setFar(procs[1].addr, 20*time.Millisecond) // so that rejoining takes a while
 		for procs[0].Owned() == 0 {
 			if _, err := procs[0].Lookup(c.t.Context(), procs[1].Nodes()[0].ID); err != nil {
 				c.t.Fatal(err)
@@ -358,11 +358,11 @@ func TestReliefEndsWithOneNode(t *testing.T) {
 	})
 }
 
-// A process that joins copies its share slowly, for the sake of clients, as long as the old owner serves it. When that
-// one dies, clients wait, and it hurries.
+// While the old owner is serving, a joining server copies its share slowly, so that clients have priority. If the old
+// owner fails, clients have to wait, so the joining server copies at full speed.
 func TestHurriesWhenNobodyServes(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.RepairRate, cfg.BatchRecords = 10_000, 10 // a batch a second
+	cfg.RepairRate, cfg.BatchRecords = 10_000, 10 // one batch per second
 	inCluster(t, 608, cfg, func(c *cluster) {
 		procs := c.bootstrap(4, 1)
 		c.converge(time.Minute)
@@ -372,7 +372,7 @@ func TestHurriesWhenNobodyServes(t *testing.T) {
 			c.put(procs[0], string(keys[i]), strings.Repeat("x", 1000))
 		}
 		var id node.Identity
-		var share [][]byte // of the process that joins
+		var share [][]byte // the keys of the joining server
 		for i := byte(1); len(share) < 200; i++ {
 			id = node.Identity{Process: [16]byte{9, i}, VNodes: 1}
 			all := append(liveRefs(c), id.Refs("10.0.9.9:7400")...)

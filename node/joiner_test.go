@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// travelers are processes of a cluster that find their ring by themselves.
+// travelers is a cluster whose servers use a Joiner to find their ring.
 type travelers struct {
 	*cluster
 	mu  sync.Mutex
@@ -29,13 +29,13 @@ type traveler struct {
 	joiner node.Joiner
 }
 
-// logbook is what a disk remembers of a process.
+// logbook is the state that a server keeps on disk across restarts.
 type logbook struct {
 	mu       sync.Mutex
 	cluster  node.ClusterID
 	peers    []string
 	founders []node.Candidate
-	assembly *node.Assembly // of the process that runs, if it waits for others, or has
+	assembly *node.Assembly // the bootstrap state of the running server, if it has any
 }
 
 var _ node.Surroundings = (*traveler)(nil)
@@ -45,12 +45,12 @@ func travel(t *testing.T, seed uint64, cfg node.Config, f func(ts *travelers)) {
 	inCluster(t, seed, cfg, func(c *cluster) { f(&travelers{cluster: c, all: map[string]*traveler{}}) })
 }
 
-// begin starts a process that is no member yet, on an empty disk.
+// begin starts a server with an empty disk. The server is not in a ring yet.
 func (ts *travelers) begin(seeds ...string) *traveler {
 	return ts.add(ts.start(2), new(logbook), seeds)
 }
 
-// again starts the process of one that was killed, on its disk.
+// again restarts a killed server with its old disk.
 func (ts *travelers) again(old *traveler) *traveler {
 	id := old.id
 	id.Incarnation++
@@ -72,7 +72,7 @@ func (ts *travelers) add(p *process, on *logbook, seeds []string) *traveler {
 	return tr
 }
 
-// enter has the processes look for their ring, all at once, and returns how that ended for each.
+// enter calls Joiner.Enter on all servers concurrently, and returns their errors.
 func (ts *travelers) enter(all ...*traveler) []error {
 	errs := make([]error, len(all))
 	var tasks sync.WaitGroup
@@ -89,7 +89,7 @@ func (ts *travelers) enter(all ...*traveler) []error {
 	return errs
 }
 
-// mustEnter is enter for processes that all find their ring.
+// mustEnter is like enter, but fails the test on any error.
 func (ts *travelers) mustEnter(all ...*traveler) {
 	ts.t.Helper()
 	if err := errors.Join(ts.enter(all...)...); err != nil {
@@ -176,8 +176,8 @@ func (tr *traveler) SetPeers(addrs []string) {
 // SetAlive implements node.Surroundings.
 func (tr *traveler) SetAlive() {}
 
-// A ring of which all processes were killed comes back as one, with its data, whether its processes have seeds or know
-// one another only from their disks, and though one of them stays away.
+// After all servers were killed, they form one ring again and have their data. That holds with configured seeds and
+// with only the saved peer addresses, and even if one server stays down.
 func TestWholeRingComesBack(t *testing.T) {
 	for _, seeded := range []bool{true, false} {
 		t.Run(fmt.Sprintf("seeds %v", seeded), func(t *testing.T) {
@@ -216,7 +216,8 @@ func TestWholeRingComesBack(t *testing.T) {
 	}
 }
 
-// A process that starts a ring and is killed a second after another has joined knows of that one, and comes back to it.
+// A founder that is killed one second after another server has joined remembers that server, and rejoins it after a
+// restart.
 func TestFounderRemembers(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		founder := ts.begin()
@@ -235,7 +236,7 @@ func TestFounderRemembers(t *testing.T) {
 	})
 }
 
-// A process that is its whole ring does not look for others when it starts again, also at another address.
+// A server that was alone in its ring does not wait for peers after a restart, even at a new address.
 func TestAloneElsewhere(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		alone := ts.begin()
@@ -252,9 +253,9 @@ func TestAloneElsewhere(t *testing.T) {
 	})
 }
 
-// Processes of a ring that were started again without finding one another become one again as soon as they are told of
-// one. Until there are two of three, the first serves nothing, also if it has lost its records: it does not begin a
-// ring anew that others have still.
+// Servers that restart without finding each other merge into one ring as soon as they learn a peer's address. The first
+// of three servers serves nothing by itself. Even if it has lost its records, it does not create a new ring while the
+// other servers still have the old one.
 func TestRingsMeet(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
@@ -290,7 +291,8 @@ func TestRingsMeet(t *testing.T) {
 	}
 }
 
-// Processes that are to start a ring together wait until all are there; one that comes later joins them.
+// Servers that bootstrap a ring together wait until all of them are present. A server that starts later joins their
+// ring.
 func TestStartTogether(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		first := ts.begin()
@@ -312,8 +314,8 @@ func TestStartTogether(t *testing.T) {
 	})
 }
 
-// Who joins a ring takes over how keys get their places there, whatever it would do itself. Before that it takes no
-// records, which would be meant for another process at its address.
+// A joining server adopts the ring's key placement, whatever its own setting is. Until then it accepts no records,
+// because they would be meant for a previous server at its address.
 func TestPlacesOfTheRing(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		first := ts.begin()
@@ -324,7 +326,7 @@ func TestPlacesOfTheRing(t *testing.T) {
 
 		waits, joins := ts.begin(first.addr), ts.begin(first.addr)
 		joins.SetPlacement(ring.Unplaced)
-		waits.joiner.Expect = 3 // as its command line says since the ring began
+		waits.joiner.Expect = 3 // its command line has not changed since the bootstrap
 		waits.SetPlacement(ring.BySHA256)
 		stray := []node.Record{{Key: []byte("stray"), Version: node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: 1}}}
 		for _, tr := range []*traveler{waits, joins} {
@@ -345,7 +347,7 @@ func TestPlacesOfTheRing(t *testing.T) {
 	})
 }
 
-// Processes that would place the keys of their new ring in different ways start none, and say why.
+// Servers with different key placements do not bootstrap a ring together, and the error names the setting.
 func TestStartTogetherWithOnePlacement(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		one := ts.begin()
@@ -360,7 +362,7 @@ func TestStartTogetherWithOnePlacement(t *testing.T) {
 	})
 }
 
-// What trying again would not cure ends the search at once, and says why.
+// If retrying cannot help, Enter fails at once, and the error gives the reason.
 func TestJoinerFindsNoRing(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		one, other := ts.begin(), ts.begin()

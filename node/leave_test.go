@@ -13,8 +13,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Who wants to leave while nobody can take its records stays a member, and serves on: the last process of a ring, and
-// the last one alive, which names whom it misses. When these are back, it leaves.
+// If no other server can take over its records, a server refuses to leave and keeps serving. That applies to the only
+// server of a ring, and to the last live server, whose error names the missing servers. It can leave once they are
+// back.
 func TestLeaveIsRefused(t *testing.T) {
 	for _, test := range []struct{ ring, dead int }{{1, 0}, {3, 2}} {
 		t.Run(fmt.Sprintf("%d of %d dead", test.dead, test.ring), func(t *testing.T) {
@@ -54,8 +55,8 @@ func TestLeaveIsRefused(t *testing.T) {
 	}
 }
 
-// Who is leaving when those die who were to take its records waits for them, and the keys are there as soon as they
-// are.
+// If the other servers fail while a server is leaving, that server waits for them. The keys are available as soon as
+// they return.
 func TestLeaveWaitsForOthers(t *testing.T) {
 	inCluster(t, 341, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 4)
@@ -89,15 +90,15 @@ func TestLeaveWaitsForOthers(t *testing.T) {
 	})
 }
 
-// Keys that are closed keep nobody from leaving who has none of them: the node that takes its arc over, and has closed
-// keys in its own, finds other members for the rest.
+// Unavailable keys do not keep a server from leaving if it is not their replica. The node that takes over its key range
+// finds new replicas for that range, although the node's own keys are unavailable.
 func TestLeaveBesideClosedKeys(t *testing.T) {
 	inCluster(t, 342, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(8, 1)
 		slices.SortFunc(procs, func(a, b *process) int { return a.Nodes()[0].ID.Compare(b.Nodes()[0].ID) })
 		keys := c.putMany(100)
 		c.converge(time.Minute)
-		c.kill(procs[3]) // two of three that keep what node 2 owns
+		c.kill(procs[3]) // two of the three replicas of the keys that node 2 owns
 		c.kill(procs[4])
 		time.Sleep(time.Minute)
 		closed := procs[2].Status().Nodes[0].Closed
@@ -122,10 +123,10 @@ func TestLeaveBesideClosedKeys(t *testing.T) {
 	})
 }
 
-// A leave for which there was too little time says so, and blames nobody: all others are there.
+// If a leave runs out of time while all other servers are up, the error reports the timeout and blames no server.
 func TestLeaveBrokenOff(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.RepairRate = 20 << 10 // it takes seconds
+	cfg.RepairRate = 20 << 10 // copying takes several seconds
 	inCluster(t, 87, cfg, func(c *cluster) {
 		procs := c.bootstrap(4, 4)
 		c.seed(procs[0], 2000, 100)

@@ -8,7 +8,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A listing counts for a scan only by a ballot that nobody newer has taken the place from, and if nothing is lost.
+// A listing is valid for a scan only if the replica has promised no newer ballot for the key range, and has lost no
+// records.
 func TestListKept(t *testing.T) {
 	inCluster(t, 330, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 1)
@@ -38,7 +39,7 @@ func TestListKept(t *testing.T) {
 			t.Errorf("%d processes keep %v, want 3", kept, arc)
 		}
 
-		// What somebody else is promised, in the middle of the arc, ends there.
+		// If a newer ballot is promised for a part of the key range, the listing's promise ends where that part ends.
 		part := ring.Arc{After: arc.After, Through: arc.After.Add(ring.ID{0, 1})}
 		newer := node.Ballot{Epoch: 1 << 62, Owner: procs[0].Nodes()[0].ID}
 		if _, err := procs[0].Grant(c.t.Context(), node.Member{}, newer, []ring.Arc{part}); err != nil {

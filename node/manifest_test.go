@@ -7,8 +7,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// A record is a manifest because an operation made it one, whatever its bytes are; it stays so through reads,
-// forwarding and replication, and whoever takes its place is told what that was, once.
+// Only OpManifest makes a record a manifest, whatever its bytes are. The record stays a manifest through reads,
+// forwarding and replication. The write that replaces it gets the old value, exactly once.
 func TestManifest(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 2)
@@ -27,7 +27,7 @@ func TestManifest(t *testing.T) {
 			return node.Op{Kind: node.OpManifest, Key: key, Value: []byte(value)}
 		}
 
-		c.put(a, "large", "m1") // what will be the bytes of a manifest
+		c.put(a, "large", "m1") // an ordinary value with the same bytes as the manifest below
 		if r := get(b, false); r.Manifest {
 			c.t.Error("a put made a manifest")
 		}
@@ -77,7 +77,7 @@ func manifestIf(op node.Op, c node.Condition) node.Op {
 	return op
 }
 
-// A large value that takes the place of one that expires stays.
+// A large value does not inherit the expiry of the value that it replaces.
 func TestManifestStays(t *testing.T) {
 	inCluster(t, 3, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(3, 2)[0]

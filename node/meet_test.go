@@ -7,7 +7,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// TestOneMeetingMergesRings: that one process of a ring meets one of another is enough, wherever they are.
+// Two rings merge if any server of one ring meets any server of the other.
 func TestOneMeetingMergesRings(t *testing.T) {
 	for seed := range uint64(10) {
 		cfg := node.DefaultConfig()

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// hearAll tells every process of every other.
+// hearAll tells every server about all servers, as gossip would.
 func (c *cluster) hearAll() {
 	procs := c.all()
 	tell(procs, func(p *process) {
@@ -23,7 +23,7 @@ func (c *cluster) hearAll() {
 	})
 }
 
-// group returns the processes that have a key, its owner first.
+// group returns the replica set of a key, with the owner first.
 func (c *cluster) group(key string) []*process {
 	owner := ownerOf(c, []byte(key))
 	var group []*process
@@ -44,7 +44,7 @@ func (c *cluster) at(addr string) *process {
 	return c.procs[addr]
 }
 
-// stranger returns a process that is no replica of a key.
+// stranger returns a server that is not a replica of a key.
 func (c *cluster) stranger(key string) *process {
 	group := c.group(key)
 	for _, p := range c.all() {
@@ -56,7 +56,7 @@ func (c *cluster) stranger(key string) *process {
 	return nil
 }
 
-// read gets a key and returns how long that took, and how many calls.
+// read gets a key, and returns the result, the latency and the number of RPCs.
 func (c *cluster) read(p *process, key string, level node.Level) (r node.Result, took time.Duration, calls int) {
 	c.t.Helper()
 	began, before := time.Now(), c.callsMade()
@@ -67,20 +67,20 @@ func (c *cluster) read(p *process, key string, level node.Level) (r node.Result,
 	return r, time.Since(began), c.callsMade() - before
 }
 
-// quiet is a configuration in which nothing is called between two reads.
+// quiet returns a configuration in which no background RPCs run between two reads.
 func quiet() node.Config {
 	cfg := hearsayOnly()
 	cfg.RepairInterval = time.Hour
 	return cfg
 }
 
-// TestNearReads: whoever knows everybody reads in the time of one call, from as many members as the level says but
-// itself.
+// With a complete routing table, a read takes one round trip. It calls as many replicas as its level requires, or one
+// fewer if the local server is a replica.
 func TestNearReads(t *testing.T) {
 	inCluster(t, 1, quiet(), func(c *cluster) {
 		c.bootstrap(7, 2)
 		keys := c.putMany(40)
-		time.Sleep(10 * time.Second) // arcs settle
+		time.Sleep(10 * time.Second) // until the replicas are in sync
 		c.hearAll()
 		for level, need := range map[node.Level]int{node.LevelOne: 1, node.LevelQuorum: 2, node.LevelAll: 3} {
 			for _, key := range keys {
@@ -100,8 +100,8 @@ func TestNearReads(t *testing.T) {
 	})
 }
 
-// TestNearReadMisses: that there is no such key, or none any more, takes a quorum no longer than to find one; at level
-// one the owner is asked.
+// A quorum read of a missing or deleted key takes no longer than a read of an existing key. At level one, only the
+// owner can report that a key was never written.
 func TestNearReadMisses(t *testing.T) {
 	inCluster(t, 2, quiet(), func(c *cluster) {
 		procs := c.bootstrap(7, 1)
@@ -123,8 +123,8 @@ func TestNearReadMisses(t *testing.T) {
 	})
 }
 
-// TestNearReadOfWhatReplicasDisagreeAbout: with a quorum the owner repairs and answers; at level one a replica that has
-// nothing denies nothing.
+// If the replicas disagree, a quorum read falls back to the owner, which repairs them. At level one, a replica that
+// lacks the key does not report it as missing.
 func TestNearReadOfWhatReplicasDisagreeAbout(t *testing.T) {
 	inCluster(t, 3, quiet(), func(c *cluster) {
 		procs := c.bootstrap(7, 1)
@@ -143,7 +143,7 @@ func TestNearReadOfWhatReplicasDisagreeAbout(t *testing.T) {
 			if string(r.Value) != "new" {
 				c.t.Fatalf("get %q at all: %q", key, r.Value)
 			}
-			time.Sleep(2 * delay) // repair waits for as many replicas as a later read could miss
+			time.Sleep(2 * delay) // read repair waits for only a quorum
 			for _, p := range group {
 				if v, err := p.disk().Version([]byte(key)); err != nil || v != newer.Version {
 					c.t.Fatalf("%q has version %v at %s after it was read", key, v, p.addr)
@@ -163,9 +163,9 @@ func TestNearReadOfWhatReplicasDisagreeAbout(t *testing.T) {
 	})
 }
 
-// TestNearReadByWhoKnowsAnOldGroup: who has not heard of newcomers that have become the owner, or a replica, reads what
-// was written through them, with a quorum, also while their arcs are not settled; and so does who has heard of
-// everybody when the owner has not.
+// A quorum read returns the latest write even if the reader has not learned of the new owner or the new replicas, and
+// even while the replicas are not in sync. The same holds if the reader knows of a new server that the owner does not
+// know.
 func TestNearReadByWhoKnowsAnOldGroup(t *testing.T) {
 	for seed := range testtier.Pick[uint64](4, 20) {
 		inCluster(t, 100+seed, node.DefaultConfig(), func(c *cluster) {
@@ -177,7 +177,8 @@ func TestNearReadByWhoKnowsAnOldGroup(t *testing.T) {
 			for round := range 3 {
 				for i := range 60 {
 					key, value := fmt.Sprint("key", i), fmt.Sprint("round ", round)
-					// If the owner changes under the put, and most of the next group are newcomers, too few remember it.
+					// If the owner changes during the put, and most of the new replicas are new servers, too few replicas
+					// remember the request.
 					if _, err := newcomers[i%3].Do(c.t.Context(), put(key, value, node.Always)); errors.Is(err, node.ErrForgotten) {
 						c.put(newcomers[i%3], key, value)
 					} else if err != nil {
@@ -196,8 +197,8 @@ func TestNearReadByWhoKnowsAnOldGroup(t *testing.T) {
 	}
 }
 
-// TestNearReadAmongTheSilent: a replica that does not answer delays a read until another would have answered, and an
-// owner until the ring has replaced it.
+// A replica that does not respond delays a near read only until a hedged request to another replica has been answered.
+// The same holds for a read at level one if the owner does not respond.
 func TestNearReadAmongTheSilent(t *testing.T) {
 	cfg := quiet()
 	inCluster(t, 5, cfg, func(c *cluster) {
@@ -214,7 +215,7 @@ func TestNearReadAmongTheSilent(t *testing.T) {
 			for _, level := range []node.Level{node.LevelOne, node.LevelQuorum} {
 				r, took, _ := c.read(asker, "k", level)
 				limit := 3*delay + cfg.HedgeDelay
-				if i == 0 && level == node.LevelQuorum { // nobody but the owner can say that its silent heir has not taken over; it waits for it, too
+				if i == 0 && level == node.LevelQuorum { // a quorum read may also fall back to the owner, which waits for the same replica
 					limit += 4*delay + 2*cfg.HedgeDelay
 				}
 				if string(r.Value) != "v" || took > limit {
@@ -231,9 +232,8 @@ func TestNearReadAmongTheSilent(t *testing.T) {
 	})
 }
 
-// TestNearReadByCoordinates: of replicas that were never measured, the one that is nearest by what others say of where
-// they are is asked first; what cannot be said with some certainty does not count, nor does a coordinate against what
-// was measured.
+// Among replicas without a measured round-trip time, a read first asks the nearest according to the gossiped
+// coordinates. It ignores coordinates with a large error.
 func TestNearReadByCoordinates(t *testing.T) {
 	inCluster(t, 6, quiet(), func(c *cluster) {
 		procs := c.bootstrap(7, 1)
@@ -248,7 +248,7 @@ func TestNearReadByCoordinates(t *testing.T) {
 			}
 			asker.HearSightings(sightings)
 		}
-		first := func() (last bool) { // whether the last of the group is asked before the others
+		first := func() (last bool) { // reports whether the last replica of the set is asked before the others
 			for _, p := range group[:2] {
 				c.setFault(p.addr, errSilent)
 				defer c.setFault(p.addr, nil)
@@ -266,7 +266,7 @@ func TestNearReadByCoordinates(t *testing.T) {
 		if first() {
 			t.Error("a coordinate that may be all wrong was trusted")
 		}
-		time.Sleep(time.Minute) // nobody is suspect any more
+		time.Sleep(time.Minute) // until no server is suspected any more
 		sight(somewhere(0, 0.1), somewhere(time.Second, 0.1))
 		if !first() {
 			t.Error("the nearest by coordinates was not asked first")
@@ -274,7 +274,7 @@ func TestNearReadByCoordinates(t *testing.T) {
 	})
 }
 
-// somewhere is a place on the first axis, in time of round trip.
+// somewhere returns a coordinate on the x-axis, at the given round-trip time from the origin.
 func somewhere(x time.Duration, share float64) node.Coordinate {
 	return vivaldi.Position{X: float64(x) / float64(vivaldi.Unit), Error: share}.Coordinate()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// notebook has the processes of a cluster note everything.
+// notebook collects the trace events of all servers of a cluster.
 type notebook struct {
 	turn atomic.Uint64
 	mu   sync.Mutex
@@ -28,7 +28,7 @@ func (b *notebook) notes(chosen func(ring.ID) bool) *node.Notes {
 	}}
 }
 
-// take returns the notes since the last call, without what differs from run to run.
+// take returns the trace events since the last call, without the fields that differ between runs.
 func (b *notebook) take(t *testing.T) (lines []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -52,8 +52,8 @@ func (b *notebook) take(t *testing.T) (lines []string) {
 	return lines
 }
 
-// TestNotes: whoever answers notes the version that the answer shows, and the owner each one that it gives, however
-// operations reach it. What promises nothing, and who asks again, is not noted.
+// Each server that responds to a client traces the version in its response, and the owner traces each version that it
+// assigns, however the operation has reached it. Reads at level one and retries are not traced.
 func TestNotes(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var b notebook
@@ -98,7 +98,7 @@ func TestNotes(t *testing.T) {
 			if len(step.ops) > 1 {
 				step.at.DoBatch(c.t.Context(), step.ops)
 			} else {
-				_, _ = step.at.Do(c.t.Context(), step.ops[0]) // what becomes of it, the notes say
+				_, _ = step.at.Do(c.t.Context(), step.ops[0]) // the trace events show the outcome
 			}
 			if got := b.take(t); !slices.Equal(got, step.want) {
 				t.Errorf("%s: got notes %q, want %q", step.name, got, step.want)
@@ -107,7 +107,7 @@ func TestNotes(t *testing.T) {
 	})
 }
 
-// TestNotesOfSomeKeys: only those that are chosen are noted.
+// Only the chosen keys are traced.
 func TestNotesOfSomeKeys(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var b notebook

@@ -8,11 +8,11 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// The longer time counts, whichever clock tells it.
+// Elapsed returns the longer of the two intervals that the wall clock and the monotonic clock measure.
 func TestElapsed(t *testing.T) {
 	began := time.Now()
 	slept := began.Add(time.Hour)
-	// The second word of a time.Time is the reading of the clock that nobody sets.
+	// The second word of a time.Time is the reading of the monotonic clock.
 	*(*int64)(unsafe.Add(unsafe.Pointer(&slept), 8)) -= int64(time.Hour)
 	for _, c := range []struct {
 		name       string

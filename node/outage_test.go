@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// A process that comes back with its data gets what it has missed, and nothing that it has.
+// A server that restarts with its data receives only the records that it has missed.
 func TestRestartCostsTheDifference(t *testing.T) {
 	for _, grace := range testtier.Pick([]time.Duration{10 * time.Minute}, []time.Duration{0, 10 * time.Minute}) {
 		t.Run(grace.String(), func(t *testing.T) { restartsCheaply(t, grace, (*cluster).kill) })
@@ -25,8 +25,9 @@ func TestRestartCostsTheDifference(t *testing.T) {
 	})
 }
 
-// restartsCheaply has a process away for 20 s that has much more than can be copied in that time. With grace nothing is
-// moved meanwhile either, but for the new records; without, the others have made all its copies again by then.
+// restartsCheaply stops a server for 20 s. The server reports far more data than could be copied in that time. With a
+// grace period, only new records are sent while it is down. Without one, the other servers have replaced it by the time
+// it returns.
 func restartsCheaply(t *testing.T, grace time.Duration, end func(*cluster, *process)) {
 	cfg := node.DefaultConfig()
 	cfg.Grace = grace
@@ -39,7 +40,7 @@ func restartsCheaply(t *testing.T, grace time.Duration, end func(*cluster, *proc
 			v := node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: uint64(i + 1)}
 			records = append(records, node.Record{Key: fmt.Append(nil, "key", i), Value: []byte("value"), Version: v})
 		}
-		for _, p := range procs { // each with its share, and the rest for the sweep to drop: nothing is sent
+		for _, p := range procs { // each server gets all records, and the sweep drops those of other servers, so nothing is sent
 			if _, err := p.disk().Apply(records); err != nil {
 				c.t.Fatal(err)
 			}
@@ -97,12 +98,13 @@ func restartsCheaply(t *testing.T, grace time.Duration, end func(*cluster, *proc
 	})
 }
 
-// Who does not come back within the time that copying takes is replaced, and after Config.Grace at the latest.
+// A replica that is down is replaced after the time that copying its data would take, and after Config.Grace at the
+// latest.
 func TestGraceEnds(t *testing.T) {
 	for _, test := range []struct {
 		stored int64
 		most   time.Duration
-		kept   time.Duration // the place
+		kept   time.Duration // how long the replica stays in its replica sets
 	}{
 		{stored: 20 << 10, most: 2 * time.Minute, kept: 3 * time.Second},
 		{stored: 480 << 20, most: 2 * time.Minute, kept: time.Minute},

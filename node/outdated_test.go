@@ -40,7 +40,7 @@ func TestFormerReplicaIsNotOutdated(t *testing.T) {
 		guest := c.join(procs[0], 4)
 		c.converge(time.Minute)
 		time.Sleep(10 * time.Minute)
-		c.setFar(guest.addr, 20*time.Millisecond) // so that former replicas respond before a quorum has
+		c.setFar(guest.addr, 20*time.Millisecond) // so that the former replicas respond before a quorum has responded
 		if err := guest.Leave(c.t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -13,12 +13,12 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// These tests have several messages of one request at its owner at the same time, as when an owner goes on after it has
-// stood still, and finds all that a client has sent meanwhile.
+// In these tests, several attempts of one request are at the owner at the same time. That happens when an owner resumes
+// after a pause, and finds all attempts that a client has sent meanwhile.
 
 var overlapping = node.RequestID{1}
 
-// sluggish is a store that takes a while to put a record of the request overlapping in the place of another.
+// sluggish is a store in which Replace is slow for the records of the request with the ID overlapping.
 type sluggish struct {
 	node.Store
 	takes time.Duration
@@ -31,7 +31,7 @@ func (s sluggish) Replace(records []node.Record, stored []node.Version) ([]bool,
 	return s.Store.Replace(records, stored)
 }
 
-// lateAnswers is a network on which the answers to questions about records take 200 ms.
+// lateAnswers is a network on which the responses to Fetch take 200 ms.
 type lateAnswers struct{ *wire }
 
 func (n lateAnswers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error) {
@@ -40,7 +40,7 @@ func (n lateAnswers) Fetch(ctx context.Context, to node.Member, by node.Ballot, 
 	return found, err
 }
 
-// sluggishOwner starts three processes with sluggish stores, and returns the owner of the key k.
+// sluggishOwner starts three servers with sluggish stores, and returns the owner of the key k.
 func (c *cluster) sluggishOwner(takes time.Duration) *process {
 	var procs []*process
 	for i := range 3 {
@@ -52,8 +52,8 @@ func (c *cluster) sluggishOwner(takes time.Duration) *process {
 	return c.owner("k")
 }
 
-// The first message finds that the condition does not hold, and waits for the members to confirm that. Then another
-// write makes it hold, and two more messages come. Whatever becomes of the request, all three say the same.
+// The first attempt finds that the condition does not hold, and waits for the replicas to confirm that. Another write
+// then makes the condition hold, and two more attempts arrive. All three attempts must report the same outcome.
 func TestMessagesOfARequestAgree(t *testing.T) {
 	inCluster(t, 405, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return lateAnswers{w} }
@@ -82,7 +82,7 @@ func TestMessagesOfARequestAgree(t *testing.T) {
 	})
 }
 
-// Messages of a request that come in one batch do not wait for each other for ever, and get its one outcome.
+// Attempts of one request that arrive in the same batch do not deadlock, and all get the same outcome.
 func TestMessagesOfARequestInABatch(t *testing.T) {
 	inCluster(t, 406, node.DefaultConfig(), func(c *cluster) {
 		owner := c.sluggishOwner(5 * time.Millisecond)
@@ -97,7 +97,7 @@ func TestMessagesOfARequestInABatch(t *testing.T) {
 	})
 }
 
-// A message does not wait for ever for the one before it, and does not say that the request has failed.
+// An attempt does not wait forever for an earlier attempt that hangs. It reports an unknown outcome, and not a failure.
 func TestMessageBehindOneThatHangs(t *testing.T) {
 	inCluster(t, 407, node.DefaultConfig(), func(c *cluster) {
 		hangs := 3 * c.cfg.ReplicaTimeout

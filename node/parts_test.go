@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// counting is a network that counts the messages about records.
+// counting is a network that counts the RPCs on records.
 type counting struct {
 	*wire
 	sent *atomic.Int32
@@ -37,8 +37,8 @@ func (m counting) Confirm(ctx context.Context, to node.Member, ranges []node.Own
 	return m.wire.Confirm(ctx, to, ranges)
 }
 
-// Operations that come together are one message to each member that is needed, from however many stretches their keys
-// are: also where the owner is new, and first asks whether the requests of writes were given a version before.
+// A batch takes one message to each required replica, however many key ranges its keys are in. That also holds for a
+// new owner, which first asks the replicas whether the requests already have versions.
 func TestOneMessageForAllStretches(t *testing.T) {
 	inCluster(t, 395, node.DefaultConfig(), func(c *cluster) {
 		var sent atomic.Int32
@@ -82,18 +82,18 @@ func TestOneMessageForAllStretches(t *testing.T) {
 	})
 }
 
-// A member checks each record by the ballot of its own stretch: one that is refused holds up no other, and none is
-// stored because a neighbor would be.
+// A replica checks each part of a message against the ballot of that part's own key range. A rejected part does not
+// affect the others, and no part is accepted because of another part's ballot.
 func TestPartsOfSeveralTitles(t *testing.T) {
 	inCluster(t, 396, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(3, 1)[0]
-		time.Sleep(10 * time.Second) // so that no election is under way, which would claim the keys again
+		time.Sleep(10 * time.Second) // until no election is running, because one would take the keys back
 		ctx, self := c.t.Context(), node.Member{}
 		own, _ := c.holdings(p, ring.FullArc())
 		keys := []string{"a", "b", "c"}
 		slices.SortFunc(keys, func(a, b string) int { return ring.Hash([]byte(a)).Compare(ring.Hash([]byte(b))) })
 		at := func(i int) ring.ID { return ring.Hash([]byte(keys[i])) }
-		titles := []node.Ballot{later(1), later(2), later(1)} // the last one is not the one of its place
+		titles := []node.Ballot{later(1), later(2), later(1)} // the last ballot is outdated for its key range
 		for i, ballot := range []node.Ballot{later(1), later(2), later(3)} {
 			d := node.Promise{Arc: ring.Arc{After: at((i + 2) % 3), Through: at(i)}, Settled: ballot, Filled: ballot, Group: []node.Member{own}}
 			if err := p.Settle(ctx, self, []node.Promise{d}); err != nil {

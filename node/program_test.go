@@ -236,7 +236,7 @@ func TestProgramAtReplacedOwner(t *testing.T) {
 	})
 }
 
-// What a program has read survives its owner, even if the write of it had reached nobody else.
+// A value that a program has read survives the loss of the owner, even if its write had reached no other replica.
 func TestProgramReadsOnlyCommittedValues(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {
 		owner, _ := r.roles("{t}b")
@@ -291,7 +291,7 @@ func TestJournalLargerThanAValue(t *testing.T) {
 	})
 }
 
-// Of two keys that expire together, a program sees both or neither.
+// If two keys expire at the same time, a program sees both or neither.
 func TestKeysExpireDuringATurn(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {
 		owner, _ := r.roles("{t}a")

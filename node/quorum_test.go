@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// TestEveryQuorum: whatever N, W and R are, and however far the processes are from one another, in a calm ring every
-// put and get succeeds, and a get returns what was put last.
+// For any N, W and R, and for any latencies, every put and get succeeds in a stable ring, and a get returns the latest
+// put.
 func TestEveryQuorum(t *testing.T) {
 	for n := 1; n <= testtier.Pick(4, 7); n++ {
 		for w := 1; w <= n; w++ {
@@ -27,7 +27,7 @@ func TestEveryQuorum(t *testing.T) {
 	}
 }
 
-// calmReads puts keys and reads each of them, in a ring that has more processes than a key has replicas.
+// calmReads puts keys and reads each of them, in a ring that has more servers than a key has replicas.
 func calmReads(c *cluster) {
 	procs := c.bootstrap(c.cfg.Replicas+2, 1)
 	for _, p := range procs {
@@ -38,16 +38,16 @@ func calmReads(c *cluster) {
 		for i, p := range procs {
 			c.put(p, fmt.Sprint("key", i), fmt.Sprint("round ", round))
 		}
-		time.Sleep(3 * time.Second) // so that no owner knows from its writes that nobody has taken over
+		time.Sleep(3 * time.Second) // so that the reads do not closely follow the owners' writes
 		for i := range procs {
 			c.wantValue(procs[(i+round)%len(procs)], fmt.Sprint("key", i), fmt.Sprint("round ", round))
 		}
 	}
 }
 
-// TestReadsWithoutReplicas: while some of the other processes refuse calls, or do not answer, each of the reads that
-// come together is answered once: rightly, or by an error that says what is missing, or that the key is about to be
-// claimed. Its owner takes reads and writes of level one all the time, which the others have when they are back.
+// While some servers refuse or ignore RPCs, each read of a batch is answered exactly once. It gets the correct value,
+// an error that names what is missing, or an error that reports an election. The owner keeps serving reads and writes
+// at level one, and the other replicas get those writes when they return.
 func TestReadsWithoutReplicas(t *testing.T) {
 	for _, fault := range []error{fmt.Errorf("%w: connection refused", node.ErrUnreachable), errSilent} {
 		for _, missing := range testtier.Pick([]int{2}, []int{1, 2, 3, 4}) {
@@ -102,8 +102,8 @@ func TestReadsWithoutReplicas(t *testing.T) {
 	}
 }
 
-// TestQuorumsOfMoreReplicas: who sets nothing but the number of replicas has a write on more than half of them before
-// it is acknowledged; who sets quorums has those.
+// By default, a write is acknowledged when a majority of the replicas has stored it. If a quorum is configured, that
+// quorum applies.
 func TestQuorumsOfMoreReplicas(t *testing.T) {
 	for _, q := range []struct{ replicas, write, acks int }{{1, 0, 1}, {2, 0, 2}, {3, 0, 2}, {4, 0, 3}, {5, 0, 3}, {5, 4, 4}, {5, 2, 1}} {
 		cfg := node.DefaultConfig()
@@ -113,7 +113,7 @@ func TestQuorumsOfMoreReplicas(t *testing.T) {
 			c.converge(time.Minute)
 			key := c.ownKeys(procs[0], 1)[0]
 			for i, p := range procs[1:] {
-				c.setFar(p.addr, time.Duration(i+1)*50*time.Millisecond) // so that no more answer in time than have to
+				c.setFar(p.addr, time.Duration(i+1)*50*time.Millisecond) // different latencies, so that only the required replicas respond in time
 			}
 			if r := c.do(procs[0], put(key, "value", node.Always)); r.Acks != q.acks {
 				t.Errorf("%+v: acknowledged by %d", q, r.Acks)
@@ -122,8 +122,7 @@ func TestQuorumsOfMoreReplicas(t *testing.T) {
 	}
 }
 
-// TestFewerProcessesThanReplicas: a ring that is smaller than the number of replicas serves as long as most of it is
-// there.
+// A ring with fewer servers than Config.Replicas is available as long as a majority of its servers is up.
 func TestFewerProcessesThanReplicas(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Replicas = 5

@@ -61,7 +61,8 @@ func TestCopiesOfAProgramInOneTurn(t *testing.T) {
 	})
 }
 
-// A copy of a program that arrives after its sender has had a reply must not pop an element that nobody would get.
+// A duplicate of a program that arrives after the sender has received a reply must not pop an element, because no
+// client would get that element.
 func TestLateCopyOfAProgram(t *testing.T) {
 	for name, answer := range map[string]func(r *programRing, via *process, pop node.Op) *process{
 		"it found nothing": func(r *programRing, via *process, pop node.Op) *process {
@@ -96,7 +97,7 @@ func TestLateCopyOfAProgram(t *testing.T) {
 	}
 }
 
-// Receipts do not stay for ever, so a very late retry cannot be run.
+// Receipts are not kept forever, so a very late retry is rejected.
 func TestReceiptsExpire(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {
 		owner, via := r.roles("k")
@@ -135,7 +136,7 @@ func TestRetryOutwaitsItsReceipt(t *testing.T) {
 	})
 }
 
-// A large reply is stored only until its sender has had it.
+// A large reply is stored only until its sender has received it.
 func TestLargeRepliesAreDeleted(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {
 		owner, via := r.roles("k")
@@ -205,7 +206,7 @@ func (n losesRange) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Resul
 	return node.Result{}, errors.Join(err, fmt.Errorf("%w: %w", node.ErrUnknown, &node.NotOwnerError{}))
 }
 
-// A server that forwards a transaction does not forget an unknown outcome when it goes on to look for the next owner.
+// A server that forwards a transaction does not forget an unknown outcome when it tries the next owner.
 func TestUnknownOutcomeFromAFormerOwner(t *testing.T) {
 	calls := 0
 	inTaggedCluster(t, 1, 3, func(c *cluster) { c.peers = func(w *wire) node.Peers { return losesRange{w, &calls} } }, func(c *cluster, _ []*process) {

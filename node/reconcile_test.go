@@ -16,16 +16,16 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// replica is the Peers of a process with one peer: every call passes through its form on the wire, and is counted by
-// it.
+// replica implements Peers for a server with one peer. It encodes and decodes every message, and counts the messages
+// and their bytes.
 type replica struct {
-	node.Peers // nil: reconciliation makes no other calls
+	node.Peers // nil, because reconciliation makes no other RPCs
 	peer       *node.Process
 	wire       rpc.Wire
 	messages   int
 	bytes      int
-	dieAfter   int  // messages; 0: never
-	splits     bool // the peer has more records than it tells of, in whatever it is asked about, and others
+	dieAfter   int  // the number of messages after which the peer fails; 0 disables it
+	splits     bool // the peer lies: it reports every key range as split, with different hashes
 }
 
 var errDied = fmt.Errorf("%w: died", node.ErrUnreachable)
@@ -123,7 +123,7 @@ func (r *replica) Fetch(ctx context.Context, to node.Member, by node.Ballot, wan
 	return carry(r, back, size, err)
 }
 
-// pair is two processes that hold n equal records each for one owner, the first, which can call the second.
+// pair is two servers that have the same records under one ballot. The first server can call the second.
 type pair struct {
 	*node.Process
 	calls        *replica
@@ -184,8 +184,8 @@ func newRecord(i int) node.Record {
 	return r
 }
 
-// differ makes d of n records, scattered, newer or missing on one side; how many it returns are for the other side to
-// get.
+// differ makes d of the n records differ between the two servers. Depending on the kind, those records are newer or
+// missing on one side. They are spread over the whole set.
 func (p *pair) differ(t testing.TB, n, d int, kind string) {
 	t.Helper()
 	var err error
@@ -215,7 +215,7 @@ func (p *pair) differ(t testing.TB, n, d int, kind string) {
 	}
 }
 
-// wantEqual fails unless both sides have the same.
+// wantEqual fails unless both servers have the same records.
 func (p *pair) wantEqual(t testing.TB) {
 	t.Helper()
 	ours, err := p.ours.Digest([]ring.Arc{ring.FullArc()})
@@ -225,7 +225,7 @@ func (p *pair) wantEqual(t testing.TB) {
 	}
 }
 
-// onTheWire is what a record takes in a message.
+// onTheWire returns the encoded size of a record in a message.
 func onTheWire(t testing.TB, r node.Record) int {
 	t.Helper()
 	var w rpc.Wire
@@ -237,8 +237,8 @@ func onTheWire(t testing.TB, r node.Record) int {
 	return two - one
 }
 
-// Comparing equal replicas costs one small message each way, whatever they hold; of a million records of which a
-// thousand differ, those are found and exchanged with less than three times their own bytes.
+// Comparing equal replicas costs one small message in each direction, whatever their size. If a thousand of a million
+// records differ, finding and copying them takes less than three times their own size.
 func TestReconcileCost(t *testing.T) {
 	n, d := 1_000_000, 1000
 	if !testtier.Full() || raced.Enabled {
@@ -262,7 +262,7 @@ func TestReconcileCost(t *testing.T) {
 		}
 		t.Logf("%s: %d messages, %d bytes, %.2f times the records", kind, p.calls.messages, p.calls.bytes, 3*float64(p.calls.bytes)/float64(most))
 		p.wantEqual(t)
-		for i := range d { // back to what both had
+		for i := range d { // restore the original records on both servers
 			r := oldRecord(i*(n/d) + i%7)
 			for _, s := range []node.Store{p.ours, p.theirs} {
 				_, dropErr := s.Drop([]node.Entry{{Place: r.Place, Key: r.Key, Version: newRecord(i*(n/d) + i%7).Version}})
@@ -275,8 +275,9 @@ func TestReconcileCost(t *testing.T) {
 	}
 }
 
-// Replicas of all sizes and degrees of difference become equal, in arcs that are no blocks as well. One that is given
-// everything gets just that, older records and gaps too, and nothing comes back.
+// Replicas of any size and with any differences become equal, even in key ranges that are not aligned blocks. With
+// GiveAll, the peer gets exactly the sender's state, including older and missing records, and the sender receives
+// nothing.
 func TestReconcileAnything(t *testing.T) {
 	for seed := range testtier.Pick[uint64](40, 150) {
 		rng := rand.New(rand.NewPCG(seed, 8))
@@ -320,8 +321,8 @@ func TestReconcileAnything(t *testing.T) {
 	}
 }
 
-// Whoever dies, and after whatever message: the next attempt goes on with what is left, and nothing is transferred
-// twice but what was under way.
+// If a comparison fails after any message, the next one continues with the remaining records. Only the records that
+// were in flight are sent twice.
 func TestReconcileGoesOnAfterDeath(t *testing.T) {
 	const n, d = 20_000, 3000
 	p := newPair(t, n)
@@ -340,13 +341,13 @@ func TestReconcileGoesOnAfterDeath(t *testing.T) {
 		deaths++
 	}
 	p.wantEqual(t)
-	// A batch whose answer is lost counts as not sent, but is there, and is not sent again.
+	// A batch whose response was lost is not counted as sent, but it has been stored and is not sent again.
 	if deaths == 0 || total > d {
 		t.Errorf("%d deaths, %d records transferred for %d that differ", deaths, total, d)
 	}
 }
 
-// A peer that goes on splitting for ever is no peer to compare with.
+// A comparison fails if the peer keeps splitting key ranges forever.
 func TestReconcileEndsWithALiar(t *testing.T) {
 	testtier.FullOnly(t)
 	p := newPair(t, 2000)

@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// When two of three that keep all keys are gone, the third says that all are closed, and who is missed. It refuses them
-// until one is back, or somebody says that it is to go on alone: then it has all of them.
+// If two of the three servers fail, the third reports all keys as unavailable, and names the missing servers. It
+// rejects operations until one server returns or Recover is called. After that, it has all keys.
 func TestClosed(t *testing.T) {
 	for _, recover := range []bool{false, true} {
 		t.Run(fmt.Sprintf("recover %v", recover), func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestClosed(t *testing.T) {
 						c.t.Errorf("a write of a closed key: %v", err)
 					}
 				}
-				for i := range 30 { // as the advice about closed keys says
+				for i := range 30 { // reads at level one still work, as the advice for unavailable keys says
 					r, err := last.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: fmt.Append(nil, "key", i), Level: node.LevelOne})
 					if err != nil || string(r.Value) != "value" {
 						c.t.Errorf("a read of a closed key from whoever has it: %q, %v", r.Value, err)
@@ -88,8 +88,8 @@ func TestClosed(t *testing.T) {
 	}
 }
 
-// What one process has taken after it was told to go on alone stays, also when those that were given up come back, and
-// meet each other first: they are most of those who kept the keys before.
+// The writes that a server has accepted after Recover survive the return of the abandoned replicas. That holds even if
+// those replicas meet each other first, although they are a majority of the old replica set.
 func TestGivenUpComeBack(t *testing.T) {
 	for _, between := range []time.Duration{0, 200 * time.Millisecond} {
 		inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
@@ -101,7 +101,7 @@ func TestGivenUpComeBack(t *testing.T) {
 			for _, p := range others {
 				c.kill(p)
 			}
-			time.Sleep(10 * time.Second) // until it has noticed of all keys that they are closed
+			time.Sleep(10 * time.Second) // until the server has found that all keys are unavailable
 			if err := last.Recover(c.t.Context(), ring.FullArc()); err != nil {
 				c.t.Fatal(err)
 			}

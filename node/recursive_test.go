@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// recurse looks an identifier up recursively, and fails unless that ends at its owner among refs.
+// recurse runs a recursive lookup, and fails unless the result is the owner of the identifier among refs.
 func (c *cluster) recurse(p *process, refs []ring.Ref, id ring.ID) node.Lookup {
 	c.t.Helper()
 	l, err := p.LookupBy(c.t.Context(), node.Recursive, id)
@@ -22,8 +22,8 @@ func (c *cluster) recurse(p *process, refs []ring.Ref, id ring.ID) node.Lookup {
 	return l
 }
 
-// TestRecursiveLookups: in a stable ring a query goes the way that an iterative lookup goes, the asker is told all of
-// it, and it takes a message for each node on the way and one back.
+// In a stable ring, a recursive lookup takes no more hops than an iterative lookup, and reports all of them. It needs
+// one message per hop, and one for the response.
 func TestRecursiveLookups(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		c.bootstrap(64, 2)
@@ -52,7 +52,7 @@ func TestRecursiveLookups(t *testing.T) {
 	})
 }
 
-// TestRecursiveLookupsAmongTheDead: a node sends a query round those that do not take it, and the asker sees which.
+// A node routes a query around the nodes that do not accept it, and the originator learns which nodes those were.
 func TestRecursiveLookupsAmongTheDead(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(largeRing(), 1)
@@ -76,8 +76,8 @@ func TestRecursiveLookupsAmongTheDead(t *testing.T) {
 	})
 }
 
-// TestRecursiveLookupOfADeadOwner: a node that finds the owner dead goes on along its list, and the query does not
-// wander back along predecessors.
+// If the owner is dead, the query continues with the next node of the successor list. It does not wander backward along
+// predecessors.
 func TestRecursiveLookupOfADeadOwner(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(largeRing(), 1)
@@ -91,7 +91,7 @@ func TestRecursiveLookupOfADeadOwner(t *testing.T) {
 	})
 }
 
-// TestRecursiveLookupWithoutAnAnswer: where the owner cannot tell the asker, the asker finds it all the same.
+// If the owner's response cannot reach the originator, the originator still finds the owner.
 func TestRecursiveLookupWithoutAnAnswer(t *testing.T) {
 	inCluster(t, 3, node.DefaultConfig(), func(c *cluster) {
 		p := c.bootstrap(64, 1)[0]
@@ -118,8 +118,8 @@ func (f forwardCounter) Forward(ctx context.Context, to ring.Ref, q node.Query) 
 	return f.wire.Forward(ctx, to, q)
 }
 
-// TestForgedQueries: what others claim of queries changes nothing, and a query goes on once from each node, however
-// often it comes.
+// Invalid queries and unexpected responses change nothing. A node forwards a query only once, however often it receives
+// the query.
 func TestForgedQueries(t *testing.T) {
 	cfg := node.DefaultConfig()
 	inCluster(t, 4, cfg, func(c *cluster) {
@@ -158,7 +158,8 @@ func TestForgedQueries(t *testing.T) {
 	})
 }
 
-// liar is a network in which whoever gets a query claims to own what it looks for, with an arc that does not say so.
+// liar is a network in which every node that receives a query claims to be the owner, although its key range does not
+// contain the identifier.
 type liar struct{ *wire }
 
 func (l liar) Forward(ctx context.Context, to ring.Ref, q node.Query) error {
@@ -169,8 +170,7 @@ func (l liar) Forward(ctx context.Context, to ring.Ref, q node.Query) error {
 	return p.Arrived(node.Arrival{Number: q.Number, Owner: ring.View{Self: to, Pred: ring.Ref{ID: q.ID, Addr: to.Addr}}})
 }
 
-// TestRecursiveLookupAmongLiars: a node that claims to be the owner, and whose arc does not hold the identifier, is not
-// believed.
+// A lookup rejects an owner whose key range does not contain the identifier.
 func TestRecursiveLookupAmongLiars(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return liar{w} }

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// lossy is a store that has lost records and knows where, though not which.
+// lossy is a store that has lost records. It knows the affected key ranges, but not the keys.
 type lossy struct {
 	*store.Memory
 	mu   sync.Mutex
@@ -47,7 +47,7 @@ func (l *lossy) Refilled(arc ring.Arc) error {
 	return nil
 }
 
-// lose takes every second record away, and tells how many that were.
+// lose removes every second record, and returns the number of removed records.
 func (l *lossy) lose(t *testing.T) int {
 	entries, err := l.List(ring.FullArc(), node.Cursor{}, 10_000)
 	if err != nil {
@@ -67,7 +67,7 @@ func (l *lossy) lose(t *testing.T) int {
 	return n
 }
 
-// lossy starts a process with such a store.
+// lossy starts a server with a lossy store.
 func (c *cluster) lossy(vnodes int, s *lossy) *process {
 	p := c.start(vnodes)
 	p.Stop()
@@ -75,7 +75,7 @@ func (c *cluster) lossy(vnodes int, s *lossy) *process {
 	return c.restart(p.id, p.addr, s)
 }
 
-// lossyRing starts a ring of n such processes that hold 300 keys.
+// lossyRing starts a ring of n servers with lossy stores, and writes 300 keys.
 func (c *cluster) lossyRing(n, vnodes int) []*process {
 	var procs []*process
 	for range n {
@@ -90,9 +90,9 @@ func (c *cluster) lossyRing(n, vnodes int) []*process {
 	return procs
 }
 
-// TestLostRecordsAreRefilled: what a store has lost it gets back at the next sweep, long before the next repair,
-// whoever owns it; until then nobody hears that it does not exist. A process that has nobody to ask never says that
-// nothing is missing.
+// A store gets its lost records back at the next sweep, long before the next repair, whichever server owns them. Until
+// then, no read reports those keys as missing. A server without other replicas never considers its store complete
+// again.
 func TestLostRecordsAreRefilled(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.RepairInterval = time.Hour
@@ -126,8 +126,8 @@ func TestLostRecordsAreRefilled(t *testing.T) {
 	})
 }
 
-// A process that may have lost anything fetches what it is asked for, not all that the ring has, and gives nobody
-// copies that he does not need.
+// A server that may have lost any record fetches only the keys that it replicates, and sends no records to other
+// servers.
 func TestRefillMovesOnlyWhatIsNeeded(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.RepairInterval = time.Hour
@@ -153,7 +153,8 @@ func TestRefillMovesOnlyWhatIsNeeded(t *testing.T) {
 	})
 }
 
-// What a store has lost comes back also if its places are claimed anew before that, which it cannot grant.
+// A store gets its lost records back even if an election for their key range comes first, in which the store's vote
+// does not count.
 func TestRefillAfterAClaim(t *testing.T) {
 	inCluster(t, 114, node.DefaultConfig(), func(c *cluster) {
 		procs := c.lossyRing(3, 1)
@@ -175,7 +176,8 @@ func TestRefillAfterAClaim(t *testing.T) {
 	})
 }
 
-// An owner from before the records were lost, who has not heard that he was replaced, has not all of them.
+// A store is not restored from a deposed owner whose ballot is older than that of the lost records, because that owner
+// may lack some of them.
 func TestRefillFromAnOldOwner(t *testing.T) {
 	inCluster(t, 115, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)

@@ -12,14 +12,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// rarely is a configuration in which nothing is compared but when the ring changes.
+// rarely returns a configuration in which replicas are compared only when the ring changes.
 func rarely() node.Config {
 	cfg := node.DefaultConfig()
 	cfg.RepairInterval, cfg.SweepInterval = 1000*time.Hour, 1000*time.Hour
 	return cfg
 }
 
-// seed stores records of the given size at one process alone.
+// seed stores records of the given size on one server only.
 func (c *cluster) seed(p *process, n, size int) (keys [][]byte) {
 	c.t.Helper()
 	records := make([]node.Record, n)
@@ -40,7 +40,7 @@ func TestRepairOnDemand(t *testing.T) {
 		c.converge(time.Minute)
 		keys := c.seed(procs[0], 1000, 10)
 
-		var half ring.Arc // from 0 to the middle of the circle
+		var half ring.Arc // from 0 to the middle of the ring
 		half.After, half.Through = ring.ID{}.Prev(), ring.ID{0x7f}
 		sent := 0
 		err := procs[0].Repair(c.t.Context(), half, func(r node.Repaired) {
@@ -65,7 +65,7 @@ func TestRepairOnDemand(t *testing.T) {
 		if want := 2 * owned(half); sent != want || want == 0 {
 			c.t.Errorf("%d records were sent to two replicas, want %d", sent, want)
 		}
-		// The others own the rest, and fetch it.
+		// The other servers own the remaining keys, and fetch their records.
 		for _, p := range procs {
 			if err := p.Repair(c.t.Context(), ring.FullArc(), nil); err != nil {
 				c.t.Fatal(err)
@@ -99,7 +99,7 @@ func TestRepairRate(t *testing.T) {
 		began, sent := time.Now(), 0
 		ctx, cancel := context.WithCancel(c.t.Context())
 		defer cancel()
-		go func() { // a third of the way
+		go func() { // checks the status after about a third of the repair
 			time.Sleep(5 * time.Second)
 			s := procs[0].RepairStatus()
 			if s.Comparing != 1 || s.Moved == 0 || s.Bytes < 1000*s.Moved || s.Left == 0 || s.LeftTime == 0 {
@@ -119,7 +119,7 @@ func TestRepairRate(t *testing.T) {
 	})
 }
 
-// TestRepairYields measures a repair while nobody wants anything, and one while clients are served.
+// TestRepairYields compares the duration of a repair on an idle server with that on a server that has clients.
 func TestRepairYields(t *testing.T) {
 	took := func(served bool) (d time.Duration) {
 		inCluster(t, 3, rarely(), func(c *cluster) {
@@ -152,7 +152,7 @@ func TestRepairYields(t *testing.T) {
 	}
 }
 
-// Who joins has no clients yet, and yields to those of the processes that it copies from.
+// A joining server has no clients yet, but slows down for the clients of the servers that it copies from.
 func TestJoinYields(t *testing.T) {
 	took := func(served bool) (d time.Duration) {
 		inCluster(t, 3, rarely(), func(c *cluster) {
@@ -193,7 +193,7 @@ func TestJoinYields(t *testing.T) {
 
 func TestRepairTakesTurns(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.RepairArcs, cfg.SettleDelay = 1, 5*time.Millisecond // within which all arcs of a process come at the same time, about
+	cfg.RepairArcs, cfg.SettleDelay = 1, 5*time.Millisecond // so that all key ranges of a server are due at about the same time
 	inCluster(t, 4, cfg, func(c *cluster) {
 		procs := c.bootstrap(4, 8)
 		waited, behind := 0, 0
@@ -219,7 +219,7 @@ func TestRepairTakesTurns(t *testing.T) {
 	})
 }
 
-// Replicas that differ in a few of the many keys of one tag, which lie side by side, find these.
+// Repair finds a few differing keys among many keys with the same hash tag, whose positions are adjacent.
 func TestRepairWithinATag(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := []*process{c.start(2), c.start(2), c.start(2)}
@@ -233,10 +233,10 @@ func TestRepairWithinATag(t *testing.T) {
 			records := make([]node.Record, 0, keys)
 			for k := range keys {
 				r := node.Record{Key: fmt.Append(nil, "{tag}", k), Value: []byte("old"), Version: old}
-				if k%500 == i { // newer than at the others
+				if k%500 == i { // newer than on the other servers
 					r.Value, r.Version.Time = []byte("new"), old.Time+1
 				}
-				if k%500 != 10+i { // missing here
+				if k%500 != 10+i { // otherwise missing on this server
 					records = append(records, r)
 				}
 			}
@@ -264,8 +264,8 @@ func TestRepairWithinATag(t *testing.T) {
 	})
 }
 
-// What changes while a node says that its arc has settled, which may take a while, is repaired soon, and not with the
-// next comparison of all that has not changed.
+// If the ring changes during a slow call of Events.Settled, the change is repaired soon, and does not wait for the next
+// routine repair.
 func TestChangeWhileSettling(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		c.settled = func() { time.Sleep(700 * time.Millisecond) }
@@ -278,7 +278,7 @@ func TestChangeWhileSettling(t *testing.T) {
 	})
 }
 
-// Who was away for a moment, and kept its places, has what it has missed some seconds after it is back.
+// A replica that was briefly down gets the writes that it has missed within seconds of its return.
 func TestBackSoon(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 2)

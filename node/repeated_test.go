@@ -14,10 +14,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// held is a network on which operations take long, or come to an owner whose place is about to change hands.
+// held is a network that can delay operations, or reject them as if an election were in progress.
 type held struct {
 	*wire
-	late, refused *atomic.Int64 // for how long, in nanoseconds; until when
+	late, refused *atomic.Int64 // the delay, and the time until which operations are rejected, in nanoseconds
 }
 
 func (h held) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, error) {
@@ -29,12 +29,12 @@ func (h held) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, err
 	return h.wire.Do(ctx, to, op)
 }
 
-// A put takes effect, its answer is lost, and another overwrites it. Then all who keep the key are restarted, and
-// remember nothing. When the first comes again it is not carried out once more, however long that takes on its way.
+// A put takes effect, its response is lost, and another put overwrites it. All replicas of the key then restart and
+// forget their requests. A retry of the first put is not applied again, however long it is in flight.
 func TestRepeatedAfterAPowerCut(t *testing.T) {
 	for _, c := range []struct{ back, again, age, late, refused time.Duration }{
 		{back: 2 * time.Second, again: 8 * time.Second, late: 1500 * time.Millisecond},
-		{back: 80 * time.Second, again: 100 * time.Second, age: time.Minute}, // which a client of an earlier version does not say
+		{back: 80 * time.Second, again: 100 * time.Second, age: time.Minute}, // the age that is assumed if a client does not send one
 		{back: 100 * time.Millisecond, refused: 1500 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprint(c.back), func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestRepeatedAfterAPowerCut(t *testing.T) {
 				if first.Again(time.Since(began)); c.age > 0 {
 					first.Age = c.age
 				}
-				_, _ = asker.Do(k.t.Context(), first) // whether it knows of the first time or not
+				_, _ = asker.Do(k.t.Context(), first) // the result depends on whether any replica remembers the first attempt
 				late.Store(0)
 				k.wantValue(asker, "k", "second")
 			})
@@ -76,7 +76,7 @@ func TestRepeatedAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// outrun is a store that calls between, once, before it puts a record of a request in the place of another.
+// outrun is a store that calls a function once, just before Replace stores a record of the given request.
 type outrun struct {
 	node.Store
 	request node.RequestID
@@ -90,8 +90,8 @@ func (s *outrun) Replace(records []node.Record, stored []node.Version) ([]bool, 
 	return s.Store.Replace(records, stored)
 }
 
-// A conditional write loses against another one, and its message ends before it has found out more, as the members are
-// silent. When the request comes again, it is told that the key has changed.
+// A conditional write loses a race against another write. Its attempt ends without a result, because the replicas do
+// not respond. A retry then learns that the key has changed.
 func TestRepeatedAfterALostRace(t *testing.T) {
 	inCluster(t, 403, node.DefaultConfig(), func(c *cluster) {
 		var procs []*process
@@ -130,8 +130,8 @@ func TestRepeatedAfterALostRace(t *testing.T) {
 	})
 }
 
-// One message of a request was given a version that the owner's store does not have: another one, whose condition does
-// not hold, says that it does not know.
+// One attempt of a request was assigned a version that the owner's store does not have. Another attempt, whose
+// condition does not hold, must report an unknown outcome.
 func TestRepeatedBesideALostMessage(t *testing.T) {
 	inCluster(t, 404, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)

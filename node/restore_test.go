@@ -15,21 +15,21 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// heirs are processes on disks that an earlier version has left: with records, and without promises.
+// heirs are servers whose disks have records but no promises, as after a restore.
 type heirs struct {
 	*travelers
 	all []*heir
 
 	mu    sync.Mutex
-	steps int                     // notes on any disk so far
-	at    func(step int, h *heir) // called before and after each; nil: nothing happens
+	steps int                     // number of steps so far; see heir.write
+	at    func(step int, h *heir) // called before and after each write to a disk; may be nil
 }
 
 type heir struct {
 	*traveler
 	all  *heirs
 	disk node.Store
-	dead *atomic.Bool // nothing is written any more
+	dead *atomic.Bool // the server has crashed, and writes nothing more
 	life context.Context
 	end  context.CancelFunc
 }
@@ -39,14 +39,14 @@ var (
 	errDead = errors.New("the process is dead")
 )
 
-// inheritance gives n processes the records of a ring. Each key has its newest version on two of them, wherever they
-// are in the ring, and older ones elsewhere.
+// inheritance gives n servers the records of an old ring. The newest version of each key is on two servers, regardless
+// of their ring positions, and an older version is on a third.
 func inheritance(t *testing.T, seed uint64, n, keys int, f func(hs *heirs)) {
 	travel(t, seed, node.DefaultConfig(), func(ts *travelers) {
 		hs := &heirs{travelers: ts}
 		for range n {
 			p := ts.start(2)
-			p.rt.Close() // the same again, on a disk that can fail
+			p.rt.Close() // the server is started again below, with a disk that can fail
 			hs.all = append(hs.all, hs.start(p.id, p.addr, store.NewMemory(), new(logbook)))
 		}
 		now := uint64(time.Now().UnixMilli()) << 16
@@ -68,7 +68,7 @@ func inheritance(t *testing.T, seed uint64, n, keys int, f func(hs *heirs)) {
 			}
 		}
 		for i, h := range hs.all {
-			if next := hs.all[(i+1)%n]; next != h { // which does not remember this one
+			if next := hs.all[(i+1)%n]; next != h { // that server does not remember this one
 				h.peers = []string{next.addr}
 			}
 			h.joiner.Legacy.Peers = h.peers
@@ -84,7 +84,7 @@ func (hs *heirs) must(_ []node.Version, err error) {
 	}
 }
 
-// start starts a process on what an earlier one has left.
+// start starts a server with the disk of an earlier run.
 func (hs *heirs) start(id node.Identity, addr string, disk node.Store, notes *logbook) *heir {
 	h := &heir{all: hs, disk: disk, dead: new(atomic.Bool)}
 	h.life, h.end = context.WithTimeout(hs.t.Context(), time.Minute)
@@ -111,7 +111,7 @@ func (h *heir) SetCluster(id node.ClusterID, others []string) error {
 	return h.write(func() error { return h.traveler.SetCluster(id, others) })
 }
 
-// write is a step that a process may not survive.
+// write runs a write to the disk. The server may crash just before or just after it.
 func (h *heir) write(f func() error) error {
 	h.step()
 	if h.dead.Load() {
@@ -125,7 +125,7 @@ func (h *heir) write(f func() error) error {
 	return err
 }
 
-// watch has f called at each step.
+// watch sets the function that is called at each step.
 func (hs *heirs) watch(f func(step int, h *heir)) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
@@ -141,7 +141,7 @@ func (h *heir) step() {
 	h.all.steps++
 }
 
-// mortal is a disk of which the promises are steps, too.
+// mortal is a store in which the server may also crash at each change of its promises.
 type mortal struct {
 	node.Store
 	h *heir
@@ -155,10 +155,10 @@ func (m mortal) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 	return m.h.write(func() error { return m.Store.SetDeeds(gone, promises) })
 }
 
-// found has all of them found the ring.
+// found re-creates the ring with all servers.
 func (hs *heirs) found() {
 	hs.t.Helper()
-	for range 2 { // who dies when it is in the ring is started again with the second turn
+	for range 2 { // the second round restarts a server that has crashed after entering the ring
 		var tasks sync.WaitGroup
 		errs := make([]error, len(hs.all))
 		for i := range hs.all {
@@ -171,8 +171,8 @@ func (hs *heirs) found() {
 	}
 }
 
-// enterAt has a process look for its ring, unless it is in that. Whenever it dies on the way, it is started again two
-// seconds later.
+// enterAt makes a server enter its ring, unless it is already a member. Whenever the server crashes in the process, it
+// is restarted two seconds later.
 func (hs *heirs) enterAt(i int) error {
 	for {
 		h := hs.all[i]
@@ -193,7 +193,7 @@ func (hs *heirs) enterAt(i int) error {
 	}
 }
 
-// check looks whether the ring is one, and has the newest of all.
+// check verifies that the servers form one ring, and that every key has its newest value.
 func (hs *heirs) check(keys int) {
 	hs.t.Helper()
 	hs.converge(time.Minute)
@@ -215,8 +215,8 @@ func (hs *heirs) check(keys int) {
 	hs.put(hs.all[0].process, "new", "value")
 }
 
-// Processes that have records of a ring, and no promises, found it anew when all are there: with the newest version of
-// each key, wherever that was.
+// Servers that have the records of a ring but no promises re-create the ring once all of them are present. Each key
+// gets its newest version, whichever server had it.
 func TestFoundAnew(t *testing.T) {
 	for _, n := range []int{1, 2, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -228,8 +228,8 @@ func TestFoundAnew(t *testing.T) {
 	}
 }
 
-// All machines of a ring are lost, and its processes are restored on others: they wait for one another, and for nobody
-// at the old addresses, also where one of those is now that of another process.
+// All machines of a ring are lost, and its servers are restored on other machines. They wait for each other, and not
+// for the old addresses, even if one of those addresses now belongs to another of the servers.
 func TestFoundAnewElsewhere(t *testing.T) {
 	for _, absent := range []int{0, 1} {
 		t.Run(fmt.Sprint("absent ", absent), func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestFoundAnewElsewhere(t *testing.T) {
 					hs.check(50)
 					return
 				}
-				for i, h := range hs.all { // the first one is to be restored still, and the second is where that was
+				for i, h := range hs.all { // the first server has not been restored yet, and the second has its old address
 					if err := h.joiner.Enter(h.life); !errors.Is(err, context.DeadlineExceeded) {
 						t.Errorf("process %d went on without the one that is missed: %v", i, err)
 					}
@@ -256,7 +256,7 @@ func TestFoundAnewElsewhere(t *testing.T) {
 	}
 }
 
-// Whoever dies at whatever step, or all at once, the ring is founded in the end, once, by all.
+// Whether one server or all of them crash, and at whichever step, all servers eventually re-create the same ring.
 func TestFoundAnewThroughKills(t *testing.T) {
 	const n = 3
 	for _, all := range []bool{false, true} {
@@ -286,8 +286,8 @@ func TestFoundAnewThroughKills(t *testing.T) {
 	}
 }
 
-// A ring whose processes are all there, but for the disk of one, is founded anew without that, whether its process was
-// started like the others, to begin a ring of all, or to join them. It begins no other one meanwhile.
+// If all servers are present but one has lost its disk, the others re-create the ring without that disk. The empty
+// server joins them and does not start another ring, whether it was configured to bootstrap or to join.
 func TestFoundAnewWithoutADisk(t *testing.T) {
 	for _, expect := range []int{0, 3} {
 		t.Run(fmt.Sprint("expect ", expect), func(t *testing.T) {

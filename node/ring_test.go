@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// successorIn returns the first of the refs clockwise from id: the answer that every lookup must give.
+// successorIn returns the first of the refs clockwise from id, which is the correct result of a lookup.
 func successorIn(refs []ring.Ref, id ring.ID) ring.Ref {
 	return slices.MinFunc(refs, func(a, b ring.Ref) int {
 		return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID))
@@ -37,8 +37,8 @@ func liveRefs(c *cluster) []ring.Ref {
 	return refs
 }
 
-// idealFingers computes from the definition, finger k = successor(n + 2^k), the distinct ones beyond the successor
-// list.
+// idealFingers returns the distinct fingers beyond the successor list, computed from the definition: finger k is
+// successor(n + 2^k).
 func idealFingers(refs []ring.Ref, v ring.View) []ring.Ref {
 	var fingers []ring.Ref
 	last := v.Succs[len(v.Succs)-1]
@@ -51,8 +51,8 @@ func idealFingers(refs []ring.Ref, v ring.View) []ring.Ref {
 	return fingers
 }
 
-// [ToN] section IV-C and Theorem IV.2: in a stable ring of 256 nodes fix_fingers reaches the ideal fingers, and a
-// lookup takes one half log2 N calls less what the successor list saves.
+// [ToN] section IV-C and Theorem IV.2: in a stable ring of 256 nodes, fix_fingers reaches the ideal fingers. A lookup
+// takes (log2 N)/2 RPCs, minus those that the successor list saves.
 func TestStableRing(t *testing.T) {
 	cfg := node.DefaultConfig()
 	inCluster(t, 1, cfg, func(c *cluster) {
@@ -60,7 +60,7 @@ func TestStableRing(t *testing.T) {
 		c.bootstrap(n, 1)
 		c.converge(10 * time.Second)
 		refs := liveRefs(c)
-		time.Sleep(20 * time.Second) // checking is dear
+		time.Sleep(20 * time.Second) // wait first, because each check is expensive
 		c.eventually(5*time.Minute, func() error {
 			for _, p := range c.all() {
 				st := p.Status().Nodes[0]
@@ -104,13 +104,12 @@ func TestStableRing(t *testing.T) {
 	})
 }
 
-// TestFingersFollowTheRing: long after the first pass of fix_fingers, the fingers still become those of the ring as it
-// is.
+// The fingers still adapt to changes of the ring long after the first pass of fix_fingers.
 func TestFingersFollowTheRing(t *testing.T) {
 	testtier.FullOnly(t)
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(64, 1)
-		time.Sleep(3 * time.Minute) // passes that find everything right
+		time.Sleep(3 * time.Minute) // several passes that change nothing
 		for _, p := range procs[:16] {
 			c.kill(p)
 			time.Sleep(5 * time.Second)
@@ -128,12 +127,13 @@ func TestFingersFollowTheRing(t *testing.T) {
 	})
 }
 
-// [ToN] Theorem IV.5: with 30 % of the nodes dead at once, and before any repair, every lookup ends at the right node.
+// [ToN] Theorem IV.5: if 30% of the nodes fail at once, every lookup still ends at the right node, even before any
+// repair.
 func TestLookupsAmongTheDead(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(largeRing(), 1)
 		c.converge(10 * time.Second)
-		time.Sleep(20 * time.Second) // for the fingers
+		time.Sleep(20 * time.Second) // until the finger tables are filled
 		c.rng.Shuffle(len(procs), func(i, j int) { procs[i], procs[j] = procs[j], procs[i] })
 		for _, p := range procs[:len(procs)*30/100] {
 			c.kill(p)
@@ -155,8 +155,8 @@ func TestLookupsAmongTheDead(t *testing.T) {
 	})
 }
 
-// A list that does not know yet of a newcomer behind which a node has died must not give the newcomer's keys to the
-// node behind the dead one, as that one would itself: whoever looks up asks the last live node before them.
+// A new node joins, and its successor then fails. A stale successor list lacks the new node, and so suggests that the
+// node after the failed one owns the new node's keys. The lookup must ask the last live node before those keys instead.
 func TestLookupByAStaleList(t *testing.T) {
 	cfg := hearsayOnly()
 	cfg.SettleDelay = time.Hour
@@ -167,7 +167,7 @@ func TestLookupByAStaleList(t *testing.T) {
 		at, _ := slices.BinarySearchFunc(procs, newcomer.Nodes()[0].ID, func(p *process, id ring.ID) int { return p.Nodes()[0].ID.Compare(id) })
 		near := func(steps int) *process { return procs[(at+steps+len(procs))%len(procs)] }
 		stale := near(-4)
-		c.setFault(stale.addr, node.ErrUnreachable) // nobody can tell it
+		c.setFault(stale.addr, node.ErrUnreachable) // so that this node does not learn of the join
 		if err := newcomer.Join(c.t.Context(), []string{near(3).addr}); err != nil {
 			t.Fatal(err)
 		}
@@ -201,14 +201,14 @@ func TestJoinOneByOne(t *testing.T) {
 	})
 }
 
-// A known way to die (gord): the predecessor of the place where a node joins is dead, is never cleared, and the
-// newcomer stays outside for ever.
+// A node must be able to join next to a dead node. In some Chord implementations, such as gord, a dead predecessor is
+// never cleared, and the new node never enters the ring.
 func TestJoinBesideADeadPredecessor(t *testing.T) {
 	for seed := range uint64(10) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(20, 1)
 			c.converge(10 * time.Second)
-			// The newcomer's place is just before that of the node which dies now.
+			// The new node's position is just before that of the node that is about to be killed.
 			newcomer := c.start(1)
 			before := successorIn(liveRefs(c)[:20], newcomer.Nodes()[0].ID)
 			for _, p := range procs {
@@ -226,7 +226,7 @@ func TestJoinBesideADeadPredecessor(t *testing.T) {
 	}
 }
 
-// A known way to die: one address that never answers freezes all calls.
+// One server that never responds must not block the RPCs to other servers.
 func TestSilentPeerDelaysNobodyElse(t *testing.T) {
 	inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(8, 4)
@@ -235,7 +235,8 @@ func TestSilentPeerDelaysNobodyElse(t *testing.T) {
 		c.setFault(silent.addr, errSilent)
 		time.Sleep(5 * time.Second)
 		for i := range 200 {
-			// Suspicion is renewed now and then by a call that has to time out; nothing waits for more than one of those.
+			// From time to time, an RPC has to time out to renew the suspicion. No operation waits for more than one such
+			// RPC.
 			limit := c.cfg.ReplicaTimeout + c.cfg.RingTimeout + time.Second/2
 			began := time.Now()
 			c.put(procs[0], fmt.Sprint("key", i), "value")
@@ -251,8 +252,7 @@ func TestSilentPeerDelaysNobodyElse(t *testing.T) {
 	})
 }
 
-// A known way to die: a node that nobody could reach for a while never gets its place back. It was not killed and does
-// not join again.
+// A node that was unreachable for a while must regain its position, although it has neither restarted nor joined again.
 func TestUnreachableNodeGetsItsPlaceBack(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(10, 1)
@@ -276,8 +276,8 @@ func TestUnreachableNodeGetsItsPlaceBack(t *testing.T) {
 	})
 }
 
-// A copy of a process, with its identity, does not get into the ring beside it, and says why. As soon as the other has
-// died, it does.
+// A second server with the same identity cannot join the ring, and the error names the first. It can join as soon as
+// the first server has failed.
 func TestTwinStaysOutside(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 4)
@@ -298,7 +298,7 @@ func TestTwinStaysOutside(t *testing.T) {
 	})
 }
 
-// A known way to die: a request that comes before the join is complete.
+// A server rejects all requests that arrive before it has joined.
 func TestRequestsBeforeTheJoin(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		p := c.start(2)
@@ -320,7 +320,7 @@ func TestRequestsBeforeTheJoin(t *testing.T) {
 	})
 }
 
-// A known way to die: a forged notify for an identifier that does not answer is believed.
+// A forged notification for a node that does not respond changes nothing.
 func TestForgedNotify(t *testing.T) {
 	inCluster(t, 7, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(6, 1)
@@ -328,11 +328,11 @@ func TestForgedNotify(t *testing.T) {
 		before := c.views()
 		victim := procs[0].Nodes()[0]
 		for _, forged := range []ring.Ref{
-			{ID: victim.ID.Prev(), Addr: "10.9.9.9:1"},       // nobody there
-			{ID: victim.ID.Prev(), Addr: procs[1].addr},      // a live process that does not host it
-			{ID: victim.ID.Prev(), Addr: procs[0].addr},      // the victim's own process
-			{ID: victim.ID, Addr: "10.9.9.9:1"},              // the victim's own id elsewhere
-			{ID: procs[1].Nodes()[0].ID, Addr: "10.9.9.9:1"}, // a member's id elsewhere
+			{ID: victim.ID.Prev(), Addr: "10.9.9.9:1"},       // no server at this address
+			{ID: victim.ID.Prev(), Addr: procs[1].addr},      // a live server that does not host the node
+			{ID: victim.ID.Prev(), Addr: procs[0].addr},      // the victim's own server
+			{ID: victim.ID, Addr: "10.9.9.9:1"},              // the victim's own ID at another address
+			{ID: procs[1].Nodes()[0].ID, Addr: "10.9.9.9:1"}, // another node's ID at another address
 			{},
 		} {
 			if err := procs[0].Notify(victim.ID, forged); err != nil {
@@ -348,7 +348,7 @@ func TestForgedNotify(t *testing.T) {
 	})
 }
 
-// Two rings that a partition made become one again, without gossip.
+// Two rings that result from a partition merge again, even without gossip.
 func TestPartitionHeals(t *testing.T) {
 	inCluster(t, 8, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(10, 2)
@@ -379,8 +379,8 @@ func wantIs(t *testing.T, what string, err, want error) {
 	}
 }
 
-// A process that is killed and comes back at once still stands in everybody's lists, under identifiers that do not
-// answer yet.
+// A server can rejoin immediately after it was killed, while all successor lists still contain its nodes and those
+// nodes do not respond yet.
 func TestQuickRestart(t *testing.T) {
 	for seed := range uint64(5) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
@@ -397,8 +397,8 @@ func TestQuickRestart(t *testing.T) {
 	}
 }
 
-// In a ring in which nothing changes each node makes one call about the ring every StabilizeQuiet. Those that a change
-// concerns are back to one every StabilizeInterval at once: more may follow.
+// In a ring without changes, each node makes one stabilization RPC every StabilizeQuiet. The nodes that a change
+// affects return to StabilizeInterval at once, because more changes may follow.
 func TestQuietRing(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Successors, cfg.SweepInterval, cfg.HealInterval, cfg.RepairInterval = 4, time.Hour, time.Hour, time.Hour
@@ -417,10 +417,10 @@ func TestQuietRing(t *testing.T) {
 			}
 		}
 		want("in the first seconds", calls(3*time.Second), nodes, 4*nodes)
-		time.Sleep(3 * cfg.StabilizeQuiet) // it grows by doubling
+		time.Sleep(3 * cfg.StabilizeQuiet) // the interval doubles until it reaches StabilizeQuiet
 		want("in a quiet ring", calls(15*cfg.StabilizeQuiet), 14*nodes, 16*nodes)
 		c.kill(procs[7])
-		time.Sleep(5 * cfg.StabilizeQuiet / 4) // it is found out within
+		time.Sleep(5 * cfg.StabilizeQuiet / 4) // the longest time until the failure is detected
 		if err := ring.CheckIdeal(c.views(), c.cfg.Successors); err != nil {
 			t.Errorf("after the longest interval: %v", err)
 		}
@@ -435,8 +435,8 @@ func TestQuietRing(t *testing.T) {
 	})
 }
 
-// A newcomer is in all r lists that it belongs to after some r calls, not after r intervals; and so is the news of a
-// death.
+// A new node enters all r successor lists that it belongs to after about r RPCs, and not after r stabilization
+// intervals. A failed node leaves the lists just as quickly.
 func TestNewsTravelFast(t *testing.T) {
 	inCluster(t, 9, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(40, 1)
@@ -449,8 +449,7 @@ func TestNewsTravelFast(t *testing.T) {
 	})
 }
 
-// A process that is back before the others suspect it no longer is a member again at once: they take it for alive when
-// it calls.
+// A server can rejoin at once even if the other servers still suspect it, because its RPCs show them that it is alive.
 func TestRestartAmongTheSuspicious(t *testing.T) {
 	inCluster(t, 12, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(6, 2)
@@ -459,7 +458,7 @@ func TestRestartAmongTheSuspicious(t *testing.T) {
 		c.kill(p)
 		time.Sleep(c.cfg.SuspectTime / 4)
 		for _, other := range procs {
-			if other != p { // whoever looks for it finds that it is dead
+			if other != p { // a lookup of its nodes makes each other server suspect it
 				for _, n := range p.Nodes() {
 					_, _ = other.Lookup(c.t.Context(), n.ID)
 				}

@@ -172,7 +172,7 @@ func (r *programRing) want(via *process, op node.Op, reply string) {
 	}
 }
 
-// wantRun is want for a program that is not sent again.
+// wantRun is like want, for a program that is never retried.
 func (r *programRing) wantRun(via *process, program, reply string) {
 	r.t.Helper()
 	op := r.begin(program)

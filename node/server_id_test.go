@@ -114,7 +114,7 @@ func TestSimultaneousJoinsChoose(t *testing.T) {
 		}
 		var all []*traveler
 		for i := range 4 {
-			all = append(all, ts.provisional(3*(i%2), first[0].addr)) // some expect to found a ring, and find this one
+			all = append(all, ts.provisional(3*(i%2), first[0].addr)) // some servers expect to bootstrap a ring, and find this one instead
 		}
 		ts.chooseAndEnter(func(int) time.Duration { return 0 }, all)
 		ts.converge(time.Minute)
@@ -128,7 +128,7 @@ func TestJoinerLearnsTheRing(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		servers int
-		fault   error // of every fifth server
+		fault   error // the fault of every fifth server
 	}{
 		{"small", 6, nil},
 		{"large", 60, nil},

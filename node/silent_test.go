@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// keysOf returns n keys that a process owns.
+// keysOf returns n keys that a server owns.
 func (c *cluster) keysOf(owner *process, n int) (keys []string) {
 	refs := liveRefs(c)
 	for i := 0; len(keys) < n; i++ {
@@ -22,8 +22,8 @@ func (c *cluster) keysOf(owner *process, n int) (keys []string) {
 	return keys
 }
 
-// TestSilentOwner: an operation whose owner does not answer has time for more than one attempt. What comes next is told
-// at once that nothing was applied, until the owner answers again.
+// If the owner does not respond, an operation has time for more than one attempt. Later operations fail at once and are
+// not applied, until the owner responds again.
 func TestSilentOwner(t *testing.T) {
 	for _, patience := range []time.Duration{400 * time.Millisecond, 1500 * time.Millisecond} {
 		inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
@@ -38,7 +38,7 @@ func TestSilentOwner(t *testing.T) {
 				_, err := p.Do(ctx, put(key, "v", node.Always))
 				return time.Since(began), err
 			}
-			if _, err := p.Lookup(c.t.Context(), ring.Hash([]byte(keys[0]))); err != nil { // which tells how far it is
+			if _, err := p.Lookup(c.t.Context(), ring.Hash([]byte(keys[0]))); err != nil { // measures the round-trip time to the owner
 				c.t.Fatal(err)
 			}
 			c.setFault(p.addr+">"+owner.addr, errSilent)
@@ -50,7 +50,7 @@ func TestSilentOwner(t *testing.T) {
 					c.t.Errorf("the next: %v after %v", err, took)
 				}
 			}
-			c.put(procs[2], keys[1], "w") // whom it answers
+			c.put(procs[2], keys[1], "w") // the owner still responds to other servers
 
 			c.setFault(p.addr+">"+owner.addr, nil)
 			time.Sleep(2 * c.cfg.RingTimeout)
@@ -61,8 +61,7 @@ func TestSilentOwner(t *testing.T) {
 	}
 }
 
-// TestRefusingOwner: of a write that was not even sent to the owner, as nobody listens there, it is certain that it has
-// not taken effect.
+// If the connection to the owner is refused, the write was never sent, so its outcome is not unknown.
 func TestRefusingOwner(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 2)
@@ -77,7 +76,7 @@ func TestRefusingOwner(t *testing.T) {
 	})
 }
 
-// TestRefusingOwnerInABatch: so it is for writes that come together.
+// If the connection to the owner is refused, the writes of a batch do not have unknown outcomes either.
 func TestRefusingOwnerInABatch(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
@@ -95,8 +94,8 @@ func TestRefusingOwnerInABatch(t *testing.T) {
 	})
 }
 
-// TestSlowOwner: an owner that is there, but has missed the limit of an attempt, goes on being asked, and what it was
-// sent twice counts once.
+// A live owner that has missed the timeout of one attempt still receives further attempts, and applies a repeated
+// request only once.
 func TestSlowOwner(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var lose bool
@@ -116,7 +115,7 @@ func TestSlowOwner(t *testing.T) {
 	})
 }
 
-// loser is a network that loses the next answer to an operation.
+// loser is a network that drops the response to the next operation.
 type loser struct {
 	*wire
 	lose *bool

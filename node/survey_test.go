@@ -7,7 +7,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// belonging says of which cluster a process is; nobody asks more of it.
+// belonging is a Surroundings that implements only the method Cluster.
 type belonging struct {
 	Surroundings
 	cluster kv.ClusterID
@@ -15,8 +15,8 @@ type belonging struct {
 
 func (b belonging) Cluster() (kv.ClusterID, bool) { return b.cluster, !b.cluster.IsZero() }
 
-// Who was a member may go ahead without the others, but only if nobody else would at the same time, nor the network
-// alone is to blame.
+// A former member may restart the ring alone, but only if no other server would do so at the same time, and if a
+// network fault cannot be the only reason that its peers do not respond.
 func TestMayResume(t *testing.T) {
 	own, lower, higher := [16]byte{5}, [16]byte{4}, [16]byte{6}
 	seeds := []string{"127.0.0.1:1"}
@@ -56,7 +56,8 @@ func TestMayResume(t *testing.T) {
 	}
 }
 
-// Who has sources begins alone only if it is told to and all of them say that nobody else is there.
+// A server with discovery sources creates a ring alone only if it is configured to, and if the sources list no other
+// server.
 func TestMayBegin(t *testing.T) {
 	for _, test := range []struct {
 		name   string

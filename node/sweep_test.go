@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// listed is a store that tells when somebody looks what there is to drop.
+// listed is a store that calls a function when the sweep lists records to drop.
 type listed struct {
 	*store.Memory
 	then atomic.Pointer[func(arc ring.Arc)]
@@ -27,7 +27,8 @@ func (l *listed) List(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, 
 	return entries, err
 }
 
-// A sweep drops nothing any more of a place as soon as somebody was promised it: he counts on what he has found there.
+// The sweep stops dropping the records of a key range once a candidate has a promise for it, because the candidate may
+// rely on those records.
 func TestSweepYieldsToAClaimant(t *testing.T) {
 	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
 		s := &listed{Memory: store.NewMemory()}
@@ -69,7 +70,8 @@ func TestSweepYieldsToAClaimant(t *testing.T) {
 	})
 }
 
-// Who has come to an arc after all that know who keeps it learns that from them, also where nothing is stored.
+// An owner that does not know the newest replica set of its key range learns it from the replicas, even if the range
+// has no records.
 func TestKeepersAreKnownWhereNothingIsStored(t *testing.T) {
 	inCluster(t, 361, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(12, 1)
@@ -82,7 +84,7 @@ func TestKeepersAreKnownWhereNothingIsStored(t *testing.T) {
 			c.t.Fatal(err)
 		}
 		c.eventually(5*c.cfg.SweepInterval, func() error {
-			if _, has := c.holdings(owner, arc); newer.Newer(has[0].Deed.Settled) { // it may have claimed the place anew by then
+			if _, has := c.holdings(owner, arc); newer.Newer(has[0].Deed.Settled) { // the owner may have run a new election by now
 				return fmt.Errorf("the owner knows of %+v", has[0].Deed)
 			}
 			return nil
@@ -90,8 +92,8 @@ func TestKeepersAreKnownWhereNothingIsStored(t *testing.T) {
 	})
 }
 
-// A process that drops the records of one part of an arc, while an owner makes it one of those who keep the next part,
-// keeps that.
+// While a server drops the records of one part of a key range, an owner makes it a replica of the next part. The server
+// keeps the records of that next part.
 func TestSweepYieldsToANewGroup(t *testing.T) {
 	inCluster(t, 404, node.DefaultConfig(), func(c *cluster) {
 		s := &listed{Memory: store.NewMemory()}
@@ -107,7 +109,7 @@ func TestSweepYieldsToANewGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		ballot := later(2)
-		next := make(map[ring.ID]ring.Arc) // by the end of the part before
+		next := make(map[ring.ID]ring.Arc) // by the end of the preceding part
 		for _, q := range c.all()[:5] {
 			arc := q.Status().Nodes[0].View.Arc()
 			middle := arc.Split(1)[0].Through
@@ -116,7 +118,7 @@ func TestSweepYieldsToANewGroup(t *testing.T) {
 				t.Fatal(err)
 			}
 			next[middle] = ring.Arc{After: middle, Through: arc.Through}
-			if _, err := p.Grant(c.t.Context(), self, later(1), []ring.Arc{next[middle]}); err != nil { // so that it has two promises there
+			if _, err := p.Grant(c.t.Context(), self, later(1), []ring.Arc{next[middle]}); err != nil { // so that the server has two promises for the key range
 				t.Fatal(err)
 			}
 		}
@@ -138,7 +140,7 @@ func TestSweepYieldsToANewGroup(t *testing.T) {
 		s.then.Store(&join)
 		select {
 		case <-swept:
-			synctest.Wait() // for the drop that follows, and for nobody who claims anything later
+			synctest.Wait() // waits for the drop that follows, but not for later elections
 		case <-time.After(3 * c.cfg.SweepInterval):
 			t.Fatal("it has not swept anything")
 		}
@@ -154,7 +156,7 @@ func TestSweepYieldsToANewGroup(t *testing.T) {
 	})
 }
 
-// hiding is a store whose lists leave a record out, as one does next to a block that it cannot read.
+// hiding is a store whose listings omit one record, as a store does next to a corrupt block.
 type hiding struct {
 	*store.Memory
 	key string
@@ -166,7 +168,7 @@ func (h *hiding) List(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, 
 	return entries[:min(len(entries), limit)], err
 }
 
-// A process is given the records of an arc although it has an old one there that it does not list.
+// A new replica gets the records of a key range even if it has an old record there that its listing omits.
 func TestFilledWhereSomethingIsNotListed(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Grace = 0

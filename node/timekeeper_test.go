@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// keepTime gives a process a Timekeeper, and has it compare its clock with those of the others: every second, and as
-// soon as it has jumped.
+// keepTime gives a server a Timekeeper. The server compares its clock with the other servers' clocks every second, and
+// as soon as its clock has jumped.
 func (c *cluster) keepTime(p *process) node.Runtime {
 	var asked atomic.Bool
 	compare := func() {
@@ -34,7 +34,7 @@ func (c *cluster) keepTime(p *process) node.Runtime {
 	return p.time
 }
 
-// compareClocks has a process ask all others for their time.
+// compareClocks compares a server's clock with the clocks of all other servers.
 func (c *cluster) compareClocks(p *process) {
 	var others []time.Duration
 	for _, o := range c.all() {
@@ -45,15 +45,15 @@ func (c *cluster) compareClocks(p *process) {
 	p.time.Compare(others)
 }
 
-// life is what is known of a key that expires.
+// life is a key with a TTL, and what the test knows about it.
 type life struct {
 	key  string
 	ends time.Time
-	gone bool // somebody was told so
+	gone bool // a read has reported the key as expired
 }
 
-// alive reads keys by quorum, each through another process: they are there until their time has come, and then gone for
-// good.
+// alive reads keys at level quorum, through different servers. Each key must exist until its expiry time, and must
+// never reappear afterward.
 func (c *cluster) alive(when string, keys []*life) {
 	c.t.Helper()
 	procs := c.all()
@@ -67,7 +67,8 @@ func (c *cluster) alive(when string, keys []*life) {
 	}
 }
 
-// insist repeats an operation while its key changes hands. That a clock is wrong is no reason to refuse it.
+// insist retries an operation while its key's owner is changing. It fails the test if the operation is rejected because
+// of a wrong clock.
 func (c *cluster) insist(when string, p *process, op node.Op) node.Result {
 	c.t.Helper()
 	for began := time.Now(); ; time.Sleep(40 * time.Millisecond) {
@@ -81,7 +82,7 @@ func (c *cluster) insist(when string, p *process, op node.Op) node.Result {
 	}
 }
 
-// write puts keys that expire, and some that do not, each through another process.
+// write puts keys with and without a TTL, through different servers.
 func (c *cluster) write(when string, ttl time.Duration) (keys []*life) {
 	c.t.Helper()
 	procs := c.all()
@@ -94,8 +95,8 @@ func (c *cluster) write(when string, ttl time.Duration) (keys []*life) {
 	return keys
 }
 
-// TestOneWrongClock: one clock of three is wrong by an hour, is set right in steps, and is wrong again when its process
-// is started anew. No key that expires is gone too soon, or there again, and no write is refused, then and later.
+// One of three clocks is wrong by an hour, is corrected in steps, and is wrong again when its server restarts. No key
+// expires early or reappears, and no write is rejected.
 func TestOneWrongClock(t *testing.T) {
 	for _, off := range testtier.Pick([]time.Duration{time.Hour}, []time.Duration{time.Hour, -time.Hour}) {
 		t.Run(fmt.Sprint(off), func(t *testing.T) {
@@ -124,14 +125,14 @@ func TestOneWrongClock(t *testing.T) {
 				c.converge(time.Minute)
 				wrong = c.restart(wrong.id, wrong.addr, wrong.store)
 				wrong.ahead.Store(int64(off))
-				c.compareClocks(wrong) // as whoever looks for its ring does
+				c.compareClocks(wrong) // as a starting server does
 				if err := wrong.Join(c.t.Context(), []string{procs[0].addr}); err != nil {
 					t.Fatal(err)
 				}
 				check("after a restart")
 				newcomer := c.join(procs[2], 4)
 				c.converge(10 * time.Minute)
-				c.kill(procs[0]) // whose keys have other owners then
+				c.kill(procs[0]) // its keys get new owners
 				check("with another owner")
 				wrong.ahead.Store(0)
 				check("with a clock that was set right")
@@ -147,8 +148,8 @@ func TestOneWrongClock(t *testing.T) {
 	}
 }
 
-// TestTimekeeper: the time is that of most clocks. If there is none, it is what it was, and nobody knows it who has
-// never agreed with others.
+// The Timekeeper adopts the time on which a majority of the clocks agree. Without a majority, the time does not change,
+// and it counts as unknown unless another clock has confirmed it earlier.
 func TestTimekeeper(t *testing.T) {
 	const (
 		most = 500 * time.Millisecond
@@ -156,9 +157,9 @@ func TestTimekeeper(t *testing.T) {
 	)
 	for _, test := range []struct {
 		name    string
-		others  []time.Duration // how far they are ahead of this machine
-		want    time.Duration   // how far the time is
-		unknown bool            // if it was not known before
+		others  []time.Duration // how far the other clocks are ahead of this machine
+		want    time.Duration   // how far the agreed time is ahead of this machine
+		unknown bool            // the time is unknown, unless it was known before
 	}{
 		{"alone", nil, 0, false},
 		{"one that agrees", []time.Duration{499 * time.Millisecond}, 0, false},

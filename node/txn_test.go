@@ -17,7 +17,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// inTaggedCluster is inCluster with a ring of processes that places keys by their tags.
+// inTaggedCluster is like inCluster, with a ring that places keys by their hash tags.
 func inTaggedCluster(t *testing.T, seed uint64, n int, prepare func(c *cluster), f func(c *cluster, procs []*process)) {
 	t.Helper()
 	inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
@@ -46,7 +46,7 @@ func putOp(key, value string) node.Op {
 	return node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte(value)}
 }
 
-// Several keys with a tag change together, or not at all.
+// A transaction changes all of its keys or none.
 func TestTxn(t *testing.T) {
 	inTaggedCluster(t, 1, 5, func(*cluster) {}, func(c *cluster, procs []*process) {
 		one, two := procs[0], procs[1]
@@ -86,7 +86,7 @@ func TestTxn(t *testing.T) {
 			}
 		}
 		c.wantValue(two, "{a}3", "z")
-		// A delete leaves nothing of the time that the value had.
+		// A delete also clears the value's expiry time.
 		r, err := one.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}2")})
 		if err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestTxn(t *testing.T) {
 	})
 }
 
-// A request that comes again gets its first outcome, also from the next owner.
+// A retried transaction gets its original outcome, even from the next owner.
 func TestTxnRetry(t *testing.T) {
 	inTaggedCluster(t, 1, 5, func(*cluster) {}, func(c *cluster, procs []*process) {
 		absent := func(key string) node.Op {
@@ -137,7 +137,8 @@ func TestTxnRetry(t *testing.T) {
 	})
 }
 
-// Rings that place keys by their hashes have the keys of a tag at many owners.
+// A ring that places keys by their SHA-256 hashes rejects transactions, because the keys of a tag have different
+// owners.
 func TestTxnInAnOldRing(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		if err := c.txn(c.bootstrap(3, 1)[0], putOp("{a}1", "x"), putOp("{a}2", "y")); !errors.Is(err, node.ErrApart) {
@@ -146,8 +147,8 @@ func TestTxnInAnOldRing(t *testing.T) {
 	})
 }
 
-// What changes together has a limit, which counts values that only get another expiry too: nothing is changed beyond
-// it.
+// The size limit of a transaction includes the values that it only touches. A transaction that exceeds the limit
+// changes nothing.
 func TestTxnLarge(t *testing.T) {
 	inTaggedCluster(t, 1, 3, func(c *cluster) { c.cfg.MaxValueBytes = 1000 }, func(c *cluster, procs []*process) {
 		var parts []node.Op
@@ -169,8 +170,8 @@ func TestTxnLarge(t *testing.T) {
 	})
 }
 
-// The next owner finishes what the last one has left half way, before anybody sees any of it, also if a key had expired
-// before or has since.
+// The next owner completes an unfinished transaction before any client sees a part of it, even if one of its keys has
+// expired.
 func TestJournalLeftBehind(t *testing.T) {
 	inTaggedCluster(t, 1, 5, func(*cluster) {}, func(c *cluster, procs []*process) {
 		c.hearAll()
@@ -180,7 +181,7 @@ func TestJournalLeftBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.put(procs[0], "{a}2", "old")
-		time.Sleep(200 * time.Millisecond) // it has expired, and the stores have it still
+		time.Sleep(200 * time.Millisecond) // the key has expired, but the stores still have its value
 		var parts []node.Op
 		for _, key := range []string{"{a}1", "{a}2"} {
 			r, err := procs[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte(key)})
@@ -205,7 +206,7 @@ func TestJournalLeftBehind(t *testing.T) {
 			}
 		}
 		owns := func(p *process) bool { return p.Status().Nodes[0].View.Arc().Contains(ring.BySlot.Of([]byte("{a}2"))) }
-		for _, owner := range []bool{false, true} { // the others read from the members near by, if these answer
+		for _, owner := range []bool{false, true} { // servers other than the owner try a near read first
 			for _, p := range procs {
 				if owns(p) == owner {
 					c.wantValue(p, "{a}2", "new")
@@ -216,23 +217,24 @@ func TestJournalLeftBehind(t *testing.T) {
 	})
 }
 
-// bank has accounts with one tag. Clients move money between them at several processes, which die and join meanwhile.
+// bank is a set of accounts with one hash tag. Clients transfer money between them through several servers, while
+// servers crash and join.
 type bank struct {
 	c      *cluster
 	moved  tally        // transfers
 	added  tally        // visits
-	open   atomic.Int64 // clients at work
-	guests atomic.Int64 // who visit and watch meanwhile
-	left   atomic.Int64 // records that are sent until their sender dies
+	open   atomic.Int64 // clients that are transferring money
+	guests atomic.Int64 // clients that are visiting or watching
+	left   atomic.Int64 // number of records until their sender is killed
 }
 
 // tally counts the requests of one kind.
 type tally struct {
-	sure   atomic.Int64 // that were acknowledged
-	unsure atomic.Int64 // of which nobody knows whether they took effect
+	sure   atomic.Int64 // requests that were acknowledged
+	unsure atomic.Int64 // requests with an unknown outcome
 }
 
-// explains reports whether just n of the requests may have taken effect.
+// explains reports whether it is possible that exactly n of the requests have taken effect.
 func (t *tally) explains(n int) bool {
 	more := int64(n) - t.sure.Load()
 	return more >= 0 && more <= t.unsure.Load()
@@ -242,7 +244,7 @@ func (t *tally) String() string {
 	return fmt.Sprintf("%d (and maybe %d more)", t.sure.Load(), t.unsure.Load())
 }
 
-// The accounts: the transfers so far, the money, and the visits.
+// The keys of a bank: the number of transfers, the accounts with money, and the number of visits.
 const (
 	transfers = 0
 	accounts  = 4
@@ -251,7 +253,7 @@ const (
 
 func account(i int) []byte { return fmt.Appendf(nil, "{bank}%d", i) }
 
-// piecemeal is a network by which records that are sent together arrive one after the other.
+// piecemeal is a network that delivers the records of one message one at a time.
 type piecemeal struct {
 	*wire
 	b *bank
@@ -289,7 +291,7 @@ func (n piecemeal) Exchange(ctx context.Context, to node.Member, parts []node.Pa
 	return answers
 }
 
-// read reads accounts one after the other.
+// read reads accounts in sequence.
 func (b *bank) read(p *process, accounts ...int) (values []int, versions []node.Version, err error) {
 	for _, i := range accounts {
 		r, err := p.Do(b.c.t.Context(), node.Op{Kind: node.OpGet, Key: account(i)})
@@ -302,8 +304,8 @@ func (b *bank) read(p *process, accounts ...int) (values []int, versions []node.
 	return values, versions, nil
 }
 
-// do repeats a request until its outcome is known, and counts it if it has taken effect. It reports false if it has
-// not.
+// do retries a request until its outcome is known, and counts it if it has taken effect. It reports false if the
+// request has had no effect.
 func (b *bank) do(rng *rand.Rand, op node.Op, count *tally) bool {
 	binary.BigEndian.PutUint64(op.Request[:8], rng.Uint64())
 	binary.BigEndian.PutUint64(op.Request[8:], rng.Uint64())
@@ -316,7 +318,7 @@ func (b *bank) do(rng *rand.Rand, op node.Op, count *tally) bool {
 		case err == nil:
 			count.sure.Add(1)
 			return true
-		case errors.Is(err, node.ErrForgotten): // a process that remembers requests for a few seconds only has taken the place of the dead one
+		case errors.Is(err, node.ErrForgotten): // the server that has replaced the dead one remembers only the last few seconds of requests
 			count.unsure.Add(1)
 			return true
 		case errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown), !maybe:
@@ -330,7 +332,7 @@ func (b *bank) do(rng *rand.Rand, op node.Op, count *tally) bool {
 	}
 }
 
-// move moves money from an account to another.
+// move transfers money from one account to another.
 func (b *bank) move(rng *rand.Rand, from, to int) {
 	for {
 		live := b.c.all()
@@ -367,7 +369,7 @@ func (b *bank) work(rng *rand.Rand) {
 	}
 }
 
-// visit counts visits while others work.
+// visit increments the number of visits while other clients transfer money.
 func (b *bank) visit(rng *rand.Rand) {
 	for b.open.Load() > 0 {
 		b.do(rng, node.Op{Kind: node.OpIncrement, Key: account(visits), Add: 1}, &b.added)
@@ -376,7 +378,8 @@ func (b *bank) visit(rng *rand.Rand) {
 	b.guests.Add(-1)
 }
 
-// watch reads the accounts, one after the other, while others work. If nothing was moved meanwhile, their sum is right.
+// watch reads the accounts in sequence while other clients transfer money. If no transfer has happened in the meantime,
+// their sum must be zero.
 func (b *bank) watch(rng *rand.Rand) {
 	for b.open.Load() > 0 {
 		live := b.c.all()
@@ -391,7 +394,7 @@ func (b *bank) watch(rng *rand.Rand) {
 	b.guests.Add(-1)
 }
 
-// A transfer is seen as a whole or not at all, and takes effect once, whoever dies half way.
+// A transfer is visible completely or not at all, and takes effect once, even if a server crashes in the middle of it.
 func TestBank(t *testing.T) {
 	for seed := range testtier.Pick[uint64](1, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -400,7 +403,7 @@ func TestBank(t *testing.T) {
 				b.c = c
 				rng := rand.New(rand.NewPCG(seed, 99))
 				for range testtier.Pick(3, 5) {
-					c.hearAll() // so that processes read from members near by, too
+					c.hearAll() // enables near reads
 					b.left.Store(int64(1 + rng.IntN(200)))
 					b.open.Store(4)
 					b.guests.Store(6)
@@ -420,7 +423,7 @@ func TestBank(t *testing.T) {
 					if err := p.Join(c.t.Context(), []string{via.addr}); err != nil {
 						t.Fatal(err)
 					}
-					time.Sleep(10 * time.Minute) // until another process has the place of the dead one
+					time.Sleep(10 * time.Minute) // until another server has replaced the dead one
 					c.converge(time.Minute)
 				}
 				had, _, err := b.read(c.all()[0], transfers, 1, 2, 3, 4, visits)

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// watched collects what is told of a key.
+// watched collects the results of a key watch.
 type watched struct {
 	mu     sync.Mutex
 	told   []node.Result
@@ -21,7 +21,7 @@ type watched struct {
 	cancel context.CancelFunc
 }
 
-// watch begins to watch a key at whichever process owns it, and as long as it is there.
+// watch starts a watch of a key at its current owner. The watch ends when that server loses the key.
 func (c *cluster) watch(key string, after node.Version) *watched {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	w := &watched{cancel: cancel}
@@ -40,7 +40,7 @@ func (c *cluster) watch(key string, after node.Version) *watched {
 	return w
 }
 
-// owner returns the process that owns a key.
+// owner returns the server that owns a key.
 func (c *cluster) owner(key string) *process {
 	id := ring.Hash([]byte(key))
 	for _, p := range c.all() {
@@ -73,8 +73,8 @@ func (w *watched) end() error {
 	return w.ended
 }
 
-// A watch tells what is there, and each change that is not overtaken by another, deletes too; it begins where it is
-// told to, and writes of other keys do not wake it.
+// A watch reports the key's current state, and then each change that no later change has overtaken, including deletes.
+// It starts after the given version, and ignores writes of other keys.
 func TestWatch(t *testing.T) {
 	inCluster(t, 91, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(6, 2)
@@ -123,8 +123,8 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-// A ring that was restored from a backup has only what was there before: whoever goes on behind a later version is told
-// that, once, and what follows.
+// After a restore from a backup, a key may have an older version than a client has seen. A watch that starts after the
+// newer version reports that once, and then reports the changes that follow.
 func TestWatchOfWhatIsUndone(t *testing.T) {
 	inCluster(t, 95, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 1)
@@ -150,7 +150,8 @@ func TestWatchOfWhatIsUndone(t *testing.T) {
 	})
 }
 
-// That a value expires is told with its version, once, when the time has come, also to who begins to watch behind it.
+// A watch reports an expiry once, at the expiry time, and with the version of the expired value. That also holds for a
+// watch that starts after that version.
 func TestWatchExpiry(t *testing.T) {
 	inCluster(t, 94, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 1)
@@ -172,8 +173,8 @@ func TestWatchExpiry(t *testing.T) {
 	})
 }
 
-// A watch ends as soon as the key is another process's, or the process leaves or stops, so that who watches can go
-// there; and there he is told what he has missed.
+// A watch ends as soon as another server owns the key, or the server leaves or stops. The client can then resume at the
+// new owner, which reports the changes that it has missed.
 func TestWatchEndsWithTheOwner(t *testing.T) {
 	for name, lose := range map[string]func(c *cluster, owner *process){
 		"newcomer": func(c *cluster, owner *process) {
@@ -215,8 +216,8 @@ func TestWatchEndsWithTheOwner(t *testing.T) {
 	}
 }
 
-// Whoever watches at an owner that is cut off from its replicas is turned away, within RepairInterval, and not left
-// waiting for what it will never hear of.
+// If an owner is partitioned from its replicas, its watches fail within RepairInterval, instead of waiting for changes
+// that the owner will never see.
 func TestWatchOfOneCutOff(t *testing.T) {
 	inCluster(t, 93, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)

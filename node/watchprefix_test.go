@@ -13,14 +13,14 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// prefixWatched collects what one process tells of a prefix.
+// prefixWatched collects the updates of a prefix watch on one server.
 type prefixWatched struct {
 	mu      sync.Mutex
 	entries []node.Entry
 	around  []string
 	listed  int
 	ended   error
-	slow    sync.Mutex // who holds it keeps the watch from telling
+	slow    sync.Mutex // blocks the watch's callback while it is held
 	cancel  context.CancelFunc
 }
 
@@ -49,8 +49,8 @@ func (c *cluster) watchPrefix(p *process, prefix string) *prefixWatched {
 	return w
 }
 
-// told returns the keys that were told since the last call, in order, those without a version with a mark, and how
-// often it said that all were.
+// told returns the keys that were reported since the last call, sorted, and the number of completed listings. A key
+// without a version has the suffix " gone".
 func (w *prefixWatched) told() (keys []string, listed int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,11 +80,11 @@ func (w *prefixWatched) end() (around []string, err error) {
 	return w.around, w.ended
 }
 
-// Every process that stores a key tells of it: of what is there when the watch begins, of writes and deletes, and when
-// a value has expired. Keys without the prefix it passes over.
+// Every server that stores a key with the prefix reports it: when the watch begins, after each write or delete, and
+// when its value expires. Keys without the prefix are not reported.
 func TestWatchPrefix(t *testing.T) {
 	inCluster(t, 95, node.DefaultConfig(), func(c *cluster) {
-		procs := c.bootstrap(3, 2) // all store everything
+		procs := c.bootstrap(3, 2) // every server stores every key
 		c.converge(10 * time.Second)
 		for _, key := range []string{"a", "a/1", "a/2", "b/1", "a0"} {
 			c.put(procs[0], key, "v")
@@ -118,9 +118,9 @@ func TestWatchPrefix(t *testing.T) {
 				w.cancel()
 			}
 			c.do(procs[0], node.Op{Kind: node.OpPut, Key: []byte("a/2"), Value: []byte("v")})
-			time.Sleep(time.Second) // until all replicas have it
+			time.Sleep(time.Second) // until all replicas have the record
 			for _, key := range []string{"a/3", "b/2"} {
-				for _, p := range procs { // as if they had never been
+				for _, p := range procs { // as if the keys had never been written
 					v, err := p.disk().Version([]byte(key))
 					if err != nil {
 						t.Fatal(err)
@@ -134,8 +134,8 @@ func TestWatchPrefix(t *testing.T) {
 	})
 }
 
-// While it cannot tell it remembers so many keys and no more; when there are others, all are told again, each with what
-// it has then.
+// While its client is blocked, a prefix watch buffers a limited number of keys. If more keys change, it lists all keys
+// again with their current versions.
 func TestWatchPrefixOfTheSlow(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.BatchRecords, cfg.Replicas, cfg.WriteQuorum, cfg.ReadQuorum = 8, 1, 1, 1
@@ -157,7 +157,7 @@ func TestWatchPrefixOfTheSlow(t *testing.T) {
 				t.Errorf("%d watches remember %d keys, want one, and at most %d keys", watches, untold, cfg.BatchRecords)
 			}
 		}
-		stalled(cfg.BatchRecords) // one key is being told, the others are remembered
+		stalled(cfg.BatchRecords) // one key is being reported, and the others are buffered
 		time.Sleep(time.Second)
 		if got, listed := w.told(); listed != 0 || len(slices.Compact(got)) != cfg.BatchRecords {
 			t.Errorf("told %v, listed %d times, want %d keys, not listed", got, listed, cfg.BatchRecords)
@@ -178,15 +178,15 @@ func TestWatchPrefixOfTheSlow(t *testing.T) {
 				t.Errorf("%s: told %v, want %v (%v)", key, last[key], want, err)
 			}
 		}
-		if _, listed := w.told(); listed < 1 || listed > 2 { // twice, if the first listing had begun while it was stalled
+		if _, listed := w.told(); listed < 1 || listed > 2 { // twice if the first listing began while the client was blocked
 			t.Errorf("listed %d times, want once or twice more", listed)
 		}
 		w.cancel()
 	})
 }
 
-// The processes name each other: together all of them, a newcomer as soon as it has its place, and one that died or
-// left no more.
+// The prefix watches of all servers together name exactly the servers of the ring. They name a new server as soon as it
+// has joined, and stop naming a server that has failed or left.
 func TestWatchPrefixNamesProcesses(t *testing.T) {
 	inCluster(t, 97, node.DefaultConfig(), func(c *cluster) {
 		c.bootstrap(6, 2)
@@ -229,7 +229,8 @@ func TestWatchPrefixNamesProcesses(t *testing.T) {
 	})
 }
 
-// What ends a watch, or keeps it from beginning, and that it leaves nothing behind then.
+// TestWatchPrefixEnds covers the conditions that end a prefix watch or keep it from starting. No watch stays registered
+// afterward.
 func TestWatchPrefixEnds(t *testing.T) {
 	inCluster(t, 98, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)

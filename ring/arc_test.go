@@ -15,7 +15,7 @@ func randomID(rng *rand.Rand) (id ring.ID) {
 	return id
 }
 
-// smallID is a random identifier of the given number of bits.
+// smallID returns a random identifier of the given number of bits.
 func smallID(rng *rand.Rand, bits int) (id ring.ID) {
 	for k := range bits {
 		if rng.Uint32()&1 == 1 {
@@ -31,7 +31,7 @@ func TestArcContains(t *testing.T) {
 		for b := range 16 {
 			arc := ring.Arc{After: at(byte(a)), Through: at(byte(b))}
 			for x := range 16 {
-				// Walk clockwise from a; the first to come of x and b decides.
+				// Walk clockwise from a. The result depends on whether x or b comes first.
 				want := false
 				for i := 1; i <= 16; i++ {
 					p := (a + i) % 16
@@ -81,8 +81,8 @@ func TestArcShare(t *testing.T) {
 	}
 }
 
-// TestArcSplit checks that the parts tile the arc, that all inner ones are blocks of the tree (2^bits children a node,
-// so of 2^(bits k) identifiers, at a multiple of that), and that splitting again and again comes down to single
+// TestArcSplit checks three properties. The parts cover the arc without overlapping. All inner parts are aligned
+// blocks, which hold 2^(bits*k) identifiers and start at a multiple of that size. Repeated splitting ends at single
 // identifiers.
 func TestArcSplit(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -90,7 +90,7 @@ func TestArcSplit(t *testing.T) {
 	for range 3000 {
 		after := randomID(rng)
 		if rng.Uint32()&1 == 0 {
-			after = smallID(rng, 12) // an arc that may begin at a block, and wraps when turned round
+			after = smallID(rng, 12) // an arc that may begin at a block boundary, and that wraps around 0 when its ends are swapped
 		}
 		through := after.Add(smallID(rng, 1+rng.IntN(160)))
 		arcs = append(arcs, ring.Arc{After: after, Through: through}, ring.Arc{After: through, Through: after})
@@ -158,7 +158,7 @@ func multiple(id ring.ID, k int) bool {
 	return true
 }
 
-// TestSplitBlocks: the full arc splits into 2^bits blocks, each into as many, down to single identifiers.
+// The full arc splits into 2^bits blocks, and each block into as many again, down to single identifiers.
 func TestSplitBlocks(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for _, bits := range []int{2, 4} {
@@ -181,7 +181,7 @@ func TestSplitBlocks(t *testing.T) {
 	}
 }
 
-// TestSplitSame: what two nodes split differs at the ends, but the inner parts that both have are the same.
+// If two nodes split arcs with different ends, the inner parts that both arcs cover are the same.
 func TestSplitSame(t *testing.T) {
 	one := ring.Arc{After: ring.ID{0x13, 0x77}, Through: ring.ID{0x1f, 0x01}}
 	other := ring.Arc{After: ring.ID{0x12, 0x11}, Through: ring.ID{0x1e, 0x22}}

@@ -19,7 +19,7 @@ func BenchmarkBetween(b *testing.B) {
 		}
 		i++
 	}
-	b.ReportMetric(float64(inside)/float64(b.N), "inside/op") // keeps the calls
+	b.ReportMetric(float64(inside)/float64(b.N), "inside/op") // keeps the compiler from removing the calls
 }
 
 func BenchmarkHash(b *testing.B) {
@@ -30,7 +30,7 @@ func BenchmarkHash(b *testing.B) {
 	}
 }
 
-// BenchmarkRoute is one step of a lookup in a ring of 1,000 nodes with lists of 16.
+// BenchmarkRoute measures one step of a lookup in a ring of 1,000 nodes with successor lists of 16.
 func BenchmarkRoute(b *testing.B) {
 	s, ids := benchState(1000, 16), randomIDs(256)
 	avoid := func(ring.ID) bool { return false }
@@ -45,7 +45,7 @@ func BenchmarkRoute(b *testing.B) {
 func BenchmarkGroup(b *testing.B) {
 	views := idealViews(1000, 16)
 	for i := range views {
-		for k := range views[i].Succs { // lists share memory: every entry gets the address of its rank
+		for k := range views[i].Succs { // the lists share memory, so each entry's address must depend only on its rank
 			views[i].Succs[k].Addr = fmt.Sprintf("10.0.0.%d:7000", (i+k+1)%7)
 		}
 	}
@@ -59,7 +59,7 @@ func BenchmarkGroup(b *testing.B) {
 	}
 }
 
-// BenchmarkRefresh is the AdoptSuccessor of a stabilization that changes nothing.
+// BenchmarkRefresh measures AdoptSuccessor in a stabilization round that changes nothing.
 func BenchmarkRefresh(b *testing.B) {
 	views := idealViews(1000, 16)
 	s := ring.NewState(views[0].Self, 16)
@@ -71,7 +71,7 @@ func BenchmarkRefresh(b *testing.B) {
 	}
 }
 
-// BenchmarkCheckRing evaluates all named properties over a whole ring, in order of identifiers and not.
+// BenchmarkCheckRing evaluates all properties of a whole ring, with sorted and with unsorted views.
 func BenchmarkCheckRing(b *testing.B) {
 	for _, n := range []int{1000, 1_000_000} {
 		if n > 1000 && !testtier.Full() {
@@ -116,7 +116,7 @@ func benchState(n, r int) *ring.State {
 	return s
 }
 
-// BenchmarkRouteNear is BenchmarkRoute by toll.
+// BenchmarkRouteNear is like BenchmarkRoute, but takes latencies into account.
 func BenchmarkRouteNear(b *testing.B) {
 	s, ids := benchState(1000, 16), randomIDs(256)
 	toll := func(r ring.Ref) float64 { return 1 + float64(r.ID[0]) }

@@ -9,8 +9,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// TestBetween compares with the definition of [Zave, module "identifiers"] on all triples of a circle of 8 bits, laid
-// into each part of the identifier that the comparison loads as one word. The quick tier takes every fourth position.
+// TestBetween compares Between with the definition in [Zave, module "identifiers"], for all triples of an 8-bit ring.
+// It places those 8 bits in each part of the identifier that the comparison loads as one word. The quick tier takes
+// every fourth position.
 func TestBetween(t *testing.T) {
 	for _, at := range []int{0, 8, 19} {
 		ids := make([]ring.ID, testtier.Pick(64, 256))

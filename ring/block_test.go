@@ -6,7 +6,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Every number names one arc and every arc has at most one number, which is its place in the binary tree.
+// Every block number identifies one arc, and every arc has at most one number, which is its position in the binary
+// tree.
 func TestBlocks(t *testing.T) {
 	for number := uint64(1); number < 1<<12; number++ {
 		arc, ok := ring.BlockArc(number)

@@ -6,25 +6,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A fourth node joins a ring of three, and a key changes its owner. It takes no network: whatever a node would ask
-// another one for is the other's View.
+// A fourth node joins a ring of three, and a key gets a new owner. The example needs no network, because a node only
+// ever asks another node for its View.
 func Example() {
-	const r = 2 // successors that each node knows
+	const r = 2 // length of each successor list
 	members := []ring.Ref{{ID: ring.ID{0x20}, Addr: "a"}, {ID: ring.ID{0x60}, Addr: "b"}, {ID: ring.ID{0xa0}, Addr: "c"}}
 	nodes := make(map[string]*ring.State) // by address
 	for _, m := range members {
 		nodes[m.Addr] = ring.NewState(m, r)
 		nodes[m.Addr].Ideal(members)
 	}
-	key := ring.ID{0x70} // its place on the circle
+	key := ring.ID{0x70} // the key's position on the ring
 	fmt.Println("owner before:", nodes["a"].Route(key, nil).Nodes[0].Addr)
 
 	// Join: the new node copies the successors of the node before it, which is b.
 	nodes["d"] = ring.NewState(ring.Ref{ID: ring.ID{0x80}, Addr: "d"}, r)
 	fmt.Println("joined:", nodes["d"].Join(nodes["b"].View()))
 
-	// Stabilize: each node asks its successor for a closer one, and tells the one that it adopts. If the new node
-	// begins, and those before it follow, once is enough.
+	// Stabilize: each node asks its successor for a closer node, and notifies the successor that it adopts. One round is
+	// enough if the new node goes first and its predecessors follow.
 	for _, name := range []string{"d", "b", "a", "c"} {
 		n := nodes[name]
 		successor := nodes[n.Successor().Addr]

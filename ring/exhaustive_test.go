@@ -11,24 +11,24 @@ import (
 	"github.com/chordkv/chord/internal/testtier"
 )
 
-// correct are the properties that make a ring work; the others are means to them.
+// correct lists the properties that a working ring needs. The other properties only serve to prove these.
 var correct = []Property{AtLeastOneRing, AtMostOneRing, OrderedRing, ConnectedAppendages}
 
-// TestExhaustive visits every state that joins, failures and stabilizations can reach from an ideal ring of r+1 members
-// while the failure assumptions of [Zave] section III hold, and finds no property broken.
+// TestExhaustive visits every state that joins, failures and stabilizations can reach from an ideal ring of r+1
+// members, under the failure assumptions of [Zave] section III. No property may be broken in any state.
 //
-// The literal protocol of [Zave] and the operations of State agree state for state once State's two deviations are
-// taken back: lists padded, and no rejoin behind a list whose head still names the joining node (a node that comes back
-// under its old identifier; [Zave]'s precondition between(m, j, succ) refuses it until m has noticed the death). With
-// the deviations there are more states, because lists of different lengths are different states and because such a
-// rejoin is one more event, and they are as correct.
+// State deviates from [Zave] in two ways. It does not pad successor lists. It also lets a restarted node rejoin while
+// its predecessor m still lists it first, which [Zave]'s precondition between(m, j, succ) forbids until m has noticed
+// the failure. Without these deviations, State and the literal protocol reach exactly the same states. With them, State
+// reaches more states, because lists can have different lengths and because such a rejoin is an additional event. Those
+// states are correct too.
 func TestExhaustive(t *testing.T) {
 	zave := shipped{padded: true, strict: true}
 	for _, tt := range []struct {
 		n, r   int
 		rules  rules
 		states int
-		long   bool // more than a few seconds
+		long   bool // takes more than a few seconds
 	}{
 		{5, 2, literal{}, 5_296, false},
 		{6, 2, literal{}, 781_184, true},
@@ -53,7 +53,7 @@ func TestExhaustive(t *testing.T) {
 			}
 			t.Parallel()
 			s := search{n: tt.n, r: tt.r, rules: tt.rules, members: firstMembers(tt.r + 1), f1: true, f2: true, reuse: true}
-			// With lists of one entry no member of the ring may ever fail, so the rotations of the first ring are out of reach.
+			// With lists of one entry, no ring member may ever fail, so the rotations of the initial ring are unreachable.
 			s.rotate = tt.r > 1
 			mustHold(t, &s)
 			if got, want := s.total, tt.states; got != want {
@@ -63,8 +63,8 @@ func TestExhaustive(t *testing.T) {
 	}
 }
 
-// TestRotation checks the reduction that TestExhaustive uses, which visits one of all states that are rotations of each
-// other: counted with their rotations, these are as many states as a search without the reduction finds.
+// TestRotation checks the reduction that TestExhaustive uses, which visits only one of the states that are rotations of
+// each other. Counted with their rotations, those states must be as many as a search without the reduction finds.
 func TestRotation(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, rules := range []rules{shipped{}, shipped{padded: true}, literal{}} {
@@ -82,8 +82,8 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestFromOneNode: a ring may also grow from one node. It cannot have r+1 principals then, but as long as the failure
-// assumptions hold from the start, which lets no principal fail before there are more, it always works.
+// A ring may also grow from one node. It then starts with fewer than r+1 principals. It still always works if the
+// failure assumptions hold from the start, because they let no principal fail until there are enough.
 func TestFromOneNode(t *testing.T) {
 	for _, tt := range []struct {
 		n, r, states int
@@ -106,9 +106,9 @@ func TestFromOneNode(t *testing.T) {
 	}
 }
 
-// TestLossOfTheBase takes the failure assumption about the base away (F2: no principal fails unless there are more than
-// r+1). The searches find the shortest way to a broken ring; it is the base that the safety of Chord rests on, by any
-// rules.
+// TestLossOfTheBase drops the failure assumption F2, which says that no principal fails unless there are more than r+1.
+// The searches then find the shortest path to a broken ring. Under any version of the protocol, the safety of Chord
+// depends on that assumption.
 func TestLossOfTheBase(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -175,9 +175,9 @@ func TestLossOfTheBase(t *testing.T) {
 	}
 }
 
-// TestPublishedRules searches the published protocol with the failure assumptions respected. With lists of one entry it
-// loses its only live successor to a dead node (the liveness of successor.predecessor is not checked); with longer
-// lists the base saves it too, which is why it went unnoticed.
+// TestPublishedRules searches the published protocol under the failure assumptions. With lists of one entry, a node can
+// replace its only live successor with a dead node, because it does not check that successor.predecessor is alive. With
+// longer lists, the r+1 principals keep the ring intact, which is why the fault went unnoticed.
 func TestPublishedRules(t *testing.T) {
 	s := search{n: 4, r: 1, rules: ton{}, members: []int{0, 1}, f1: true, f2: true, reuse: true}
 	broken := s.run()
@@ -194,7 +194,7 @@ func TestPublishedRules(t *testing.T) {
 	}
 }
 
-// TestMutants takes one safeguard of State away at a time; the search must notice.
+// TestMutants disables one safeguard of State at a time. The search must detect each mutant.
 func TestMutants(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -227,8 +227,8 @@ func TestMutants(t *testing.T) {
 	}
 }
 
-// TestProgress: from every reachable state, rounds in which every member stabilizes once make the ring ideal, and an
-// ideal ring does not change [Zave, section VII].
+// From every reachable state, rounds in which every member stabilizes once make the ring ideal. An ideal ring does not
+// change [Zave, section VII].
 func TestProgress(t *testing.T) {
 	for _, tt := range []struct{ n, r int }{{5, 1}, {5, 2}, {5, 3}} {
 		t.Run(fmt.Sprintf("n=%d,r=%d", tt.n, tt.r), func(t *testing.T) {
@@ -241,8 +241,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// converges lets every state that the search has found stabilize, in rounds up and down the identifiers, until it is
-// ideal.
+// converges stabilizes every state that the search has found until the ring is ideal. The rounds go through the
+// identifiers in ascending and in descending order.
 func (s *search) converges() error {
 	const rounds = 12
 	w := newWorld(s.n, s.r, s.rules)
@@ -273,7 +273,7 @@ func (s *search) converges() error {
 	return nil
 }
 
-// mustHold runs a search that has to find nothing.
+// mustHold runs a search that must find no broken property.
 func mustHold(t *testing.T, s *search) {
 	t.Helper()
 	if broken := s.run(); broken != nil {

@@ -39,7 +39,7 @@ func randomMembers(rng *rand.Rand, n int) []Ref {
 	return members
 }
 
-// successorIn returns the oracle of a ring: the first of the members, which are in order, from id on.
+// successorIn returns a function that finds the first member at or after an identifier. The members must be sorted.
 func successorIn(members []Ref) func(ID) Ref {
 	return func(id ID) Ref {
 		i, _ := slices.BinarySearchFunc(members, id, func(m Ref, id ID) int { return m.ID.Compare(id) })
@@ -146,8 +146,8 @@ func wantFingers(t *testing.T, s *State, want []Ref, from string) {
 	}
 }
 
-// TestSetFingerLate: a finger that the successor list has come to cover during the lookup is not stored, and the pass
-// goes on.
+// If the successor list has grown to cover a finger during its lookup, the finger is not stored, and the pass
+// continues.
 func TestSetFingerLate(t *testing.T) {
 	s := ideal(1, 0, 0, 10, 40, 80, 160)
 	behind := s.Reach()
@@ -175,8 +175,8 @@ func TestDropFinger(t *testing.T) {
 	}
 }
 
-// TestChosenFingers: whichever of the candidates is the finger of each interval, they all lie in the interval, n of
-// them or all that there are; the state is sound, and IdealFingers comes to the same.
+// The candidates for a finger all lie in its interval, and there are n of them unless the interval has fewer nodes.
+// Whichever candidate is chosen, the state is valid, and IdealFingers gives the same result.
 func TestChosenFingers(t *testing.T) {
 	rng := rand.New(rand.NewPCG(13, 14))
 	for _, n := range []int{1, 2, 5, 40, 500} {
@@ -207,12 +207,12 @@ func TestChosenFingers(t *testing.T) {
 	}
 }
 
-// wantCandidates checks the candidates of the first finger interval, from start on, that has a node other than self:
-// they are the first nodes of that interval.
+// wantCandidates checks the candidates of the first finger interval at or after start that contains another node. They
+// must be the first nodes of that interval.
 func wantCandidates(t *testing.T, s *State, base int, start ID, got []Ref, limit int, members []Ref) {
 	t.Helper()
 	if got[0] == s.self {
-		return // nobody is left before the circle closes
+		return // no node is left between the interval and self
 	}
 	end := s.self.ID
 	for _, next := range slices.Backward(starts(s.self.ID, base)) {

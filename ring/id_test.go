@@ -88,7 +88,7 @@ func FuzzArithmetic(f *testing.F) {
 		if got, want := a.Less(b), bytes.Compare(a[:], b[:]) < 0; got != want {
 			t.Errorf("%s < %s: got %v, want %v", a, b, got, want)
 		}
-		// x is between a and b if and only if it is nearer to a than b is; the whole circle lies between a and a.
+		// x is between a and b if and only if it is nearer to a than b is. If a equals b, the interval is the whole ring.
 		c := ring.Hash(append(a[:], b[:]...))
 		near, far := ring.Distance(a, c), ring.Distance(a, b)
 		if got, want := ring.Between(a, c, b), c != a && (a == b || near.Less(far)); got != want {

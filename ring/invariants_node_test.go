@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestCheck breaks each part of a good state; Check must say which.
+// TestCheck corrupts each part of a valid state. Check must name that part.
 func TestCheck(t *testing.T) {
 	good := func() *State {
 		s := NewState(point(100), 3)

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// literally evaluates the properties as [Zave] writes them, by quantifiers over all members, and returns the broken
+// literally evaluates the properties as [Zave] defines them, with quantifiers over all members, and returns the broken
 // ones.
 func literally(views []ring.View, r int) (broken []ring.Property) {
 	is := func(e ring.Ref) bool {
@@ -100,8 +100,8 @@ var allProperties = []ring.Property{
 	ring.AtMostOneRing, ring.OrderedRing, ring.PrincipalsInRing, ring.ConnectedAppendages,
 }
 
-// TestCheckRing compares CheckRing with the formulas on random small states, from almost ideal to arbitrary, and sees
-// to it that each property was found broken, and found to hold, often.
+// TestCheckRing compares CheckRing with the formulas on small random states, from almost ideal to arbitrary. It also
+// checks that each property was often broken and often held.
 func TestCheckRing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	const states = 10_000
@@ -127,7 +127,8 @@ func TestCheckRing(t *testing.T) {
 	}
 }
 
-// randomViews returns the views of a ring over at most 10 identifiers: an ideal one with random damage, or anything.
+// randomViews returns the views of a ring of at most 10 identifiers. The ring is either ideal with random faults, or
+// completely arbitrary.
 func randomViews(rng *rand.Rand) (views []ring.View, r int) {
 	space := 1 + rng.IntN(10)
 	r = 1 + rng.IntN(4)
@@ -141,7 +142,7 @@ func randomViews(rng *rand.Rand) (views []ring.View, r int) {
 			members = append(members, at(i))
 		}
 	}
-	damage := rng.IntN(5) // 4: anything goes
+	damage := rng.IntN(5) // 4 means an arbitrary ring
 	for i, m := range members {
 		v := ring.View{Self: m, Pred: members[(i+len(members)-1)%len(members)]}
 		for k := 1; k <= min(r, len(members)-1); k++ {

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// The race detector, which would make the searches take minutes, has nothing to find in them: each runs on one
-// goroutine.
+// The searches are skipped under the race detector. Each runs on one goroutine, and the detector would make it take
+// minutes.
 
 // search visits every state that the events join, fail and stabilize (with rectify, at once) can reach from the ideal
 // ring of the given members, breadth first, and evaluates all properties of CheckRing in each.
@@ -20,14 +20,14 @@ type search struct {
 	f1, f2  bool       // the failure assumptions of [Zave] section III are respected
 	reuse   bool       // a failed node's identifier may join again
 	watch   []Property // look only for these; nil means for all
-	rotate  bool       // take states that are rotations of each other for one: no operation can tell them apart
+	rotate  bool       // treat states that are rotations of each other as one, because no operation can tell them apart
 
-	total  int      // states; with rotate, counting all the rotations
-	turned []uint16 // by a node's word: the word after adding 1 to every pointer
+	total  int      // number of states; with rotate, including all rotations
+	turned []uint16 // indexed by a node's word: the word after adding 1 to every pointer
 	keys   map[key]struct{}
 	states []key
-	from   []int32 // the state before it
-	by     []event // and what happened
+	from   []int32 // for each state, the previous state
+	by     []event // for each state, the event that led to it
 }
 
 type event struct {
@@ -77,7 +77,7 @@ func (w *world) key(reuse bool) (k key) {
 	return k
 }
 
-// decode is the inverse of key; lists are laid into buf, at most 4 each.
+// decode is the inverse of key. It stores the successor lists in buf, with at most 4 entries each.
 func (w *world) decode(k key, buf *[28]Ref) {
 	for i := range w.nodes {
 		w.live[i], w.used[i] = k[i]&isMember != 0, k[7]>>i&1 != 0
@@ -100,8 +100,8 @@ func (w *world) decode(k key, buf *[28]Ref) {
 	}
 }
 
-// run returns the properties broken in the first state that breaks one, nil if none does. The state is the last of
-// search.states then.
+// run returns the broken properties of the first state that has any, or nil if there is no such state. That state is
+// then the last of search.states.
 func (s *search) run() []Broken {
 	base, next := newWorld(s.n, s.r, s.rules, s.members...), newWorld(s.n, s.r, s.rules)
 	s.keys = make(map[key]struct{})
@@ -144,7 +144,7 @@ func (s *search) add(k key, from int32, by event) {
 	s.states, s.from, s.by = append(s.states, k), append(s.from, from), append(s.by, by)
 }
 
-// canonical returns the least rotation of a key, and how many different ones there are.
+// canonical returns the smallest rotation of a key, and the number of distinct rotations.
 func (s *search) canonical(k key) (least key, orbit int) {
 	least = k
 	turned := k
@@ -184,7 +184,7 @@ func (s *search) events(w *world) (events []event) {
 		if !w.live[i] {
 			if s.reuse || !w.used[i] {
 				for m := range w.nodes {
-					events = append(events, event{'j', node, int8(m)}) // apply finds out which m is the node before it
+					events = append(events, event{'j', node, int8(m)}) // apply finds out which m precedes the node
 				}
 			}
 			continue
@@ -214,8 +214,8 @@ func (w *world) apply(e event) bool {
 	return true
 }
 
-// mayFail is the precondition of [Zave, Fail]. F1: no member whose list holds f is left without a live entry. F2: a
-// principal stays if there are no more than r+1 of them. The last member never fails.
+// mayFail is the precondition of [Zave, Fail]. F1: no member whose list contains f may be left without a live entry.
+// F2: a principal may fail only if there are more than r+1 principals. The last member never fails.
 func (s *search) mayFail(w *world, f int, principals uint) bool {
 	members := 0
 	for i := range w.nodes {

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// world is a whole ring over the identifiers 0 to len(nodes)-1, spread so that identifier i is the ID whose first byte
-// is i. An event reads and changes it at once, as in [Zave] section IV; time-outs are always right. The scripts and the
-// exhaustive search run the same world.
+// world is a whole ring over the identifiers 0 to len(nodes)-1. Identifier i is the ID whose first byte is i. As in
+// [Zave] section IV, each event reads and changes the ring atomically, and failure detection is perfect. The scripts
+// and the exhaustive search use the same world.
 type world struct {
 	r     int
 	rules rules
 	nodes []State
 	live  []bool
-	used  []bool // was a member at some time
+	used  []bool // the identifier has been a member at some time
 }
 
-// rules are a version of the protocol.
+// rules is a version of the protocol.
 type rules interface {
 	// join sets j to the state of a node that has just joined after m. It reports false if m is not the node before j.
 	join(w *world, j *State, m View) bool
 	// stabilize runs at t and returns the node that t then notifies.
 	stabilize(w *world, t *State) Ref
-	// rectify runs at x after from notified it.
+	// rectify runs at node x after another node has notified it.
 	rectify(w *world, x *State, from Ref)
 }
 
@@ -65,7 +65,7 @@ func (w *world) copyTo(dst *world) {
 	copy(dst.used, w.used)
 }
 
-// member returns the state of the node that ref names, nil if a call to it would fail.
+// member returns the state of the node that ref names, or nil if an RPC to that node would fail.
 func (w *world) member(ref Ref) *State {
 	i := int(ref.ID[0])
 	if i >= len(w.nodes) || !w.live[i] || w.nodes[i].self != ref {
@@ -74,7 +74,7 @@ func (w *world) member(ref Ref) *State {
 	return &w.nodes[i]
 }
 
-// peek is View without a copy.
+// peek is like View, but does not copy the state.
 func peek(s *State) View { return View{Self: s.self, Pred: s.pred, Succs: s.succs} }
 
 func (w *world) views() []View {
@@ -105,25 +105,25 @@ func (w *world) fail(f int) {
 	w.nodes[f], w.live[f] = State{}, false
 }
 
-// stabilize runs the rules at t up to and including the notify and what the notified node does about it.
+// stabilize runs stabilization at t, including the notification and the notified node's reaction.
 func (w *world) stabilize(t int) {
 	self := w.nodes[t].self
 	w.notify(w.rules.stabilize(w, &w.nodes[t]), self)
 }
 
-// notify delivers from's notification, unless to is dead. A node that is its own successor notifies itself, and so
-// finds out that its predecessor is dead.
+// notify delivers a notification, unless its recipient is dead. A node that is its own successor notifies itself, and
+// so finds out that its predecessor is dead.
 func (w *world) notify(to, from Ref) {
 	if x := w.member(to); x != nil {
 		w.rules.rectify(w, x, from)
 	}
 }
 
-// shipped are the operations of State, in the order in which a node uses them. Each of its two deviations from [Zave]
-// can be taken back.
+// shipped runs the operations of State, in the order in which a real node uses them. Each of State's two deviations
+// from [Zave] can be disabled.
 type shipped struct {
 	padded bool // append the artificial entry last + 1 when the first is dropped
-	strict bool // refuse the join of a node that still stands at the head of the list of the node before it
+	strict bool // refuse the join of a node that is still first in its predecessor's list
 }
 
 func (rules shipped) join(_ *world, j *State, m View) bool {
@@ -163,8 +163,8 @@ func (shipped) rectify(w *world, x *State, from Ref) {
 // following returns the node with the next identifier, whether it is a member or not.
 func (w *world) following(r Ref) Ref { return point((int(r.ID[0]) + 1) % len(w.nodes)) }
 
-// literal is the protocol as [Zave] section IV writes it, without State: lists always have r entries and are copied as
-// they are.
+// literal is the protocol exactly as [Zave] section IV defines it, without State. Lists always have r entries, and are
+// copied unchanged.
 type literal struct{}
 
 func (literal) join(_ *world, j *State, m View) bool {
@@ -197,11 +197,11 @@ func (literal) rectify(w *world, x *State, from Ref) {
 	}
 }
 
-// ton is the protocol as [ToN] Figs 5 and 6 and section IV-E.3 publish it; the zero Ref is nil. check_predecessor is an
-// event of its own (checkPredecessor).
+// ton is the protocol as published in [ToN] Figs. 5 and 6 and section IV-E.3. The zero Ref stands for nil.
+// check_predecessor is a separate event; see checkPredecessor.
 type ton struct{}
 
-// join finds the successor by a lookup, which gets past failed nodes.
+// join finds the successor by a lookup, which skips failed nodes.
 func (ton) join(w *world, j *State, m View) bool {
 	if !Between(m.Self.ID, j.self.ID, m.Succs[0].ID) {
 		return false
@@ -221,7 +221,7 @@ func (ton) stabilize(w *world, t *State) Ref {
 	pred := s1.pred
 	t.succs = append([]Ref{s1.self}, s1.succs...)
 	if !pred.IsZero() && Between(t.self.ID, pred.ID, s1.self.ID) {
-		t.succs = append([]Ref{pred}, t.succs...) // whether it is alive, and what it knows, nobody asks
+		t.succs = append([]Ref{pred}, t.succs...) // without checking that the node is alive, and without copying its list
 	}
 	t.succs = t.succs[:min(len(t.succs), w.r)]
 	return t.succs[0]
@@ -233,7 +233,7 @@ func (ton) rectify(_ *world, x *State, from Ref) {
 	}
 }
 
-// round lets every member stabilize once, in the order of their identifiers or against it.
+// round lets every member stabilize once, in ascending or descending order of their identifiers.
 func (w *world) round(up bool) {
 	for i := range w.nodes {
 		if !up {
@@ -245,7 +245,7 @@ func (w *world) round(up bool) {
 	}
 }
 
-// firstLive returns the first live entry of a list, the last if none is.
+// firstLive returns the first live entry of a list, or the last entry if none is alive.
 func (w *world) firstLive(list []Ref) Ref {
 	for _, e := range list {
 		if w.member(e) != nil {
@@ -262,7 +262,7 @@ func (w *world) checkPredecessor(x int) {
 	}
 }
 
-// String shows every member with its predecessor and list, and how a node at another than its first address is reached.
+// String shows every member with its predecessor and successor list, and with its address if that has changed.
 func (w *world) String() string {
 	var b strings.Builder
 	for i := range w.nodes {

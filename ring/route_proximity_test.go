@@ -25,7 +25,7 @@ func TestRouteNearWithoutDifferences(t *testing.T) {
 	}
 }
 
-// scatter gives each of some nodes a point on a line, and returns the tolls of one of them.
+// scatter places some nodes on a line, and returns the tolls from one of them to the others.
 func scatter(rng *rand.Rand, members []Ref) (tolls func(from ID) Toll) {
 	at := make(map[ID]float64, len(members))
 	for _, m := range members {

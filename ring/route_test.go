@@ -48,8 +48,8 @@ func walk(nodes map[ID]*State, from *State, x ID, dead map[ID]bool) (owner Ref, 
 	return Ref{}, calls, false
 }
 
-// TestRoute: from every node of an ideal ring, the greedy walk ends at the successor of the identifier ([ToN] Theorem
-// IV.2), and every step comes closer.
+// From every node of an ideal ring, a greedy lookup ends at the successor of the identifier ([ToN] Theorem IV.2), and
+// every step gets closer.
 func TestRoute(t *testing.T) {
 	rng := rand.New(rand.NewPCG(13, 14))
 	for _, n := range []int{1, 2, 3, 16, 17, 256} {
@@ -69,8 +69,8 @@ func TestRoute(t *testing.T) {
 	}
 }
 
-// TestRouteSteps: what a single step says of itself is true in any ring: covered nodes start with the owner, others lie
-// strictly between, the closest first.
+// In any ring, a covered step starts with the owner. The nodes of any other step lie strictly between the node and the
+// identifier, with the closest first.
 func TestRouteSteps(t *testing.T) {
 	rng := rand.New(rand.NewPCG(15, 16))
 	for range 300 {
@@ -107,8 +107,8 @@ func TestRouteSteps(t *testing.T) {
 	}
 }
 
-// TestPathLength measures the calls of a lookup. [ToN] section V-C predicts 1/2 log2 N; the successor list of r entries
-// saves the last 1/2 log2 r, and the call to the owner is one more.
+// TestPathLength measures the RPCs of a lookup. [ToN] section V-C predicts (log2 N)/2. A successor list of r entries
+// saves the last (log2 r)/2, and the RPC to the owner adds one.
 func TestPathLength(t *testing.T) {
 	for _, tt := range []struct{ n, r, rings, lookups int }{{256, 16, 8, 4000}, {1000, 20, 4, 5000}} {
 		rng := rand.New(rand.NewPCG(17, 18))
@@ -165,13 +165,13 @@ func TestRouteFailures(t *testing.T) {
 func TestRouteSmall(t *testing.T) {
 	alone := NewState(point(5), 2)
 	wantRoute(t, alone, 7, nil, true, "[5]")
-	// 9 has notified us, and is not adopted yet.
+	// Node 9 has notified this node, but is not its successor yet.
 	alone.AdoptPredecessor(point(9))
 	wantRoute(t, alone, 7, nil, true, "[9 5]")
 	wantRoute(t, alone, 3, nil, true, "[5]")
 	wantRoute(t, alone, 9, nil, true, "[9 5]")
 	wantRoute(t, alone, 7, []int{9}, true, "[5]")
-	// A newcomer whose list does not reach its predecessor.
+	// A new node has a successor list that does not reach its predecessor.
 	s := NewState(point(5), 2)
 	s.Join(view(2, 0, 8))
 	wantRoute(t, s, 7, nil, true, "[8]")

@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs the scripts in testdata, whose expected output is the trace: after each event the members with their
-// pointers, and the broken properties. -rewrite regenerates it. The space has 256 identifiers, or those that ring n=...
-// says.
+// TestScripts runs the scripts in testdata. The expected output lists the members with their pointers, and the broken
+// properties, after each event. The flag -rewrite regenerates that output. The ring has 256 identifiers, unless a
+// script sets another number with ring n=...
 //
 //	rules zave|literal|ton               the operations of State (the default), of [Zave] to the letter, or of [ToN]
 //	ring [n=256] [r=2] members=(0,2,4)   start over with an ideal ring
@@ -49,7 +49,8 @@ type script struct {
 	w     *world
 }
 
-// do runs one command. Unknown commands and malformed arguments panic: a script is code.
+// do runs one command. It panics on an unknown command or a malformed argument, because scripts are part of the test
+// code.
 func (s *script) do(words []string) string {
 	cmd, args := words[0], words[1:]
 	switch cmd {
@@ -110,7 +111,7 @@ func (s *script) trace() string {
 	return b.String()
 }
 
-// check shows all that State.Check, CheckRing and CheckIdeal find wrong.
+// check shows all errors of State.Check, CheckRing and CheckIdeal.
 func (s *script) check() string {
 	var b strings.Builder
 	for i := range s.w.nodes {
@@ -179,7 +180,7 @@ func (w *world) state(word string) *State {
 	return &w.nodes[i]
 }
 
-// owner returns the first member from id on.
+// owner returns the first member at or after id.
 func (w *world) owner(id ID) Ref {
 	for i := range w.nodes {
 		if w.live[i] && !point(i).ID.Less(id) {

@@ -17,7 +17,7 @@ func view(self, pred int, succs ...int) View {
 	return View{Self: point(self), Pred: point(pred), Succs: points(succs...)}
 }
 
-// wantState compares predecessor and list, and runs Check.
+// wantState compares the predecessor and the successor list, and runs Check.
 func wantState(t *testing.T, s *State, pred int, succs ...int) {
 	t.Helper()
 	if got, want := label(s.Predecessor())+labels(s.View().Succs), label(point(pred))+labels(points(succs...)); got != want {
@@ -49,7 +49,7 @@ func TestIdeal(t *testing.T) {
 	}
 }
 
-// TestJoin: between(m, j, m.succ), then the list of m [Zave, Join].
+// A node j can join after m only if between(m, j, m.succ) holds. It then copies the list of m [Zave, Join].
 func TestJoin(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -85,7 +85,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// TestJoinAgain: the fingers of an earlier life do not survive within the reach of the new list.
+// When a node joins again, its old fingers are dropped if the new successor list covers them.
 func TestJoinAgain(t *testing.T) {
 	s := ideal(1, 0, 0, 10, 40, 80, 160)
 	if !s.Join(view(250, 100, 40)) {
@@ -139,7 +139,7 @@ func TestAdoptSuccessor(t *testing.T) {
 	}
 }
 
-// TestAdoptWhenAlone: a node that was alone does not go on to claim the whole circle once it has a successor.
+// A node that was alone stops claiming the whole ring once it has a successor.
 func TestAdoptWhenAlone(t *testing.T) {
 	s := NewState(point(5), 2)
 	if !s.AdoptSuccessor(view(8, 2, 2)) {
@@ -154,7 +154,7 @@ func TestAdoptWhenAlone(t *testing.T) {
 	wantState(t, s, 3, 3)
 }
 
-// TestRefreshAllocates: the refresh that changes nothing, which is what almost all of them do, is free.
+// A refresh that changes nothing, which is the usual case, allocates nothing.
 func TestRefreshAllocates(t *testing.T) {
 	s := ideal(3, 5, 0, 5, 8, 9, 12)
 	v := view(8, 5, 9, 12, 0)
@@ -246,8 +246,8 @@ func TestRectify(t *testing.T) {
 	wantState(t, s, 5)
 }
 
-// TestHostileViews feeds random views into every operation: whatever they say, Check holds, and the lists are what a
-// slow reading of the rule would make them.
+// TestHostileViews passes random views to every operation. Check must always hold, and the lists must equal those of a
+// straightforward implementation of the rule.
 func TestHostileViews(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 10))
 	for range 2000 {
@@ -286,7 +286,8 @@ func TestHostileViews(t *testing.T) {
 	}
 }
 
-// wantList: by distance from self, the list grows strictly, as long as v goes on and r allows.
+// wantList returns the expected successor list: the longest prefix of at most r entries whose distance from self
+// strictly increases.
 func wantList(t *testing.T, s *State, v View) {
 	t.Helper()
 	want := []Ref{v.Self}

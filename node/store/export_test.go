@@ -128,7 +128,7 @@ func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns) }
 // Invariants reports whether the stores panic when a key's ring position is missing.
 const Invariants = invariants
 
-// SetRawBelowCache overwrites what is under a disk key, and leaves the cache as it is.
+// SetRawBelowCache overwrites the value of a disk key, and leaves the cache unchanged.
 func (p *Pebble) SetRawBelowCache(diskKey, raw []byte) error {
 	return p.db.Set(diskKey, raw, pebble.Sync)
 }

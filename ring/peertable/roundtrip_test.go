@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// An Estimate follows mean and mean deviation of what it observes [Jacobson 1988], within what its eighths and quarters
-// allow.
+// An Estimate tracks the mean and the mean deviation of its samples [Jacobson 1988], within the precision that its
+// gains of 1/8 and 1/4 allow.
 func TestEstimateFollows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, mean := range []time.Duration{200 * time.Microsecond, 5 * time.Millisecond, 140 * time.Millisecond, time.Second} {
@@ -43,7 +43,7 @@ func TestEstimateAdapts(t *testing.T) {
 	}
 }
 
-// The table keeps the peers of a ring of hundreds, and stays bounded with tens of thousands.
+// The table holds all peers in a ring of hundreds of servers, and its size stays bounded with tens of thousands.
 func TestRoundTripsAreBounded(t *testing.T) {
 	var trips RoundTrips
 	if trips.Of("nobody") != 0 {

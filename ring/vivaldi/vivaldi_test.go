@@ -46,7 +46,7 @@ func TestCoordinateWithstandsClaims(t *testing.T) {
 			t.Fatalf("a round trip of %v to %+v moves %+v to %+v", rtt, claim.position(), before, p)
 		}
 		inside := math.Abs(p.X) <= axisMax && math.Abs(p.Y) <= axisMax && p.Height >= minHeight && p.Height <= heightMax && p.Error > 0 && p.Error <= 1
-		if !inside { // nor is anything that is no number
+		if !inside { // NaN is not inside either
 			t.Fatalf("%+v after a claim to be at %+v", p, claim.position())
 		}
 	}

@@ -115,7 +115,7 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// firstAnswer sends an empty message, whatever kind of method it is.
+// firstAnswer sends an empty message to a method of any kind.
 func firstAnswer(t *testing.T, conn *grpc.ClientConn, method string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -29,7 +29,7 @@ func wire[M proto.Message](t testing.TB, m M) M {
 	return out
 }
 
-// generator makes random values of our types.
+// generator makes random values of this project's types.
 type generator struct{ *rand.Rand }
 
 func (g generator) bytes(n int) []byte {
@@ -283,7 +283,7 @@ func come[T any, P Item[T]](batch proto.Message) P {
 	return arrived.Items[0]
 }
 
-// TestConvertRefuses has one bad message for every check, and the name of the field that the error must contain.
+// TestConvertRefuses has one invalid message for every check, with the name of the field that the error must contain.
 func TestConvertRefuses(t *testing.T) {
 	id := make([]byte, 20)
 	good := &chordv1.Version{Time: 1}
@@ -373,8 +373,8 @@ func servedError(m *chordv1.Served) (ring.Ref, error) {
 	return ref, err
 }
 
-// FuzzMessages feeds arbitrary bytes to everything that reads messages: nothing may panic, and what is accepted must
-// survive a round trip.
+// FuzzMessages feeds arbitrary bytes to every decoder. No decoder may panic, and every accepted message must survive a
+// round trip.
 func FuzzMessages(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
 	f.Add((&ReplicaCalls{Items: []*ReplicaCall{{Seq: 1, Records: []node.Record{g.record(), g.record()}}}}).AppendTo(nil))
@@ -424,8 +424,8 @@ func again[T any, P Item[T]](t *testing.T, b []byte, first, second *Batch[T, P],
 	}
 }
 
-// decode decodes b as a message. The codec may be stricter than package proto, which keeps a field of another type as
-// unknown, but what both accept must be the same.
+// decode decodes b as a message. The codec may be stricter than package proto, which keeps a field of the wrong type as
+// an unknown field. If both accept a message, their results must be equal.
 func decode(t *testing.T, b []byte, m proto.Message) bool {
 	t.Helper()
 	known := proto.UnmarshalOptions{DiscardUnknown: true}
