@@ -142,7 +142,8 @@ func (s *State) Join(m View) bool {
 	if len(succs) > 0 {
 		next = succs[0]
 	}
-	// Copying the list of a node that is not adjacent could skip principals (mutant join-anywhere, with join-far).
+	// If m is not adjacent to this node, the copied list could skip principals, which doc.go defines (mutant
+	// join-anywhere, with join-far).
 	if !Between(m.Self.ID, s.self.ID, next.ID) && !mutantJoinAnywhere.on() {
 		return false
 	}
@@ -203,8 +204,8 @@ func (s *State) DropSuccessor(dead Ref) bool {
 	if len(s.succs) == 0 {
 		return false
 	}
-	// The first entry may have become a live node while the caller waited for the dead one (mutant drop-any, with
-	// rounds-overlap).
+	// While the caller waited for the dead node, another task may have replaced the first entry with a live node
+	// (mutant drop-any, with rounds-overlap).
 	if s.succs[0] != dead && !mutantDropAny.on() {
 		return false
 	}
@@ -237,8 +238,9 @@ func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if p.ID == s.self.ID && len(s.succs) > 0 {
 		return false
 	}
-	// [ToN] clears a dead predecessor. Here it stays until it is replaced, because the predecessor defines the key
-	// range, and a node without one would claim the whole ring (mutant predecessor-unset).
+	// [ToN] clears a dead predecessor. This implementation keeps the dead predecessor until another node replaces it,
+	// because the predecessor defines the key range. A node without a predecessor would claim the whole ring (mutant
+	// predecessor-unset).
 	if mutantPredecessorUnset.on() {
 		p = s.self
 	}

@@ -266,7 +266,8 @@ func (p *Pebble) buildTree() error {
 		return err
 	}
 	p.tree.root = &build.root
-	// Delete the old journal. It belongs to the previous tree, and if it is corrupt, its highest number is unknown.
+	// Delete the whole journal, which belongs to the previous tree. The checkpoint below deletes only the entries up to
+	// the latest known number, and a corrupt journal may contain entries with higher numbers.
 	if err := p.db.DeleteRange(appendMetaKey(nil, entrySpace, 0), []byte{metaSpace, entrySpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}

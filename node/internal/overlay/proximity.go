@@ -50,8 +50,8 @@ func (n *Node) measureUnknown(ctx context.Context, nodes []ring.Ref) {
 	}
 }
 
-// measure measures the round-trip time to a node. It uses the Changed RPC, which has the smallest response, and has no
-// effect unless n is or should be that node's successor.
+// measure measures the round-trip time to a node. It uses the Changed RPC, because that RPC has the smallest response.
+// The receiver ignores the RPC unless n is or should be its successor, in which case it only stabilizes early.
 func (n *Node) measure(ctx context.Context, to ring.Ref) error {
 	return n.overlay.CallSoon(ctx, to, func(ctx context.Context) error { return n.overlay.Peers.Changed(ctx, to, n.Self) })
 }

@@ -73,7 +73,8 @@ func (e *Election) install(ctx context.Context) error {
 	writes := new(env.Latch)
 	for _, span := range e.Spans {
 		switch {
-		// An owner that served now could return a record that the next election does not find (mutant OwnerUnfilled).
+		// The candidate has not won this span, so it must not serve the span's keys. Otherwise it could return a record
+		// that the next election does not find (mutant OwnerUnfilled).
 		case !span.won() && !mutant.OwnerUnfilled.On():
 			closed = append(closed, &kv.ClosedError{Arc: span.Arc, Keep: span.group, Err: errors.Join(errs...)})
 		case kv.Has(span.group, own):

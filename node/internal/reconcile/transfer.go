@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// transfer sends the queued records and fetches the queued keys. The last argument is a minimum length: a shorter queue
-// is left for a later call.
+// transfer sends the queued records and fetches the queued keys. A queue with fewer entries than the argument enough is
+// left for a later call.
 func (r *Comparison) transfer(ctx context.Context, enough int) error {
 	if len(r.sends) >= enough {
 		if err := r.send(ctx, r.sends); err != nil {

@@ -44,8 +44,8 @@ func mayVote(promise *kv.Promise) bool {
 }
 
 // midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant
-// NearHalfway). The caller must have read the record already. A journal is stored before its keys, so an earlier check
-// could miss the journal of the version that was read.
+// NearHalfway). Call midTxn after reading the record. A transaction stores its journal before its keys, so a check made
+// before the read could miss the journal of the version that the read then finds.
 func (r *Replica) midTxn(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
 
 // unexpired reports whether a record's TTL allows a near read to return it. Only the owner may declare a record

@@ -74,7 +74,7 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	return nil
 }
 
-// Requests returns the memory of recent requests. It is allocated on first use, to keep idle servers small.
+// Requests returns the table of recent requests. The table is allocated on first use, to keep idle servers small.
 func (r *Replica) Requests() *requests {
 	if w := r.answeredRequests.Load(); w != nil {
 		return w

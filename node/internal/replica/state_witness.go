@@ -9,11 +9,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// memorySpan records how far back this server's memory of requests is complete. All times are measured from the
-// server's start. They are kept per key range, because a failover makes a server join some replica sets just when its
-// memory of the other ranges is needed.
+// memorySpan records, for each key, the time since which this server remembers every request (see witness.go). All
+// times are measured from the server's start.
+//
+// When the server joins the replica set of a key range, the time is reset only for that range. A failover causes such
+// joins, and it also causes retries for keys that the server already stores. If a join reset the time for all keys, the
+// server could not be a witness for those retries.
 type memorySpan struct {
-	interrupted atomic.Bool // the memory of at least one key begins after the server's start
+	interrupted atomic.Bool // the time of at least one key is later than the server's start
 
 	mu         sync.Mutex
 	everywhere time.Duration // applies to all keys
@@ -29,7 +32,7 @@ type setJoin struct {
 // maxJoins limits memorySpan.joins. When a join is dropped from the list, its time applies to all keys.
 const maxJoins = 256
 
-// joined notes that the server's memory of a key range begins now.
+// joined notes that the server has just joined the replica set of a key range, and may have missed earlier requests.
 func (m *memorySpan) joined(arc ring.Arc, now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

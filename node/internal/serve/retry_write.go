@@ -31,8 +31,8 @@ import (
 // evidence while it is being examined.
 
 // tookEffect reports whether an earlier attempt of an ordered write has taken effect, and if so, sets w.answer to the
-// original outcome. latest is the key's record in the local store. The writes that latest was built on are called its
-// chain below. If tookEffect returns false and no error, it is safe to execute the request.
+// original outcome. If tookEffect returns false and no error, it is safe to execute the request. latest is the key's
+// record in the local store. In the steps below, the chain is the sequence of writes that led to that record.
 //
 // The error is ErrUnknown if the request may have taken effect but no replica can tell. If an earlier attempt was
 // rejected, the error repeats that rejection.

@@ -156,7 +156,8 @@ func (w *write) begin() error {
 	w.stage = ordered
 	l := w.latch()
 	before := l.Begun.Load()
-	// Only Store.Replace, which ordered writes use, is certain to use the reserve of a full store.
+	// If the store is full, a write that frees space needs the store's reserve. Only Store.Replace is certain to use
+	// the reserve, so such a write takes the ordered path, which calls Store.Replace.
 	needsReserve := w.Shrinks && w.server.replica.Store.Writable() != nil
 	if w.Conditional() || needsReserve {
 		return nil

@@ -27,8 +27,9 @@ func (w *write) failure(need int) error {
 	notApplied := false
 	allRefused := w.refused == len(w.failures)
 	if allRefused && !w.duplicate {
-		// An ordered write is in the local store before it is replicated, even if no acknowledgment says so. The next
-		// election could find it there (mutant.OwnStoreForgotten).
+		// A count of zero acknowledgments does not prove that no store has the record. On the ordered path (order.go),
+		// the owner stores the record locally before it replicates the record. The next election could adopt that local
+		// copy, so such a write must not be reported as not applied (mutant.OwnStoreForgotten).
 		storedNowhere := w.acks == 0 && w.stage != storedLocally
 		storedOnlyHere := w.ownerStored && w.acks == 1
 		switch {
