@@ -191,6 +191,8 @@ func (t *Table) probeRefuser(p *peer) {
 		if !answered {
 			t.lose(p, Route{State: Down}, false)
 			t.probeRound(p)
+			// No search has preceded this verdict, and the peer may be unreachable only by its present route.
+			t.tryBridgesSoon(p)
 		}
 	})
 }

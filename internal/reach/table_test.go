@@ -353,6 +353,15 @@ func TestRefuserThatFallsSilentIsDown(t *testing.T) {
 	}
 }
 
+func TestRefuserBehindACutLinkIsBridged(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.Refused("a")
+	n.silent[path{"a", ""}], n.silent[path{"a", "b"}] = true, true
+	if got := n.until("a", via("c")); got > time.Second {
+		t.Errorf("the bridge took %v, want at most 1s", got)
+	}
+}
+
 // In a large ring, the servers that are asked for a bridge change over time.
 func TestSearchProbesThePresentBridge(t *testing.T) {
 	n := newNetwork(t, ms)
