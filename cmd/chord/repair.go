@@ -108,17 +108,34 @@ func (a *app) repair(ctx context.Context, request *chordv1.RepairRequest) error 
 		if err == nil {
 			return nil
 		}
-		if down, alive := report.unreachable(), int64(members(c.status.GetGossip())); len(down) > 0 && alive > 0 && alive < int64(c.status.GetReplicas()) {
+		down := report.unreachable()
+		alive := remainingServers(c.status, down)
+		if len(down) > 0 && c.status.GetGossip() != nil && alive < int(c.status.GetReplicas()) {
 			return (&cli.Failure{
 				Exit: cli.ExitPrecondition, Code: "FEW_PROCESSES",
-				Message: fmt.Sprintf("repair: no server can take over the replicas of %s: the ring has only %s for %s", strings.Join(down, ", "), pluralServers(int(alive)), pluralReplicas(int64(c.status.GetReplicas()))),
+				Message: fmt.Sprintf("repair: no server can take over the replicas of %s: the ring has only %s for %s", strings.Join(down, ", "), pluralServers(alive), pluralReplicas(int64(c.status.GetReplicas()))),
 			}).WithHint("Restart the unreachable server, or add a replacement.")
 		}
 		return c.failure(ctx, "repair", start, err)
 	})
 }
 
-// followRepair shows how far a repair is until it has ended, and returns what came of it so far.
+// remainingServers returns how many servers the ring has besides those that are down. Gossip alone can count too few,
+// because it learns of a new server later than the successor lists do.
+func remainingServers(status *chordv1.StatusResponse, down []string) int {
+	known := map[string]bool{status.GetAddr(): true}
+	for _, n := range status.GetNodes() {
+		for _, successor := range n.GetSuccessors() {
+			known[successor.GetAddr()] = true
+		}
+	}
+	for _, addr := range down {
+		delete(known, addr)
+	}
+	return max(len(known), int(members(status.GetGossip())))
+}
+
+// followRepair shows the progress of a repair until it ends. If it fails, the report covers the part that was done.
 func (a *app) followRepair(ctx context.Context, c adminConn, request *chordv1.RepairRequest) (repairReportJSON, error) {
 	report := repairReportJSON{Comparisons: []repairedJSON{}}
 	stream, err := c.Repair(ctx, request)
