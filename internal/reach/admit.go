@@ -6,6 +6,9 @@ const (
 	// holdSteps is the number of steps for which the first calls from a peer that is down are held, while this server
 	// probes that peer. Such a peer has usually just recovered, and refusing its calls would cause a second outage.
 	holdSteps = 4
+	// restartHoldSteps replaces holdSteps for a peer that appears to have restarted. A server is at its busiest when it
+	// starts, so it may need longer to answer the probe.
+	restartHoldSteps = 16
 	// holdPoll is the interval at which a held call asks Admit again.
 	holdPoll = 5 * time.Millisecond
 	// callingFor is how long a peer counts as calling after its last call. It must exceed maxPause, because a refused
@@ -17,7 +20,7 @@ const (
 type inbound struct {
 	callingUntil time.Duration
 	holding      bool // a call has been held since the peer began calling
-	holdUntil    time.Duration
+	holdingSince time.Duration
 }
 
 func (in *inbound) calling(now time.Duration) bool { return now < in.callingUntil }
@@ -48,9 +51,13 @@ func (t *Table) Admit(addr string) (admitted bool, wait time.Duration) {
 	now := t.net.Now()
 	if !p.outage.holding {
 		p.outage.holding = true
-		p.outage.holdUntil = now + holdSteps*t.step(p)
+		p.outage.holdingSince = now
 	}
-	return false, min(max(p.outage.holdUntil-now, 0), holdPoll)
+	hold := holdSteps * t.step(p)
+	if p.outage.restarted() {
+		hold = restartHoldSteps * t.step(p)
+	}
+	return false, min(max(p.outage.holdingSince+hold-now, 0), holdPoll)
 }
 
 // AdmitProbe returns the answer to a probe from the server at addr. A probe is never held, because the peer may be

@@ -32,12 +32,16 @@ type outage struct {
 	silent     bool          // the peer was declared down only for its silence, without a failed connection
 	needed     time.Duration // when this server last tried to call the peer, or the peer called
 	probed     time.Duration // when the last round of probes began
+	rejected   time.Duration // when a direct probe last failed at once; 0 if none has
 	rounds     int
 	bridged    int  // rounds that have tried bridges
 	roundDue   bool // see probeNow
 	bridgesDue bool // see tryBridgesSoon
 	inbound
 }
+
+// restarted reports whether the peer's address used to reject connections, but has not rejected the latest probe.
+func (o *outage) restarted() bool { return o.rejected != 0 && o.probed > o.rejected }
 
 // neededSinceVerdict reports whether there has been a call in either direction since the outage began.
 func (p *peer) neededSinceVerdict() bool { return p.outage.needed > p.since }
@@ -169,9 +173,17 @@ func (t *Table) probeRound(p *peer) {
 // probeDown probes a peer that is down. A refusal ends the outage too. Otherwise two servers that have declared each
 // other down would each wait for the other to accept calls first.
 func (t *Table) probeDown(p *peer, via string) {
+	began := t.net.Now()
 	t.probe(p, via, func(a Answer) {
-		if a != NoAnswer && p.route.State == Down {
+		if p.route.State != Down {
+			return
+		}
+		now := t.net.Now()
+		switch {
+		case a != NoAnswer:
 			t.regain(p, via)
+		case via == "" && now-began < t.step(p):
+			p.outage.rejected = now
 		}
 	})
 }

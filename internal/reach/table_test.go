@@ -256,6 +256,30 @@ func TestReturningCallerIsNotRefused(t *testing.T) {
 	}
 }
 
+func TestRestartedCallerIsHeldUntilItAnswers(t *testing.T) {
+	for _, restarts := range []bool{true, false} {
+		n := newNetwork(t, ms)
+		reject := func(rejects bool) {
+			for _, via := range []string{"", "b", "c"} {
+				n.rejected[path{"a", via}] = rejects
+			}
+		}
+		reject(true)
+		n.call("a")
+		n.until("a", down)
+		n.run(time.Second)
+
+		want := 200 * ms // a firewall still rejects this server's connections
+		if restarts {
+			reject(false)
+			n.roundTrip, want = 500*ms, 500*ms
+		}
+		if admitted, held := admit(n); admitted != restarts || held < want || held > want+60*ms {
+			t.Errorf("admitted: %v after %v, want %v after %v", admitted, held, restarts, want)
+		}
+	}
+}
+
 func TestCallJustAfterALostProbeIsNotRefused(t *testing.T) {
 	n := newNetwork(t, ms)
 	lose(n)
