@@ -15,9 +15,8 @@ import (
 // server back. No write may be lost or applied twice. A server must not suspect a running peer because the two have
 // different releases, but it must still notice when such a peer hangs, and when the peer returns.
 func TestUpgradeFromLastRelease(t *testing.T) {
-	fullTier(t)
-	was := chorddOf(t, "2c016d55") // before Parallel, so that the compiler does not starve other rings
-	t.Parallel()
+	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
+	was := chorddOf(t, "2c016d55")
 	for _, name := range []string{"plaintext", "TLS"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
