@@ -1,8 +1,8 @@
-# The stages of CI. `make ci` runs all except failover and kubernetes, and `.ci/run --help` describes each.
-.PHONY: ci lint quick models full race packages failover kubernetes
+# The stages of CI. `make ci` runs all except slow, failover and kubernetes, and `.ci/run --help` describes each.
+.PHONY: ci lint quick models full race packages slow failover kubernetes
 ci:
 	.ci/run
-lint quick models full race packages failover kubernetes:
+lint quick models full race packages slow failover kubernetes:
 	.ci/run $@
 
 # Runs the papers' experiments at full size, into docs/data. It takes hours. After an interruption it resumes, and it

@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, quick, models, full, race, packages]
+        stage: [lint, quick, models, full, race, packages, slow]
     steps:
       - uses: actions/checkout@v4
         with:
