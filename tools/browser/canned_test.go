@@ -168,6 +168,19 @@ func TestStoryOfThePast(t *testing.T) {
 	}
 }
 
+// TestStoryOfZeros: an event omits counts that are zero, which must not appear as NaN.
+func TestStoryOfZeros(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5), 800, 600)
+	got, err := browser.Eval[string](page, `import("chord/story.js").then(({tell, words}) => [
+		{at: 0, p: "a", k: "dropped"}, {at: 1, p: "a", k: "held", node: "1"}, {at: 2, p: "a", k: "clock"},
+	].reduce((all, e) => tell(all, e, id => id), []).map(l => words(l).what).join("; "))`)
+	must(t, err)
+	if strings.Contains(got, "NaN") || strings.Contains(got, "removed") || !strings.Contains(got, "postponed") {
+		t.Errorf("got %q, want lines without NaN, and no line about removing no records", got)
+	}
+}
+
 // TestColorsAfterShrinking: when a ring shrinks to eight servers, each gets a color of its own.
 func TestColorsAfterShrinking(t *testing.T) {
 	t.Parallel()

@@ -50,15 +50,16 @@ function Drawing({ n, nodes, row }) {
     const [cx, cy] = point(at, ring);
     return html`<circle class=${kind} cx=${cx} cy=${cy} r=${r} />`;
   };
-  // The first interval begins at the node, so the node's label goes outside the ring and the rows' labels inside.
-  const label = (at, text, side) => {
-    const [x, y] = point(at, ring + 34 * side);
-    const aside = 4 * side * text.length * Math.sin(2 * Math.PI * at); // keeps a long label clear of the ring
+  // The rows' labels go outside the ring, where no curve crosses them. The node's name is written on its marker.
+  const [selfX, selfY] = point(self, ring);
+  const label = (at, text) => {
+    const [x, y] = point(at, ring + 34);
+    const aside = 5 * text.length * Math.sin(2 * Math.PI * at); // keeps a long label clear of the ring
     return html`<text x=${x + aside} y=${y + 6}>${text}</text>`;
   };
   const pointing = r => r.node && r.node.id !== n.id;
   return html`
-    <div class="picture"><svg viewBox="0 0 640 640" role="img" aria-label="The finger table on the ring">
+    <div class="picture"><svg viewBox="-60 0 760 640" role="img" aria-label="The finger table on the ring">
       <circle class="track" cx=${middle} cy=${middle} r=${ring} stroke-width=${band} />
       ${table.map(r => html`
         <g ...${row(r)}>
@@ -66,11 +67,10 @@ function Drawing({ n, nodes, row }) {
           <path class="interval" d=${arc(turn(r.end), sizeOf(r), ring)} />
           <path class="edge" d=${edge(turn(r.start))} />
           ${pointing(r) && html`<path class="pointer" d=${bow(self, ring, turn(r.node.id), ring, 0.6)} />`}
-          ${sizeOf(r) > 0.03 && label(turn(r.end) - sizeOf(r) / 2, rowsOf(r), -1)}
+          ${sizeOf(r) > 0.03 && label(turn(r.end) - sizeOf(r) / 2, rowsOf(r))}
         </g>`)}
       ${nodes.map(m => m.serving && dot("member", m.at, nodes.length > 200 ? 1.5 : 3.5))}
       ${table.filter(pointing).map(r => dot(`target ${r.source}`, turn(r.node.id), 8))}
-      ${dot("key", self, 10)}
-      ${label(self, "n", 1)}
+      <g class="hop"><circle cx=${selfX} cy=${selfY} r="14" /><text x=${selfX} y=${selfY + 5}>n</text></g>
     </svg></div>`;
 }

@@ -7,7 +7,7 @@ import { Problem } from "chord/parts.js";
 export const kill = id => send(`dev/processes/${id}/kill`, { method: "POST" });
 
 export function Kill({ state, id }) {
-  if (id === state.self) return html`<span class="soft">It hosts this dashboard.</span>`;
+  if (id === state.self) return html`<span class="soft">This server hosts the dashboard.</span>`;
   return html`<${Action} name="Kill server" kind="danger" run=${() => kill(id)} />`;
 }
 

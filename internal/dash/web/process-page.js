@@ -24,11 +24,12 @@ export function ProcessPage({ state, args, now }) {
       <p><a href="#/">Back to the ring</a></p>`;
   }
   const { say, tone } = standings[standing(p)];
+  const dated = p.since > 0 && standing(p) === p.state; // since refers to state, and not to "joining", for example
   const lines = (answer?.events ?? []).reduce((all, e) => tell(all, e, id => addressOf(state, id)), []);
   return html`
     <h1 tabindex="-1">${p.addr}</h1>
     <p class=${`state ${tone}`}>
-      <${Sign} of=${standing(p)} /> ${say}${p.since > 0 && ` since ${clock(p.since)}`}${p.error && `: ${p.error}`}
+      <${Sign} of=${standing(p)} /> ${say}${dated && ` since ${clock(p.since)}`}${p.error && `: ${p.error}`}
     </p>
     <div class="columns">
       <section class="stage">

@@ -98,11 +98,11 @@ const kinds = {
   },
   moved: {
     of: () => "", within: 5000, sign: "copying", ignore: e => !(Number(e.sent ?? 0) + Number(e.received ?? 0)),
-    say: l => `${tally(l, Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between servers`,
+    say: l => `${tally(l, Math.max(l.sum.sent, l.sum.received), "record")} copied between servers`,
     why: "A replica was missing records. Repair copies them in small batches and gives priority to client requests.",
   },
   dropped: {
-    of: () => "", within: 10000, sign: "copying",
+    of: () => "", within: 10000, sign: "copying", ignore: e => !Number(e.records ?? 0),
     say: l => `${tally(l, l.sum.records, "record")} removed from former replicas`,
     why: "A server deletes records that it is no longer responsible for, once all their current replicas have "
       + "confirmed that they store them.",
@@ -149,7 +149,7 @@ const counted = ["sent", "received", "bytes", "records", "held_ms", "ahead_ms"];
 
 function merged(old, e, how) {
   const result = { ...old };
-  for (const name of counted) if (name in e) result[name] = how(old[name] ?? 0, Number(e[name]));
+  for (const name of counted) result[name] = how(old[name] ?? 0, Number(e[name] ?? 0)); // events omit zeros
   return result;
 }
 
