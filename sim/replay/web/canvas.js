@@ -33,14 +33,18 @@ class Sheet {
   circle(p, r) { this.g.beginPath(); this.g.arc(...p, r, 0, TURN); this.g.stroke(); }
   cross([x, y], r) { this.line([x - r, y - r], [x + r, y + r]); this.line([x - r, y + r], [x + r, y - r]); }
 
+  font(weight) { this.g.font = `${weight} 12px system-ui, sans-serif`; }
+
   text(text, p, weight = 400, align = "center") {
-    Object.assign(this.g, { font: `${weight} 12px system-ui, sans-serif`, textAlign: align, textBaseline: "middle" });
+    this.font(weight);
+    Object.assign(this.g, { textAlign: align, textBaseline: "middle" });
     this.g.fillText(text, ...p);
   }
 
   /** Writes text unless it would cover an earlier label. */
-  label(text, [x, y], weight) {
-    const half = 3.6 * text.length;
+  label(text, [x, y], weight = 400) {
+    this.font(weight);
+    const half = this.g.measureText(text).width / 2 + 2;
     x = Math.max(half, Math.min(this.width - half, x));
     if (this.labels.some(l => Math.abs(l.x - x) < l.half + half && Math.abs(l.y - y) < 13)) return;
     this.labels.push({ x, y, half });
@@ -153,6 +157,11 @@ class RingPicture extends Sheet {
     const answered = followed?.owner >= 0 && this.model.time >= followed.end;
     if (answered) this.name(followed.owner, followed.outcome === "done" ? "good" : "bad", 700);
     if (selected >= 0) this.name(selected, "finger", 700);
+    // The key's label comes before those of the finger table, so that they give way to it.
+    if (followed) {
+      this.pen("route");
+      this.label("key", this.point(this.turnOf(followed.id), -50), 700);
+    }
     if (table) this.fingers(selected, table, followed ? 0.3 : 1);
     if (!followed) this.traffic(memory / 3);
     this.pointers();
@@ -231,7 +240,7 @@ class RingPicture extends Sheet {
       if (span * this.radius > 12 && alpha === 1) {
         this.pen("finger");
         const text = this.width < 500 || span < 0.05 ? rowsOf(run) : `i = ${rowsOf(run)}`;
-        this.text(text, this.point(start + span / 2, radius - this.radius - 32));
+        this.label(text, this.point(start + span / 2, radius - this.radius - 32));
       }
     });
     for (const run of table.toReversed()) {
@@ -267,7 +276,6 @@ class RingPicture extends Sheet {
     const key = this.turnOf(l.id);
     this.pen("route", 2.5);
     this.line(this.point(key, -36), this.point(key, 10));
-    this.text("key", this.point(key, -50), 700);
     this.disc(this.at(l.from), Math.max(4, this.dot));
     this.name(l.from, "route", 700);
     let last = [-99, -99], stacked = 0;
