@@ -1,5 +1,5 @@
-// Command screenshot updates docs/dashboard.png, which shows a ring of five servers under load just after one of them
-// was killed. The ring listens on the default ports, from 7400 up.
+// Command screenshot updates docs/dashboard.png, which shows a healthy ring under load after a fifth server has joined.
+// The ring listens on the default ports, from 7400 up. To use other ports, add flags for chordd, such as --listen.
 //
 //	go -C tools run ./browser/screenshot
 //

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chromedp/chromedp"
@@ -26,12 +27,12 @@ const picture = "docs/dashboard.png"
 func main() {
 	var err error
 	switch args := os.Args[1:]; {
-	case len(args) == 0:
-		err = run()
+	case len(args) == 0 || strings.HasPrefix(args[0], "--"):
+		err = dashboard(args)
 	case slices.Equal(args, []string{"replay"}):
 		err = replay()
 	default:
-		err = fmt.Errorf("unknown arguments %q; the only argument is \"replay\"", args)
+		err = fmt.Errorf("unknown arguments %q; pass \"replay\", or flags for chordd", args)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "screenshot:", err)
@@ -39,7 +40,8 @@ func main() {
 	}
 }
 
-func run() error {
+// dashboard takes the picture of the dashboard. It passes the flags to chordd.
+func dashboard(flags []string) error {
 	root, err := browser.Root()
 	if err != nil {
 		return err
@@ -53,12 +55,28 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	ring, err := browser.Start(program) // the default ports look familiar to readers
+	tab, err := browser.Open(1240, 830) // before the ring, because a starting browser would slow the servers down
+	if err != nil {
+		return err
+	}
+	defer tab.Close()
+	if err := tab.Prefer("prefers-reduced-motion", "reduce"); err != nil { // animations also take CPU time from them
+		return err
+	}
+	ring, err := browser.Start(program, append([]string{"--dev-servers", "4"}, flags...)...)
 	if err != nil {
 		return err
 	}
 	defer ring.Stop()
-	load := exec.Command(filepath.Join(dir, "chord"), "bench", "mixed", "--server", ring.Listen, "--keys", "20000", "--rate", "400", "--duration", "3m")
+	if err := tab.Go(ring.Page); err != nil {
+		return err
+	}
+	if err := tab.Until(`document.querySelector(".verdict.ok")`); err != nil {
+		return err
+	}
+	load := exec.Command(filepath.Join(dir, "chord"), "bench", "mixed", "--server", ring.Listen,
+		"--keys", "500", "--rate", "20", "--duration", "5m")
+	load.Stderr = os.Stderr
 	if err := load.Start(); err != nil {
 		return err
 	}
@@ -66,16 +84,7 @@ func run() error {
 		_ = load.Process.Kill() // it may have exited already
 		_ = load.Wait()
 	}()
-	tab, err := browser.Open(1240, 830)
-	if err != nil {
-		return err
-	}
-	defer tab.Close()
-	if err := tab.Go(ring.Page); err != nil {
-		return err
-	}
-	time.Sleep(2 * time.Minute) // let the charts fill with data
-	shot, err := afterKill(tab)
+	shot, err := afterJoin(tab)
 	if err != nil {
 		return err
 	}
@@ -86,13 +95,17 @@ func run() error {
 	return os.WriteFile(filepath.Join(root, picture), small, 0o644)
 }
 
-// afterKill kills the third server with a click, and takes the screenshot while the others re-replicate its keys.
-func afterKill(tab *browser.Tab) ([]byte, error) {
-	err := tab.Do(chromedp.Click(chromedp.CSS(`.disc[aria-label*=":7420"]`)), chromedp.Click(chromedp.CSS(`p.chosen .danger`)))
-	if err == nil {
-		err = tab.Until(`document.querySelector(".disc.dead") && document.querySelector(".flow") && document.querySelector(".todo li")`)
+// afterJoin adds a fifth server with a click, and takes the screenshot when the ring is healthy again.
+func afterJoin(tab *browser.Tab) ([]byte, error) {
+	const chartTime = 30 * time.Second // fills the charts, before and after the join
+	time.Sleep(chartTime)
+	if err := tab.Do(chromedp.Click(chromedp.CSS(`p.chosen .start`))); err != nil {
+		return nil, err
 	}
-	if err != nil {
+	time.Sleep(chartTime)
+	const healthy = `document.querySelector(".verdict.ok") && document.querySelectorAll(".disc.alive").length === 5 &&
+		!document.querySelector(".todo li, .unsettled")`
+	if err := tab.Until(healthy); err != nil {
 		return nil, err
 	}
 	return tab.Screenshot()
