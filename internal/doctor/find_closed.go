@@ -38,6 +38,9 @@ func closed(x *exam) []Finding {
 	if unreached = distinct(unreached); len(unreached) > 0 {
 		f.Why += fmt.Sprintf("; %s cannot reach %s, which %s running", names(at), list(unreached), isOrAre(len(unreached)))
 		f.Do = []Step{{Text: fmt.Sprintf("repair the network between %s and %s", names(at), list(unreached))}}
+		if len(at) > 1 {
+			f.Do[0].Text = "repair the network connections to " + list(unreached)
+		}
 	}
 	for _, addr := range missed {
 		if !slices.Contains(unreached, addr) {
