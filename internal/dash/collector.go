@@ -43,6 +43,7 @@ type collector struct {
 	news     chan struct{}    // closed with the next change
 	report   doctor.Report
 	reported uint64 // number of its last change
+	began    time.Time // when the collector last started
 	judged   time.Time
 	walked   time.Time
 	stirred  bool      // since then: a process has other neighbors
@@ -70,6 +71,7 @@ func (c *collector) look() {
 	c.looked = time.Now()
 	if !c.running && !c.stopped {
 		c.running = true
+		c.began = time.Now()
 		c.seen, c.log, c.judged, c.walked = map[string]*seen{}, journal.New("", time.Now), time.Time{}, time.Time{}
 		_, c.own, _ = c.o.Witness.o.Log.After(0)
 		c.refresh()

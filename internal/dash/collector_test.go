@@ -121,3 +121,26 @@ func TestAskAfterRepair(t *testing.T) {
 		t.Errorf("asking over the repaired link: %v, over the broken link: %v; want true and false", repaired.asking, broken.asking)
 	}
 }
+
+// The first response of a server that joins while a page is open has events that the page must still show.
+func TestEventsOfANewServerAreStreamed(t *testing.T) {
+	t.Parallel()
+	d := watched(t, &chordv1.ObserveResponse{Events: []*chordv1.Happening{
+		{Seq: 1, Kind: string(journal.Dropped), AtMs: time.Now().Add(-time.Hour).UnixMilli(), Records: 11},
+		{Seq: 2, Kind: string(journal.Dropped), AtMs: time.Now().Add(time.Hour).UnixMilli(), Records: 22},
+	}})
+	if !d.ring.enter() {
+		t.Fatal("refused")
+	}
+	w := httptest.NewRecorder()
+	(&stream{c: d.ring, w: w, told: map[string]bool{}}).send()
+	var events string
+	for line := range strings.Lines(w.Body.String()) {
+		if strings.Contains(line, `"k":"dropped"`) {
+			events += line
+		}
+	}
+	if strings.Count(events, "\n") != 1 || !strings.Contains(events, `"records":"22"`) {
+		t.Errorf("streamed %q, want only the event with 22 records", events)
+	}
+}

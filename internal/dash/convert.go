@@ -34,8 +34,8 @@ func eventFromProto(process string, m *chordv1.Happening) journal.Event {
 	e := journal.Event{
 		Seq: m.GetSeq(), At: m.GetAtMs(), Process: process, Kind: journal.Kind(m.GetKind()), Node: idOf(m.GetNode()), Peer: idOf(m.GetPeer()), Addr: m.GetAddr(),
 		Whom: idOf(m.GetProcess()), Zone: m.GetZone(), Pred: idOf(m.GetPredecessor()), Succ: idOf(m.GetSuccessor()), Error: m.GetError(),
-		Sent: max(0, m.GetSent()), Received: max(0, m.GetReceived()), Bytes: m.GetBytes(), // flows divides by the first two Records: m.GetRecords(),
-		Missed: m.GetMissed(),
+		Sent: max(0, m.GetSent()), Received: max(0, m.GetReceived()), // flows divides by their sum
+		Bytes: m.GetBytes(), Records: m.GetRecords(), Missed: m.GetMissed(),
 	}
 	switch e.Kind {
 	case journal.Held:

@@ -288,7 +288,7 @@ func (c *collector) answered(s *seen, answer *chordv1.ObserveResponse, err error
 		s.last = m.GetSeq()
 		switch {
 		case e.Kind.Hearsay() && c.o.Walk == nil: // the own process has heard it, too
-		case first:
+		case first && e.At < c.began.UnixMilli(): // open pages must get later events, such as a new server's join
 			s.past = append(s.past, e)
 		default:
 			c.keep(e)
