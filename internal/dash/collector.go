@@ -42,7 +42,7 @@ type collector struct {
 	change   uint64           // number of the last change of any process
 	news     chan struct{}    // closed with the next change
 	report   doctor.Report
-	reported uint64 // number of its last change
+	reported uint64    // number of its last change
 	began    time.Time // when the collector last started
 	judged   time.Time
 	walked   time.Time
