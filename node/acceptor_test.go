@@ -48,6 +48,9 @@ func TestWhomAMemberHeeds(t *testing.T) {
 		wantIs(c.t, "a write by who has not given the records", apply(one, nil), node.ErrNotFilled)
 		wantIs(c.t, "records of somebody who was promised nothing", apply(two, make([]node.Version, 1)), node.ErrNotFilled)
 		settle(node.Promise{Settled: one, Filled: one})
+		unpromised := node.Promise{Arc: ring.FullArc(), Settled: two, Filled: two, Group: []node.Member{own}}
+		wantIs(c.t, "the result of an election whose promise is not on this disk", p.Settle(ctx, self, []node.Promise{unpromised}), node.ErrNotFilled)
+		wantIs(c.t, "a write by the winner of that election", apply(two, nil), node.ErrNotFilled)
 		s.slow.Store(true)
 		stored := make(chan error, 1)
 		p.rt.Go(func() { stored <- apply(one, nil) })
@@ -64,6 +67,7 @@ func TestWhomAMemberHeeds(t *testing.T) {
 		wantIs(c.t, "a read by who was replaced", err, node.ErrSuperseded)
 
 		other := node.Member{Process: ring.ID{9}, Birth: 1, Addr: "10.9.9.9:7400"}
+		grant(three)
 		for _, before := range [][]node.Member{{other}, nil} {
 			settle(node.Promise{Settled: three, Filled: three, Before: before})
 			found, err := p.Fetch(ctx, self, node.Ballot{}, []node.Want{{Key: []byte("k")}})

@@ -96,6 +96,9 @@ func TestPartsOfSeveralTitles(t *testing.T) {
 		titles := []node.Ballot{later(1), later(2), later(1)} // the last ballot is outdated for its key range
 		for i, ballot := range []node.Ballot{later(1), later(2), later(3)} {
 			d := node.Promise{Arc: ring.Arc{After: at((i + 2) % 3), Through: at(i)}, Settled: ballot, Filled: ballot, Group: []node.Member{own}}
+			if _, err := p.Grant(ctx, self, ballot, []ring.Arc{d.Arc}); err != nil {
+				c.t.Fatal(err)
+			}
 			if err := p.Settle(ctx, self, []node.Promise{d}); err != nil {
 				c.t.Fatal(err)
 			}

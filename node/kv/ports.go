@@ -58,7 +58,8 @@ type Peers interface {
 	// A Promise whose Filled field is set declares that the replica's data is in sync with the owner's. A Promise whose
 	// Filled field is zero only tells the replica which servers are in the replica set.
 	//
-	// Settle returns the same errors as Grant.
+	// Settle returns the same errors as Grant. It also returns ErrNotFilled if the Filled field is set, but the replica
+	// has not promised that ballot through Grant.
 	Settle(ctx context.Context, to Member, promises []Promise) error
 
 	// Apply sends records from the owner of a key range to a replica. For each record, it returns the version that the

@@ -103,6 +103,10 @@ func (r *Replica) Promise(ballot kv.Ballot, arcs []ring.Arc) error {
 //
 // If the server has promised a newer ballot, Settle leaves Promised and Filled unchanged, and returns a
 // kv.SupersededError. It still stores the replica set, which later candidates need to find.
+//
+// A sender obtains this server's promise before it compares the records. If that promise is missing, the server has
+// restarted from an old disk snapshot since then, and its records are not those that the sender compared. Settle then
+// rejects the result with kv.ErrNotFilled. Otherwise repair would copy the snapshot's deleted keys back to the owner.
 func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise) (err error) {
 	if err := r.checkAddressee(to); err != nil {
 		return err
@@ -113,7 +117,13 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			return err
 		}
 		r.Promises.Observe(result.Settled.Epoch)
-		change, _ = r.Promises.Change([]ring.Arc{result.Arc}, nil, func(promise *kv.Promise) {
+		checkPromised := func(promise *kv.Promise) error {
+			if !result.Filled.IsZero() && result.Filled.Newer(promise.Promised) {
+				return kv.ErrNotFilled
+			}
+			return nil
+		}
+		changed, rejected := r.Promises.Change([]ring.Arc{result.Arc}, checkPromised, func(promise *kv.Promise) {
 			// If this server is new to the replica set, it has missed the earlier requests, so it counts as a witness only
 			// for later ones. The same applies if the quorum shrinks, because a smaller quorum need not overlap the quorums
 			// of earlier writes. See witness.go.
@@ -141,6 +151,11 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 				promise.Filled = result.Filled
 			}
 		})
+		if rejected != nil {
+			err = cmp.Or(err, rejected)
+			continue
+		}
+		change = changed
 	}
 	if failed := r.Note(change); failed != nil {
 		return failed
