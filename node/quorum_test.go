@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -78,7 +79,19 @@ func TestReadsWithoutReplicas(t *testing.T) {
 					time.Sleep(100 * time.Millisecond)
 				}
 				time.Sleep(10 * time.Second)
-				read(false)
+				// A node without a quorum keeps attempting elections, so one may be running now. It must end soon.
+				reportsElection := func(o outcome) bool { return errors.Is(o.Err, node.ErrSuperseded) }
+				for waited := time.Duration(0); ; waited += 100 * time.Millisecond {
+					read(true)
+					answers := c.batch(owner, gets(keys))
+					if !slices.ContainsFunc(answers, reportsElection) {
+						break
+					}
+					if waited >= time.Second {
+						c.t.Fatalf("%d processes %v: reads still report an election after %v", missing, fault, waited)
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
 				value = "of level one: "
 				for _, key := range keys {
 					op := put(key, value+key, node.Always)
