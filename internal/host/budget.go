@@ -24,7 +24,7 @@ type budget struct {
 	load      int // operations of Chord's clients under way
 	unread    int // unread replies to those, and again to servers; a quarter more each for large programs and their replies
 	frontends int // limit for each of: Redis and memcached commands in flight, and their backlog of unread replies
-	reads     int // values, pages, scripts and large replies of Redis and memcached clients; see also quota.CreditFor
+	reads     int // values, pages, scripts and large replies of Redis and memcached clients; see also door.Memory
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 

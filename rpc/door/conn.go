@@ -48,6 +48,8 @@ type conn struct {
 	readNow func(fd uintptr) bool
 	readErr error
 
+	ahead [][]byte // input that follows in; see readAhead
+
 	in    *buffer // unconsumed input; nil if there is none
 	held  int     // bytes reserved in Memory for the first command
 	need  int     // the session is not called until this much input is buffered
@@ -88,12 +90,17 @@ func (c *conn) serve() {
 				Msg("a command panicked; closing its connection")
 		}
 	}()
-	defer func() { c.drop(len(c.waiting())) }()
+	defer func() { c.drop(len(c.waiting())); c.dropAhead(len(c.ahead)) }()
 	defer func() { c.account.Settle(0) }() // after a panic
 	c.session = c.server.cfg.Open(c)
 	defer c.session.Close()
 	for {
 		err := c.fill()
+		if reason, ok := err.(limitError); ok {
+			c.reject(reason)
+			c.leave()
+			return
+		}
 		closes := c.work()
 		switch {
 		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.began) < lingerTimeout:
@@ -136,7 +143,7 @@ func (c *conn) drop(n int) {
 // release returns the memory reserved for a command, except for the given number of bytes.
 func (c *conn) release(but int) {
 	if c.held > but {
-		c.server.cfg.Memory.commands.Release(int64(c.held - but))
+		c.server.cfg.Memory.commands.release(c.held - but)
 		c.held = but
 		c.wait(time.Time{})
 	}
@@ -150,13 +157,10 @@ func (c *conn) wait(until time.Time) {
 	}
 }
 
-var errTooLong = errors.New("the command is too long or incomplete")
-
 // fill waits until the client sends something, and reads what is there.
 func (c *conn) fill() error {
 	if c.in != nil && len(c.in.bytes) == cap(c.in.bytes) {
 		if err := c.grow(); err != nil {
-			c.server.cfg.Metrics.cut()
 			return err
 		}
 	}
@@ -168,14 +172,16 @@ func (c *conn) fill() error {
 		if c.held == 0 || c.stop.Load() || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
-		if c.server.cfg.Memory.waiting.Load() > 0 {
-			c.server.cfg.Metrics.cut()
-			return errTooLong
+		if c.server.cfg.Memory.commands.contended() {
+			return errIncomplete
 		}
 	}
 }
 
 func (c *conn) readSome() error {
+	if took := c.takeAhead(); took {
+		return nil
+	}
 	if c.raw != nil {
 		if err := c.raw.Read(c.readNow); err != nil {
 			return err
@@ -223,7 +229,7 @@ func (c *conn) took(n int) {
 func (c *conn) grow() error {
 	have := cap(c.in.bytes)
 	if have >= maxCommand {
-		return errTooLong
+		return errCommandSize(maxCommand)
 	}
 	size, whole := min(2*have, maxCommand), 0
 	switch {
@@ -232,11 +238,14 @@ func (c *conn) grow() error {
 	case have > keptBuffer: // only the end is missing, mostly
 		size = min(have+have/8, maxCommand)
 	}
+	if limit := c.server.cfg.Memory.commands.size; have < limit { // the command may end before the buffer does
+		size = min(size, limit)
+	}
 	if more := max(size, whole) - c.held; more > 0 {
 		ctx, cancel := context.WithTimeout(c.life, stallTimeout)
 		defer cancel()
-		if !c.server.cfg.Memory.takeCommand(ctx, c.held, more) {
-			return errTooLong
+		if err := c.server.cfg.Memory.commands.take(ctx, c.held, more); err != nil {
+			return err
 		}
 		c.held += more
 	}
@@ -257,6 +266,9 @@ func (c *conn) work() (closes bool) {
 	if len(c.waiting()) == 0 {
 		return false
 	}
+	if ready := c.ready(); !ready { // before the deadline of the first run is set
+		return true
+	}
 	ctx, cancel := c.begin()
 	defer func() { cancel() }()
 	for renew := false; ; {
@@ -266,10 +278,10 @@ func (c *conn) work() (closes bool) {
 			c.drop(n)
 			in = c.waiting()
 		}
-		if len(in) == 0 || len(in) < c.need || !c.replies.wait() {
+		if len(in) == 0 || len(in) < c.need {
 			return false
 		}
-		if c.dismissed.Load() {
+		if ready := c.ready(); !ready || c.dismissed.Load() {
 			return true
 		}
 		if renew {

@@ -6,15 +6,13 @@ import (
 	"math"
 	"sync/atomic"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 // defaultMemory is the default limit of NewMemory.
 const defaultMemory = 256 << 20
 
-// Memory limits the memory that client connections use. It has three budgets, which are separate so that connections
+// Memory limits the memory that client connections use. It has four budgets, which are separate so that connections
 // cannot deadlock:
 //   - Large commands. A command reserves memory as soon as its length is known, and releases the memory after it has
 //     been executed. When the budget is exhausted, connections wait in a queue.
@@ -24,21 +22,26 @@ const defaultMemory = 256 << 20
 //   - The backlog of replies that clients have not read yet. A connection may fill half of the space that other
 //     connections are not using. Above that limit, the connection stops executing commands. A client that stops reading
 //     therefore blocks only itself.
+//   - Pipelines. A connection that has stopped executing commands keeps reading them, because most clients write a whole
+//     pipeline before they read. This budget is half as large as the budget for reads. When it is exhausted, a client
+//     that does not read its replies gets an error and is disconnected.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
 
 	reads *quota.Pool
 
-	commands *semaphore.Weighted
-	waiting  atomic.Int32 // connections waiting for memory for a command
+	commands commandBudget
+
+	maxAhead int64
+	ahead    atomic.Int64 // bytes that paused connections have read ahead
 }
 
 // readsPerBuffer is the default ratio of the budget for reads to each of the other budgets.
 const readsPerBuffer = 16
 
-// NewMemory returns a Memory. The limit, in bytes, applies separately to two of the three budgets: large commands and
-// unread replies. The third budget, for reads, is 16 times the limit. A limit of 0 means 256 MiB.
+// NewMemory returns a Memory. The limit, in bytes, applies separately to two of the budgets: large commands and
+// unread replies. The budget for reads is 16 times the limit. A limit of 0 means 256 MiB.
 func NewMemory(limit int64) *Memory {
 	limit = cmp.Or(limit, defaultMemory)
 	return NewMemoryWithReads(limit, min(limit, math.MaxInt/readsPerBuffer)*readsPerBuffer)
@@ -47,7 +50,7 @@ func NewMemory(limit int64) *Memory {
 // NewMemoryWithReads is like [NewMemory], but also sets the size in bytes of the budget for reads. Both sizes must be
 // positive.
 func NewMemoryWithReads(limit, reads int64) *Memory {
-	return &Memory{most: limit, commands: semaphore.NewWeighted(limit), reads: quota.NewPool(int(reads))}
+	return &Memory{most: limit, commands: commandBudget{size: int(min(limit, math.MaxInt))}, maxAhead: reads / 2, reads: quota.NewPool(int(reads))}
 }
 
 // Reads returns the budget for reads, or nil if m is nil.
@@ -64,17 +67,6 @@ func (m *Memory) hold(bytes int) { m.unread.Add(int64(bytes)) }
 // allows reports whether a connection may hold so many bytes of unread replies.
 func (m *Memory) allows(bytes int) bool {
 	return int64(bytes) <= (m.most-m.unread.Load()+int64(bytes))/2
-}
-
-// takeCommand reserves more bytes for a command that already holds some. It reports false if the total exceeds the
-// budget, or if ctx ends first.
-func (m *Memory) takeCommand(ctx context.Context, has, more int) bool {
-	if int64(has+more) > m.most {
-		return false
-	}
-	m.waiting.Add(1)
-	defer m.waiting.Add(-1)
-	return m.commands.Acquire(ctx, int64(more)) == nil
 }
 
 const (

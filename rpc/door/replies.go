@@ -181,10 +181,27 @@ func (r *replies) shortenTimeout() {
 func (r *replies) wait() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.bytes > maxUnread || r.bytes > 0 && !r.memory.allows(r.bytes) {
+	for r.full() {
 		r.fewer.Wait()
 	}
 	return !r.cut
+}
+
+// full reports whether too many replies are unread. The caller holds the lock.
+func (r *replies) full() bool { return r.bytes > maxUnread || r.bytes > 0 && !r.memory.allows(r.bytes) }
+
+// state reports whether wait would block, and whether the client was disconnected for not reading.
+func (r *replies) state() (full, cut bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.full(), r.cut
+}
+
+// stalledFor returns how long the client has been reading the current piece of its replies.
+func (r *replies) stalledFor() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.progress)
 }
 
 // flush blocks until all is written, or cannot be.

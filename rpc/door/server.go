@@ -27,6 +27,10 @@ type Config struct {
 	Metrics  *Metrics      // if nil, no metrics are recorded
 	Log      zerolog.Logger
 
+	// ErrorPrefix starts an error line of the protocol, such as "-ERR ". The Server sends such a line before it
+	// disconnects a client whose command or pipeline exceeds the limits of Memory. If it is empty, no line is sent.
+	ErrorPrefix string
+
 	// Plaintext returns the reply for a client that does not use TLS on a connection from [TLS]. The request holds at
 	// least the client's first byte. If Plaintext is nil, the connection is closed without a reply.
 	Plaintext func(request []byte) []byte
@@ -38,6 +42,8 @@ type Server struct {
 	conns sync.WaitGroup
 	life  context.Context // ends when no more is to be read
 	end   context.CancelFunc
+
+	rejections zerolog.Logger // logs at most one line per second
 
 	mu        sync.Mutex
 	stopping  bool
@@ -59,6 +65,7 @@ func NewServer(cfg Config) *Server {
 		cfg.Memory = NewMemory(0)
 	}
 	s := &Server{cfg: cfg, listeners: make(map[net.Listener]struct{}), open: make(map[*conn]struct{})}
+	s.rejections = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second})
 	s.life, s.end = context.WithCancel(context.Background())
 	s.admitted, s.dismiss = context.WithCancel(s.life)
 	return s

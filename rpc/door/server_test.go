@@ -254,6 +254,7 @@ func TestNeverReads(t *testing.T) {
 			if _, err := io.WriteString(c, "get\n"); err != nil {
 				break
 			}
+			time.Sleep(100 * time.Millisecond)
 		}
 		if took := time.Since(began); took < 30*time.Second || took > 31*time.Second {
 			t.Errorf("cut after %v", took)
@@ -280,20 +281,17 @@ func TestReadsSlowly(t *testing.T) {
 	})
 }
 
-// A command that never ends is cut, and so is one that has no room to go on.
-func TestNeverEnds(t *testing.T) {
-	for _, c := range []struct{ memory, most int }{{1 << 30, 64 << 20}, {8 << 20, 4 << 20}} {
-		pipes(t, door.Config{Memory: door.NewMemory(int64(c.memory))}, &lines{}, func(dial func() net.Conn) {
-			client, sent := dial(), 0
+// A command that exceeds the size limit, or the memory for commands, gets an error that names the limit.
+func TestCommandTooLarge(t *testing.T) {
+	for _, c := range []struct{ memory, limit int }{{1 << 30, 64 << 20}, {8 << 20, 8 << 20}} {
+		pipes(t, door.Config{Memory: door.NewMemory(int64(c.memory)), ErrorPrefix: "error: "}, &lines{}, func(dial func() net.Conn) {
+			client, part := dial(), strings.Repeat("x", 1<<20)
 			say(t, client, "need 100000000\n")
-			for part := bytes.Repeat([]byte("x"), 1<<20); ; {
-				n, err := client.Write(part)
-				if sent += n; err != nil {
-					break
-				}
+			for range c.limit>>20 + 1 {
+				say(t, client, part)
 			}
-			if sent > c.most {
-				t.Errorf("took %d bytes, want at most %d", sent, c.most)
+			if got, want := hear(t, client), fmt.Sprintf("error: the command is larger than this server's limit of %d bytes", c.limit); !strings.HasPrefix(got, want) {
+				t.Errorf("got %q, want %s", got, want)
 			}
 		})
 	}
