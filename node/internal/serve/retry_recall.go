@@ -2,6 +2,7 @@ package serve
 
 import (
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -89,8 +90,18 @@ func (w *write) needsRecall() bool {
 	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
 		return !w.keyRange.Gave(v)
 	}
-	// Soon after an election, even a first attempt may have been overtaken by its own retry at the previous owner.
-	return w.Retry || w.server.replica.Clock.Wall() < w.keyRange.Since+hlc.SpanOf(replica.RequestMemory)
+	return w.Retry || w.mayPredateOwner(replica.RequestMemory)
+}
+
+// mayPredateOwner reports whether a first attempt may have been sent before this server became the owner. Its retry may
+// then have overtaken it at the previous owner. If the sender has not said when it sent the attempt, the attempt is
+// assumed to have been in flight for at most delay.
+func (w *write) mayPredateOwner(delay time.Duration) bool {
+	if w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(delay) {
+		return false
+	}
+	sent, known := w.server.replica.IssuedAfter(w.Issued, 0)
+	return !known || sent.Time <= w.keyRange.Since
 }
 
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It

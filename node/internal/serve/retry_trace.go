@@ -134,7 +134,7 @@ func (w *write) overtaken() bool {
 	if w.If == kv.IfVersion { // a compare-and-set cannot succeed twice
 		return false
 	}
-	if !w.Retry && w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(replica.RequestDelay) {
+	if !w.Retry && !w.mayPredateOwner(replica.RequestDelay) {
 		return false
 	}
 	latest, _, err := w.server.replica.Stored(w.place, w.Key)
