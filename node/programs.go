@@ -40,3 +40,7 @@ func NewSender(id uint64) *Sender { return kv.NewSender(id) }
 func (p *Process) SetRunner(run Runner, outdated func(addr string) bool) {
 	p.serving().SetRunner(run, outdated)
 }
+
+// SetDataFormat tells the server which data format all servers of its ring can read. The function must not block. Until
+// it returns 8 or more, the server writes journals in format 7, which limits the size of a transaction to MaxTxnBytes.
+func (p *Process) SetDataFormat(current func() int) { p.serving().SetDataFormat(current) }

@@ -20,11 +20,11 @@ var ours = []struct {
 	{"node/internal/hlc", []string{"node/kv", "node/internal/mutant"}},
 	{"node/internal/watch", []string{"node/kv"}},
 	{"node/internal/overlay", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "internal/errlike"}},
-	{"node/internal/replica", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "internal/errlike"}},
+	{"node/internal/replica", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "internal/errlike", "internal/redo"}},
 	{"node/internal/reconcile", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/replica", "internal/errlike"}},
 	{"node/internal/owner", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/overlay", "node/internal/replica", "node/internal/reconcile", "internal/errlike"}},
-	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike"}},
-	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike"}},
+	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike", "internal/redo", "internal/keyspace"}},
+	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike", "internal/redo"}},
 	{"node", []string{
 		"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica",
 		"node/internal/reconcile", "node/internal/owner", "node/internal/serve", "internal/errlike", "internal/scramble",
@@ -41,13 +41,14 @@ var ours = []struct {
 	{"rpc/internal/peers", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/reach"}},
 	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio", "internal/keyspace"}},
 	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace"}},
-	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach"}},
+	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace", "internal/redo"}},
+	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach", "internal/redo"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/activity", []string{"ring"}},
 	{"internal/errlike", nil},
 	{"internal/retry", []string{"node/kv", "internal/errlike"}},
 	{"internal/keyspace", nil},
+	{"internal/redo", nil},
 	{"internal/live", nil},
 	{"internal/scramble", []string{"ring"}},
 	{"internal/outfile", nil},
@@ -58,7 +59,7 @@ var ours = []struct {
 	{"internal/redisfloat", nil},
 	{"internal/rdb", nil},
 	{"internal/reach", []string{"ring"}},
-	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat", "internal/keyspace"}},
+	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat", "internal/keyspace", "internal/redo"}},
 	{"internal/typed", nil},
 	{"internal/yamlfile", []string{"internal/typed"}},
 	{"internal/survey", []string{"proto"}},
@@ -67,10 +68,10 @@ var ours = []struct {
 	{"internal/journal", []string{"ring", "node"}},
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat", "internal/keyspace"}},
 	{"internal/evict", []string{"ring", "node", "rpc", "internal/redis", "internal/typed"}},
-	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace"}},
+	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace", "internal/redo"}},
 	{"internal/kube", []string{"proto", "internal/host"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace", "internal/redo"}},
+	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace", "internal/redo"}},
 }
 
 // pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,
@@ -121,10 +122,10 @@ func folder(pkg string) string {
 	return pkg
 }
 
-// checkForeign checks an import from outside this module. The core and internal/keyspace may import only the standard
-// library, and package ring only a part of it.
+// checkForeign checks an import from outside this module. The core and the packages that it imports may import only
+// the standard library, and package ring only a part of it.
 func (p *pass) checkForeign(spec *ast.ImportSpec, path string) {
-	restricted := core(p.name) || p.name == "internal/keyspace"
+	restricted := core(p.name) || p.name == "internal/keyspace" || p.name == "internal/redo"
 	if !restricted || strings.HasPrefix(path, p.module+"/") {
 		return
 	}
