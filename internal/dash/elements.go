@@ -36,12 +36,8 @@ func elementsOf(form node.Form, value []byte) *elements {
 		return entriesOf(value)
 	}
 	if value[0] == large {
-		e := &elements{First: [][]part{}, Large: true}
-		noPages := func([]node.Op) []node.Answer { panic("dash: counting elements must not read pages") }
-		if c, ok := collection.Open(form, nil, value, noPages, collection.Sizes{}); ok {
-			e.Count = c.Len()
-		}
-		return e
+		count, _ := collection.Count(form, value)
+		return &elements{First: [][]part{}, Large: true, Count: count}
 	}
 	items, ok := collection.Parse(value)
 	each := 1

@@ -23,7 +23,7 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	if v.found {
 		bytes = v.bytes
 	}
-	c, ok := collection.Open(form, v.backing.Key, bytes, v.backing.Ring, v.backing.Sizes)
+	c, ok := v.backing.Cache.Open(form, v.backing.Key, bytes, v.backing.Ring, v.backing.Sizes, v.now)
 	if !ok || v.found && len(bytes) == 0 {
 		return nil, ErrWrongType
 	}

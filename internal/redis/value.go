@@ -22,6 +22,10 @@ type Backing struct {
 	// atomically and every server supports it, and use [Orphans] to find the pages that a commit leaves unused.
 	Moves bool
 
+	// Cache keeps busy large collections decoded, and lets them log their changes. It may be nil. Set it only at the
+	// owner, in a ring whose data format has such logs, and call [Value.Release] after the commit.
+	Cache *collection.Cache
+
 	// AllowStreams returns an [Error] if streams may not be created yet. It may be nil.
 	AllowStreams func() error
 }

@@ -40,7 +40,7 @@ func Build(form node.Form, key []byte, ring Ring, sizes Sizes, source Source) (h
 	}()
 	for _, t := range c.trees() {
 		b := builder{t: t, open: []openPage{{page: &page{}}}, written: &written}
-		if err := source(t.order, b.add); err != nil {
+		if err := source(t.order.keys(), b.add); err != nil {
 			return nil, err
 		}
 		t.root = b.finish()
@@ -75,8 +75,8 @@ type openPage struct {
 
 func (b *builder) add(element [][]byte) error {
 	var key []byte
-	if b.t.order != nil {
-		if key = b.t.order(element); b.previous != nil && bytes.Equal(key, b.previous) {
+	if b.t.order != unordered {
+		if key = b.t.order.key(element); b.previous != nil && bytes.Equal(key, b.previous) {
 			return ErrDuplicate
 		}
 	}

@@ -18,6 +18,8 @@ import (
 //	ids of dropped pages (8 each)
 //	substitute tag (7), if there is one: see placement.go
 //
+// A head can also hold a log: see log.go.
+//
 // Numbers without a size are as binary.AppendUvarint writes them. A page is its level, and then
 //
 //	of a leaf   length and bytes of each item
@@ -56,17 +58,18 @@ func (p *pages) encode(trees []*tree) []byte {
 	return append(head, p.tag...)
 }
 
-// decode reads a head, and returns the roots of its trees. It returns nil if that is none.
+// decode reads a head, apart from its log, and returns the roots of its trees. It returns nil if the head is invalid.
 func (p *pages) decode(head []byte) (roots []*page) {
-	if len(head) < headBytes || head[0] != large {
+	_, _, base, ok := splitHead(head)
+	if !ok {
 		return nil
 	}
 	p.id = binary.BigEndian.Uint64(head[1:])
 	var n int
-	if p.generation, n = binary.Uvarint(head[headBytes:]); n <= 0 {
+	if p.generation, n = binary.Uvarint(base); n <= 0 {
 		return nil
 	}
-	rest := head[headBytes+n:]
+	rest := base[n:]
 	if len(rest) == 0 {
 		return nil
 	}
@@ -83,6 +86,7 @@ func (p *pages) decode(head []byte) (roots []*page) {
 	if trees&hasReusable != 0 {
 		rest = p.cutReusable(rest)
 	}
+	p.keptFrom = len(base) - len(rest)
 	count, n := binary.Uvarint(rest)
 	if n <= 0 {
 		return nil
@@ -98,6 +102,7 @@ func (p *pages) decode(head []byte) (roots []*page) {
 		version := node.Version{Time: binary.BigEndian.Uint64(rest[8:]), Origin: binary.BigEndian.Uint64(rest[16:])}
 		p.kept[binary.BigEndian.Uint64(rest)], rest = kept{body, version}, behind
 	}
+	p.keptTo = len(base) - len(rest)
 	for ; len(rest) >= 8; rest = rest[8:] {
 		p.gone = append(p.gone, binary.BigEndian.Uint64(rest))
 	}

@@ -9,7 +9,10 @@ func (p *pages) maxChanged() int { return p.sizes.Most / 4 }
 // not fit in the head, and would move to other keys, which is slower and can leave tombstones. The pages
 // that earlier commands have read also count toward the limit for later ones.
 func (c *Collection) Crowded() bool {
-	return c.pages != nil && (c.pages.dirty > c.pages.maxChanged()*3/4 || c.pages.bytes > c.window())
+	if c.pages == nil {
+		return false
+	}
+	return c.pages.bytes > c.window() || !c.log.complete && c.pages.dirty > c.pages.maxChanged()*3/4
 }
 
 // ValueSize estimates the size of the result of [Collection.Value], without I/O.
@@ -17,6 +20,9 @@ func (c *Collection) ValueSize() int {
 	p := c.pages
 	if p == nil {
 		return Empty + c.all.size
+	}
+	if c.canLog() {
+		return len(c.log.effects) + len(c.log.base)
 	}
 	// Besides the modified pages, a head holds its roots, a few older pages and the IDs of dropped pages.
 	return min(p.dirty, p.maxChanged()) + (len(c.trees())+keptPages)*p.sizes.Page + 8*(len(p.gone)+len(p.reusable))

@@ -4,9 +4,6 @@ import "slices"
 
 // This file treats a collection of type node.Stream as a sorted map. Each element is a record: a key and a value.
 
-// byKey is the order of records.
-func byKey(element [][]byte) []byte { return element[0] }
-
 // Seek returns the index of the first record whose key is not less than key.
 func (c *Collection) Seek(key []byte) int { return c.all.find(key) }
 

@@ -1,6 +1,8 @@
 package collection
 
 import (
+	"slices"
+
 	"github.com/chordkv/chord/node"
 )
 
@@ -53,34 +55,34 @@ func loaded(trees []*tree) (levels [][]child) {
 	return levels
 }
 
-// relocate writes all modified pages below the roots. It works upward, because a parent contains the IDs of its
-// children, and a child's ID depends on whether its spare could be claimed.
+// relocate writes all modified pages below the roots.
 func (p *pages) relocate(trees []*tree) {
-	for _, level := range loaded(trees) {
-		p.relocateLevel(level)
-	}
+	all := slices.Concat(loaded(trees)...)
+	p.relocateAll(slices.DeleteFunc(all, func(c child) bool { return !c.page.changed }))
 }
 
-// relocateLevel writes those of the pages that are modified.
-func (p *pages) relocateLevel(level []child) {
+// relocateAll writes modified pages, among which children precede their parents. It writes them together, on the
+// assumption that every claim succeeds. A page whose claim fails moves to a new key. So do its ancestors, which have
+// been written with the wrong ID of their child.
+func (p *pages) relocateAll(children []child) {
 	if p.began.IsZero() {
 		p.began = p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
 	}
-	var paired, others []child
-	for _, c := range level {
-		if !c.page.changed {
-			continue
-		}
-		c.parent.changed = true
-		if _, ok := spareOf(c.id); ok {
-			paired = append(paired, c)
-		} else {
-			others = append(others, c)
+	if p.err != nil {
+		return
+	}
+	unclaimed := p.move(children, p.freeSpares(children))
+	if len(unclaimed) == 0 || p.err != nil {
+		return
+	}
+	var again []child
+	for _, c := range children {
+		if unclaimed[c.page] {
+			again, unclaimed[c.parent] = append(again, c), true
+			delete(p.made, c.id)
 		}
 	}
-	if p.err == nil {
-		p.moveToNewKeys(append(others, p.moveToSpares(paired)...))
-	}
+	p.move(again, nil)
 }
 
 // errTooSlow ends a write before it stores the head, because a sweep may already have deleted the write's first pages.
@@ -95,41 +97,65 @@ func (tooSlow) Error() string {
 // Unwrap makes callers treat the error like any other failure that applied nothing and can be retried.
 func (tooSlow) Unwrap() error { return node.ErrUnreachable }
 
-// moveToSpares writes pages to their spares, and returns the pages whose spare it could not claim.
-func (p *pages) moveToSpares(children []child) (left []child) {
-	gets := make([]node.Op, len(children))
-	for i, c := range children {
-		gets[i] = node.Op{Kind: node.OpGet, Key: p.keyOf(c.id ^ sideBit)}
+// freeSpares returns the version of each page's spare, if the page has one that this update may claim.
+func (p *pages) freeSpares(children []child) map[*page]node.Version {
+	var gets []node.Op
+	var paired []*page
+	for _, c := range children {
+		if spare, ok := spareOf(c.id); ok {
+			gets, paired = append(gets, node.Op{Kind: node.OpGet, Key: p.keyOf(spare)}), append(paired, c.page)
+		}
 	}
-	var claims []node.Op
-	var claiming []child
+	spares := make(map[*page]node.Version, len(gets))
 	for i, a := range p.do(gets) {
-		c := children[i]
-		if generation, _, _, ok := decodeStored(a.Result.Value); a.Err != nil || !ok || generation > p.generation {
-			left = append(left, c)
-			continue
+		if generation, _, _, ok := decodeStored(a.Result.Value); a.Err == nil && ok && generation <= p.generation {
+			spares[paired[i]] = a.Result.Version
 		}
-		claims = append(claims, p.put(c.id^sideBit, p.generation+1, c.seal(), a.Result.Version))
-		claiming = append(claiming, c)
 	}
-	for i, a := range p.doInBatches(claims) {
-		c := claiming[i]
-		if a.Err != nil {
-			left = append(left, c)
-			continue
+	return spares
+}
+
+// move writes pages to the given spares, and the other pages to new keys. It returns the pages whose spare it could not
+// claim.
+func (p *pages) move(children []child, spares map[*page]node.Version) (unclaimed map[*page]bool) {
+	claims := make([]node.Op, 0, len(children))
+	var creations []node.Op
+	var claiming []child
+	for _, c := range children {
+		c.parent.changed = true
+		if version, ok := spares[c.page]; ok {
+			c.id ^= sideBit
+			claims, claiming = append(claims, p.put(c.id, p.generation+1, c.seal(), version)), append(claiming, c)
+		} else {
+			creations = p.moveToNewKey(c, creations)
 		}
-		version := p.versions[c.id]
-		if k, ok := p.kept[c.id]; ok {
-			version = k.version
-		}
-		if !version.IsZero() {
-			p.after.commit = append(p.after.commit, p.vacate(c.id, p.generation+1, version))
-		}
-		delete(p.kept, c.id)
-		c.id ^= sideBit
-		p.after.abort = append(p.after.abort, p.vacate(c.id, p.generation, a.Result.Version))
 	}
-	return left
+	answers := p.doInBatches(append(claims, creations...))
+	unclaimed = make(map[*page]bool)
+	for i, c := range claiming {
+		if answers[i].Err == nil {
+			p.claimed(c.id, answers[i].Result.Version)
+		} else {
+			c.id ^= sideBit
+			unclaimed[c.page] = true
+		}
+	}
+	p.finishCreating(creations, answers[len(claiming):])
+	return unclaimed
+}
+
+// claimed plans which key of a pair becomes the spare, now that a page has been written to id with that version.
+func (p *pages) claimed(id uint64, version node.Version) {
+	old := id ^ sideBit
+	oldVersion := p.versions[old]
+	if k, ok := p.kept[old]; ok {
+		oldVersion = k.version
+	}
+	if !oldVersion.IsZero() {
+		p.after.commit = append(p.after.commit, p.vacate(old, p.generation+1, oldVersion))
+	}
+	delete(p.kept, old)
+	p.after.abort = append(p.after.abort, p.vacate(id, p.generation, version))
 }
 
 // vacate returns an operation that turns a page into a spare, unless the page has been written since that version.
@@ -139,20 +165,17 @@ func (p *pages) vacate(id, generation uint64, version node.Version) node.Op {
 	return op
 }
 
-// moveToNewKeys writes pages to keys that have never been used. Only a page that is rewritten gets a spare, so data
-// that is written once pays nothing for pairs. Neither does a full store that is being drained.
-func (p *pages) moveToNewKeys(children []child) {
-	var ops []node.Op
-	for _, c := range children {
-		if !p.made[c.id] {
-			p.drop(c.id)
-			if c.id = p.newID(); !p.shrinks {
-				c.id |= pairedBit
-				ops = append(ops, p.put(c.id^sideBit, p.generation+1, emptyLeaf, node.Version{}))
-			}
+// moveToNewKey appends the operations that write a page to a key that has never been used. Only a page that is
+// rewritten gets a spare, so data that is written once pays nothing for pairs. Neither does a full store that is being
+// drained.
+func (p *pages) moveToNewKey(c child, ops []node.Op) []node.Op {
+	if !p.made[c.id] {
+		p.drop(c.id)
+		if c.id = p.newID(); !p.shrinks {
+			c.id |= pairedBit
+			ops = append(ops, p.put(c.id^sideBit, p.generation+1, emptyLeaf, node.Version{}))
 		}
-		p.anew = append(p.anew, c.id)
-		ops = append(ops, p.put(c.id, p.generation+1, c.seal(), node.Version{}))
 	}
-	p.create(ops)
+	p.anew = append(p.anew, c.id)
+	return append(ops, p.put(c.id, p.generation+1, c.seal(), node.Version{}))
 }

@@ -105,19 +105,29 @@ func (p *pages) doInBatches(ops []node.Op) (answers []node.Answer) {
 
 // create stores pages under keys that no other update uses.
 func (p *pages) create(ops []node.Op) {
-	for retries := 10; len(ops) > 0 && p.err == nil; {
+	if p.err == nil {
+		p.finishCreating(ops, p.doInBatches(ops))
+	}
+}
+
+// finishCreating checks the answers to puts of keys that no other update uses, and retries those with an unknown
+// outcome.
+func (p *pages) finishCreating(ops []node.Op, answers []node.Answer) {
+	for retries := 10; ; retries-- {
 		var unknown []node.Op
-		for i, a := range p.doInBatches(ops) {
+		for i, a := range answers {
 			switch {
 			case errors.Is(a.Err, node.ErrUnknown) && retries > 0:
-				retries--
 				unknown = append(unknown, ops[i])
 			case errors.Is(a.Err, node.ErrCondition): // an earlier attempt has taken effect
 			case a.Err != nil:
 				p.fail(a.Err)
 			}
 		}
-		ops = unknown
+		if len(unknown) == 0 || p.err != nil {
+			return
+		}
+		ops, answers = unknown, p.doInBatches(unknown)
 	}
 }
 
@@ -148,6 +158,7 @@ func (p *pages) writeBack(changed []*ref, size int) {
 		for i, a := range p.do(ops) {
 			switch {
 			case a.Err == nil:
+				p.versions[ids[i]] = a.Result.Version
 				delete(p.kept, ids[i])
 			case errors.Is(a.Err, node.ErrCondition), errors.Is(a.Err, node.ErrUnknown):
 				others = append(others, ids[i])
@@ -179,6 +190,7 @@ func (p *pages) lookAgain(ids []uint64) (still []uint64) {
 		case !a.Result.Found && !k.version.IsZero(): // a later change has deleted it
 			p.fail(ErrStale)
 		case a.Result.Found && generation >= p.generation: // somebody else was faster
+			p.versions[ids[i]] = a.Result.Version
 			delete(p.kept, ids[i])
 		default:
 			k.version = a.Result.Version

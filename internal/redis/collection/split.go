@@ -44,8 +44,8 @@ func (t *tree) split(p *page, most int, first, last bool) []ref {
 			piece.below, r.least = slices.Clone(p.below[from:to]), p.below[from].least
 		} else {
 			piece.items = slices.Clone(p.items[from*t.width : to*t.width])
-			if t.order != nil && from > 0 {
-				r.least = between(t.order(p.items[(from-1)*t.width:from*t.width]), t.order(piece.items[:t.width]))
+			if t.order != unordered && from > 0 {
+				r.least = between(t.order.key(p.items[(from-1)*t.width:from*t.width]), t.order.key(piece.items[:t.width]))
 			}
 		}
 		r.count = t.count(piece)

@@ -184,7 +184,7 @@ func (s Sweep) examineHeadless(set *PageSet, marked bool, f *Findings) error {
 
 // examineLive examines a collection whose key holds its head.
 func (s Sweep) examineLive(set *PageSet, head node.Result, f *Findings) error {
-	c, ok := Open(head.Form, f.Key, head.Value, s.Ring, SizesFor(math.MaxInt))
+	c, ok := openBase(head.Form, f.Key, head.Value, s.Ring, SizesFor(math.MaxInt))
 	if !ok {
 		return errCorrupt
 	}

@@ -11,7 +11,7 @@ import (
 // as collections grow about as often as they shrink, that keeps pages half full.
 type tree struct {
 	width int
-	order func(element [][]byte) []byte // by which elements are in order; nil for a list, which has them as they were put
+	order order
 	root  *page
 	pages *pages // where those are that were not read; nil if there is none but the root
 	size  int    // bytes of the items, unless some were taken out that nobody had read
@@ -91,7 +91,7 @@ func (t *tree) find(key []byte) int {
 
 // findIn is find within a leaf.
 func (t *tree) findIn(leaf *page, key []byte) int {
-	return sort.Search(t.count(leaf), func(i int) bool { return bytes.Compare(t.order(t.element(leaf, i)), key) >= 0 })
+	return sort.Search(t.count(leaf), func(i int) bool { return t.order.compare(t.element(leaf, i), key) >= 0 })
 }
 
 // element returns the items of an element of a leaf.

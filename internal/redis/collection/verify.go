@@ -4,12 +4,13 @@ import (
 	"errors"
 	"math"
 
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 
 // Verify reads every page of a large collection, given r, the result of a get of its key. It holds only a few pages in
 // memory at a time. It returns an error that wraps node.ErrCorrupt if a page is missing or is not the one that the head
-// expects.
+// expects, or if the log in the head cannot be replayed.
 //
 // If a concurrent update replaces a page, Verify continues at the same position with the new head.
 func Verify(ring Ring, key []byte, r node.Result) error {
@@ -18,13 +19,19 @@ func Verify(ring Ring, key []byte, r node.Result) error {
 	for r.Found && r.Form != node.Plain && !r.Manifest && Large(r.Value) {
 		sizes := SizesFor(math.MaxInt)
 		sizes.Read = math.MaxInt / 2
-		c, ok := Open(r.Form, key, r.Value, ring, sizes)
+		c, ok := openBase(r.Form, key, r.Value, ring, sizes)
 		if !ok {
 			return errCorrupt
 		}
 		for trees := c.trees(); c.Err() == nil; tree, done = tree+1, 0 {
 			if tree >= len(trees) {
-				return nil
+				if !redo.HasLog(r.Value) {
+					return nil
+				}
+				if c, _ = Open(r.Form, key, r.Value, ring, sizes); c.Err() == nil {
+					return nil
+				}
+				break
 			}
 			if trees[tree].verify(trees[tree].root, 0, &done); c.Err() != nil {
 				break

@@ -3,6 +3,7 @@ package collection
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/chordkv/chord/node"
 )
@@ -16,7 +17,7 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	var seen node.Version
 	var losses Losses
 	for r.Found && r.Form != node.Plain && !r.Manifest && Large(r.Value) {
-		sizes := SizesFor(len(r.Value))
+		sizes := SizesFor(math.MaxInt)
 		sizes.Read = maxWhole
 		c, ok := Open(r.Form, key, r.Value, ring, sizes)
 		if !ok {

@@ -59,6 +59,36 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	return b
 }
 
+// newOwnerBatch returns a batch that the owner commits, and whose collections may therefore have logs.
+func (r *Runner) newOwnerBatch(ctx context.Context, t node.Tag) *batch {
+	b := r.newBatch(ctx, t)
+	if r.cfg.Logs != nil && r.cfg.Logs() {
+		b.backing.Cache = r.cache
+	}
+	return b
+}
+
+// checkpoint runs the program [redo.Checkpoint].
+func (b *batch) checkpoint(key []byte) (node.Batch, error) {
+	var writes []node.Op
+	e, err := b.entry(key)
+	if err == nil {
+		err = e.value.Checkpoint()
+		e.modified = e.value.Modified()
+	}
+	if err == nil {
+		writes, err = b.writes()
+	}
+	if err == nil {
+		return node.Batch{Replies: make([]node.Reply, 1), Writes: writes, Done: b.done}, nil
+	}
+	b.discard()
+	if errors.Is(err, collection.ErrStale) {
+		err = fmt.Errorf("%w: %w", node.ErrCondition, err)
+	}
+	return node.Batch{}, err
+}
+
 // run executes as many of the programs as fit in a batch.
 func (b *batch) run(programs [][]byte) (node.Batch, error) {
 	var failed []byte // the result of the program that follows programs, if that has failed
@@ -162,6 +192,9 @@ func (b *batch) done(err error) {
 	switch {
 	case err == nil:
 		b.commitValues()
+		for _, e := range b.entries {
+			e.value.Release()
+		}
 	case !errors.Is(err, node.ErrUnknown): // otherwise the new pages may be in use, and a sweep must decide
 		b.discardValues()
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -32,6 +33,11 @@ type Config struct {
 	// It must delete them in the background. If it is nil, whoever commits the batch must do so; see
 	// [node.Result.Replaced]. RENAME then copies a large collection, because deleting the old key frees its pages.
 	Free func(key, replaced []byte)
+
+	// Logs reports whether a busy large collection may log its changes in its head, instead of writing pages. That
+	// requires data format [redo.Format], and an owner that runs [redo.Checkpoint]. If it is nil or returns false, the
+	// next write to a collection removes its log. [Runner.RunContext] never logs.
+	Logs func() bool
 
 	// Turn lets the frontend serve the blocked clients of all servers in order. It is called for each key that an
 	// [Attempt] or a [Check] with a [Step.Ticket] tries, unless the key has the wrong type. The key includes its
@@ -71,14 +77,24 @@ const (
 )
 
 // Runner executes programs. It is safe for concurrent use.
-type Runner struct{ cfg Config }
+type Runner struct {
+	cfg   Config
+	cache *collection.Cache
+}
+
+// maxCacheBytes limits the memory of the decoded collections that a runner keeps between batches.
+const maxCacheBytes = 64 << 20
 
 // NewRunner returns a runner. Its method Run is a [node.Runner].
 func NewRunner(cfg Config) *Runner {
 	if cfg.Scripts == nil {
 		cfg.Scripts = lua.New()
 	}
-	return &Runner{cfg: cfg}
+	cacheBytes := maxCacheBytes
+	if cfg.Memory != nil {
+		cacheBytes = min(cacheBytes, cfg.Memory.Size()/4)
+	}
+	return &Runner{cfg: cfg, cache: collection.NewCache(cacheBytes)}
 }
 
 // maxMemoryWait limits how long a program, and so its tag, waits for memory.
@@ -86,9 +102,15 @@ const maxMemoryWait = 500 * time.Millisecond
 
 // Run implements [node.Runner]. If a page of a collection is missing, the error matches both [node.ErrCondition] and
 // [collection.ErrStale]. An error that does not come from [node.Tag.Get] concerns only the first program.
+//
+// If the first program is a [redo.Checkpoint], the batch ends with it, and any failure is returned as an error.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
+	if key, ok := redo.CheckpointKey(programs[0]); ok {
+		// A checkpoint is not charged, because other operations wait for it. The limits of a log bound its memory.
+		return r.newOwnerBatch(context.Background(), t).checkpoint(key)
+	}
 	if r.cfg.Memory == nil {
-		return r.RunContext(context.Background(), t, programs)
+		return r.newOwnerBatch(context.Background(), t).run(programs)
 	}
 	account, done := r.cfg.Memory.NewAccount(), node.Batch{}
 	defer func() {
@@ -99,7 +121,7 @@ func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
 	var patience context.Context
 	for {
 		scope := account.Attempt()
-		b := r.newBatch(scope, t)
+		b := r.newOwnerBatch(scope, t)
 		b.account = account
 		var err error
 		if done, err = b.run(programs); !quota.Refused(err) {

@@ -1,0 +1,249 @@
+package collection
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/node"
+)
+
+// The owner of a busy large collection does not rewrite pages for each update. It appends the update's effects to a log
+// in the head, and leaves the rest of the head, the base, as it is:
+//
+//	large | id (8) | redo.LogMarker | number of elements | length, effects | the base from its generation on
+//
+// An effect is its kind (1), two indexes, the number of its items, and the length and bytes of each item. Effects name
+// elements and positions but no pages, so a replay gives the same elements whatever the reader's [Sizes] are.
+//
+// The stored pages belong to the base, and the generation does not advance while the log grows. Code that deals with
+// pages instead of elements, such as [Free] and [Sweep], therefore ignores the log. A checkpoint is an ordinary update
+// of the base that includes all effects, and yields a head without a log.
+
+// The kinds of effects. They are part of the data format.
+const (
+	effectPut = iota
+	effectRemove
+	effectInsert
+	effectReplace
+	effectCut
+)
+
+const (
+	// logPages limits a log, in units of Sizes.Page. Each update stores the whole log again, whereas a checkpoint stores
+	// every modified page once. For random updates of a collection of 1 MB, the two costs are about equal at this size.
+	logPages = 8
+	// maxLoggedCut is the longest range of a sorted set whose removal is logged. Each member modifies a page of the index.
+	maxLoggedCut = 128
+)
+
+// changeLog is the log of an open collection.
+type changeLog struct {
+	// complete means that effects describes every difference from the base. Once it is false, it stays so.
+	complete bool
+	// appends means that Value returns a head with a log if it can. Only a Cache sets it.
+	appends bool
+
+	effects []byte // is only appended to, because the collection's items refer to it
+	head    []byte // that the collection was opened from, or that Value has returned last
+	stored  int    // how many bytes of effects head contains
+	base    []byte // of head, from the generation on
+}
+
+// splitHead returns the parts of a head. A head without a log has no effects, and a count of 0.
+func splitHead(head []byte) (count int, effects, base []byte, ok bool) {
+	if len(head) < headBytes || head[0] != large {
+		return 0, nil, nil, false
+	}
+	if !redo.HasLog(head) {
+		return 0, nil, head[headBytes:], true
+	}
+	rest := head[headBytes+len(redo.LogMarker):]
+	count, rest, ok = cutNumber(rest)
+	if !ok {
+		return 0, nil, nil, false
+	}
+	effects, base, ok = cut(rest)
+	return count, effects, base, ok
+}
+
+func cutNumber(b []byte) (number int, rest []byte, ok bool) {
+	n, size := binary.Uvarint(b)
+	if size <= 0 || n > 1<<48 {
+		return 0, nil, false
+	}
+	return int(n), b[size:], true
+}
+
+// Count returns the number of elements of the large collection whose head is value, without reading a page. It reports
+// false if value is not a valid head.
+func Count(form node.Form, value []byte) (int, bool) {
+	c, ok := openBase(form, nil, value, nil, Sizes{})
+	if !ok {
+		return 0, false
+	}
+	if redo.HasLog(value) {
+		count, _, _, _ := splitHead(value)
+		return count, true
+	}
+	return c.Len(), true
+}
+
+// record appends an effect to the log, and returns the items that the collection should hold. They refer to the log,
+// so that a cached collection does not keep the requests of its clients in memory.
+func (c *Collection) record(kind byte, from, to int, items [][]byte) [][]byte {
+	l := &c.log
+	if !l.complete {
+		return items
+	}
+	size := 1 + numberSize(from) + numberSize(to) + numberSize(len(items)) + sizeOf(items)
+	if len(l.effects)+size > logPages*c.sizes.Page {
+		l.complete = false
+		return items
+	}
+	b := append(slices.Grow(l.effects, size), kind)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(from)), uint64(to))
+	b = binary.AppendUvarint(b, uint64(len(items)))
+	copies := make([][]byte, len(items))
+	for i, item := range items {
+		b = appendItem(b, item)
+		copies[i] = b[len(b)-len(item) : len(b) : len(b)]
+	}
+	l.effects = b
+	return copies
+}
+
+// effect is a decoded entry of a log.
+type effect struct {
+	kind     byte
+	from, to int
+	items    [][]byte
+}
+
+// cutEffect decodes the first effect of a log that is not empty.
+func cutEffect(b []byte) (e effect, rest []byte, ok bool) {
+	e.kind, rest = b[0], b[1:]
+	var count int
+	for _, number := range []*int{&e.from, &e.to, &count} {
+		if *number, rest, ok = cutNumber(rest); !ok {
+			return e, nil, false
+		}
+	}
+	if count > len(rest) {
+		return e, nil, false
+	}
+	e.items = make([][]byte, count)
+	for i := range e.items {
+		if e.items[i], rest, ok = cut(rest); !ok {
+			return e, nil, false
+		}
+	}
+	return e, rest, true
+}
+
+// replay applies the log of the head that the collection was opened from. It reads pages, but never writes any.
+func (c *Collection) replay() {
+	count, effects, _, _ := splitHead(c.log.head)
+	c.log.complete, c.log.effects, c.log.stored = true, effects, len(effects)
+	for len(effects) > 0 && c.Err() == nil {
+		e, rest, ok := cutEffect(effects)
+		if !ok || !c.applies(&e) {
+			c.pages.fail(errCorrupt)
+			return
+		}
+		c.apply(&e)
+		effects = rest
+	}
+	if c.Len() != count {
+		c.pages.fail(errCorrupt)
+	}
+	// The logged changes have been admitted already. They count neither as growth nor as reads of the next update.
+	c.onlyRemoved, c.pages.bytes = true, 0
+}
+
+// applies reports whether an effect is valid for the collection in its current state.
+func (c *Collection) applies(e *effect) bool {
+	if c.form != node.List {
+		elements := len(e.items)%c.all.width == 0 && (c.form != node.SortedSet || scored(e.items))
+		return c.form != node.Stream && (e.kind == effectRemove || e.kind == effectPut && elements)
+	}
+	switch e.kind {
+	case effectInsert:
+		return e.from <= c.Len()
+	case effectReplace:
+		return e.from < c.Len() && len(e.items) == 1
+	}
+	return e.kind == effectCut && e.from <= e.to && e.to <= c.Len()
+}
+
+func (c *Collection) apply(e *effect) {
+	switch e.kind {
+	case effectPut:
+		c.put(e.items)
+	case effectRemove:
+		c.remove(e.items)
+	case effectInsert:
+		c.insert(e.from, e.items)
+	case effectReplace:
+		c.replace(e.from, e.items[0])
+	case effectCut:
+		c.all.cut(e.from, e.to)
+	}
+}
+
+// canCache reports whether the log describes the collection, and the collection is small enough to stay in memory. The
+// same limit bounds what a replay reads.
+func (c *Collection) canCache() bool {
+	return c.log.complete && c.Err() == nil && c.pages.decoded <= c.sizes.Read/4
+}
+
+// canLog reports whether the update may be stored as a log. Only a checkpoint frees space, so an update that has
+// removed much may not: a full store could otherwise not be drained.
+func (c *Collection) canLog() bool {
+	if !c.log.appends || !c.canCache() {
+		return false
+	}
+	p := c.pages
+	freesSpace := c.all.size < -logPages*c.sizes.Page || len(p.gone)-p.older > 4*logPages
+	fits := headBytes+len(redo.LogMarker)+2*binary.MaxVarintLen64+len(c.log.effects)+len(c.log.base) <= c.sizes.Most
+	return fits && !freesSpace
+}
+
+// loggedValue returns a head with the log.
+func (c *Collection) loggedValue() ([]byte, error) {
+	l := &c.log
+	if !redo.HasLog(l.head) {
+		if c.trimBase(); c.Err() != nil {
+			return nil, c.Err()
+		}
+	}
+	size := headBytes + len(redo.LogMarker) + numberSize(c.Len()) + itemSize(len(l.effects)) + len(l.base)
+	head := append(append(make([]byte, 0, size), l.head[:headBytes]...), redo.LogMarker...)
+	head = append(appendItem(binary.AppendUvarint(head, uint64(c.Len())), l.effects), l.base...)
+	l.head, l.stored, l.base = head, len(l.effects), head[size-len(l.base):]
+	return head, nil
+}
+
+// trimBase writes the pages that the base holds to their own keys, unless they are few, and removes them from the base.
+// Otherwise every update of the log would store them again. The base describes the same tree afterward.
+func (c *Collection) trimBase() {
+	p := c.pages
+	base := newPages(p.key, p.ring, p.sizes) // p no longer has the pages that the update has dropped
+	base.decode(c.log.head)
+	base.shrinks = c.onlyRemoved
+	if len(base.kept) == 0 {
+		return
+	}
+	if base.writeBack(nil, 0); base.err != nil {
+		p.fail(base.err)
+		return
+	}
+	if len(base.kept) > 0 {
+		return
+	}
+	clear(p.kept)
+	maps.Copy(p.versions, base.versions)
+	b := c.log.base
+	c.log.base = slices.Concat(b[:base.keptFrom], []byte{0}, b[base.keptTo:])
+}
