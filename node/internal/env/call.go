@@ -157,8 +157,10 @@ type sharedContext struct {
 }
 
 // Get returns a shared context. The context also ends when the server stops.
-func (d *deadlines) Get(e *Env) context.Context {
-	now := e.Steady()
+func (d *deadlines) Get(e *Env) context.Context { return d.At(e, e.Steady()) }
+
+// At is like Get for a caller that has just read Env.Steady.
+func (d *deadlines) At(e *Env, now time.Time) context.Context {
 	c := d.current.Load()
 	// The current time can precede the creation of the context if the clock was set back.
 	usable := c != nil && now.Before(c.until) && !now.Before(c.until.Add(-d.Timeout/16))

@@ -16,7 +16,8 @@
 //
 //   - env.go: Env, the phases of a server, and quorum sizes.
 //   - call.go: RPC timeouts, retries and suspicion.
-//   - hedge.go, state_hedge.go: hedged requests.
+//   - callbacks.go: the forms of RPCs that do not block.
+//   - hedge.go, state_hedge.go: hedged requests. state_delays.go lets them share one timer.
 //   - timers.go: periodic and delayed tasks.
 //   - agreed.go: the time on which the servers agree.
 //   - pace.go: the throttling of background transfers.

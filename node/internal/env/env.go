@@ -32,6 +32,8 @@ type Env struct {
 	RecordDeadlines deadlines    // shared contexts for data RPCs to replicas
 	verifying       atomic.Bool  // JudgeRecords is checking whether a peer is alive
 	Ring            neighborhood // implemented by package overlay
+	Callbacks       callbacks    // nil if Peers has only blocking RPCs
+	delays          delays       // the timers of hedged requests
 }
 
 // neighborhood holds the callbacks into package overlay, which this package must not import.
@@ -57,6 +59,7 @@ func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, 
 	e.Identity = id
 	e.Address = addr
 	e.Peers = peers
+	e.Callbacks = callbacksOf(peers)
 	e.Runtime = rt
 	e.Events = events
 	e.RecordDeadlines.Timeout = cfg.ReplicaTimeout

@@ -55,27 +55,63 @@ func (e *Env) Hedge(n, need int, patience time.Duration, call func(i int) error,
 			var over bool
 			i, more, over = h.end(i, err, done)
 			if over {
-				h.disarm()
+				e.delays.cancel(h.currentTimer())
 				then()
 			}
 		}
 	}
-	var wait func()
-	wait = func() {
-		h.arm(e.Runtime.AfterFunc(patience, func() {
-			i, more, over := h.late()
-			switch {
-			case more:
-				wait()
-				run(i)
-			case over:
-				then()
-			}
-		}))
-	}
-	wait()
+	e.awaitPatience(&h, patience, run, then)
 	for i := range first - 1 {
 		e.Runtime.Go(func() { run(i) })
 	}
 	run(first - 1)
+}
+
+// StartHedge is like Hedge, but for calls that do not block, and does not block either. The function start begins call
+// i, and arranges for ended to receive that call's result.
+func (e *Env) StartHedge(
+	n, need int, patience time.Duration, start func(i int, ended func(error)), done func(i int, err error) (enough bool),
+	then func(),
+) {
+	if n == 0 || need == 0 {
+		then()
+		return
+	}
+	first := min(n, need)
+	h := hedge{n: n, begun: first, open: first}
+	var run func(i int)
+	run = func(i int) {
+		start(i, func(err error) {
+			next, more, over := h.end(i, err, done)
+			switch {
+			case more:
+				run(next)
+			case over:
+				e.delays.cancel(h.currentTimer())
+				then()
+			}
+		})
+	}
+	e.awaitPatience(&h, patience, run, then)
+	for i := range first {
+		run(i)
+	}
+}
+
+// awaitPatience runs one more call of a hedged request whenever patience elapses. If no call is left, it calls then.
+func (e *Env) awaitPatience(h *hedge, patience time.Duration, run func(i int), then func()) {
+	timer := e.delay(patience, func() {
+		i, more, over := h.late()
+		switch {
+		case more:
+			e.awaitPatience(h, patience, run, then)
+			run(i)
+		case over:
+			then()
+		}
+	})
+	needed := h.arm(timer)
+	if !needed {
+		e.delays.cancel(timer)
+	}
 }

@@ -2,14 +2,14 @@ package env
 
 import "sync"
 
-// hedge is the state of one call of Env.Hedge.
+// hedge is the state of one call of Env.Hedge or Env.StartHedge.
 type hedge struct {
 	mu    sync.Mutex
-	n     int    // maximum number of calls
-	begun int    // calls 0 to begun-1 have started
-	open  int    // number of calls in flight
-	over  bool   // the operation is over, so later results are ignored
-	stop  func() // cancels the timer
+	n     int      // maximum number of calls
+	begun int      // calls 0 to begun-1 have started
+	open  int      // number of calls in flight
+	over  bool     // the operation is over, so later results are ignored
+	timer *delayed // starts the next call
 }
 
 // next counts the next call as started, and returns its index. The caller holds mu.
@@ -52,21 +52,17 @@ func (h *hedge) late() (i int, more, over bool) {
 	}
 }
 
-// arm stores the function that stops the timer. If the operation is already over, arm stops the timer at once.
-func (h *hedge) arm(stop func()) {
+// arm stores the timer. It reports false if the operation is already over, and the caller must then cancel the timer.
+func (h *hedge) arm(timer *delayed) bool {
 	h.mu.Lock()
-	h.stop = stop
-	over := h.over
-	h.mu.Unlock()
-	if over {
-		stop()
-	}
+	defer h.mu.Unlock()
+	h.timer = timer
+	return !h.over
 }
 
-// disarm stops the timer.
-func (h *hedge) disarm() {
+// currentTimer returns the timer that arm has stored last.
+func (h *hedge) currentTimer() *delayed {
 	h.mu.Lock()
-	stop := h.stop
-	h.mu.Unlock()
-	stop()
+	defer h.mu.Unlock()
+	return h.timer
 }

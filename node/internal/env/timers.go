@@ -49,3 +49,28 @@ func (e *Env) After(a *Alarm, d time.Duration, f func(ctx context.Context)) {
 		}
 	})
 }
+
+// delay is like Runtime.AfterFunc, but much cheaper if the function is canceled in time, with e.delays.cancel.
+func (e *Env) delay(by time.Duration, f func()) *delayed {
+	now := e.Steady()
+	d := &delayed{run: f, due: now.Add(by)}
+	setTimer := e.delays.add(d)
+	if setTimer {
+		e.runDelayedAt(d.due, now)
+	}
+	return d
+}
+
+// runDelayedAt sets a timer that starts the delayed functions that are due at the given time.
+func (e *Env) runDelayedAt(at, now time.Time) {
+	e.Runtime.AfterFunc(at.Sub(now), func() {
+		now := e.Steady()
+		due, next := e.delays.take(at, now)
+		if !next.IsZero() {
+			e.runDelayedAt(next, now)
+		}
+		for _, d := range due {
+			e.Runtime.Go(d.run)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
@@ -12,8 +13,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The Call methods send the RPCs of elections and repairs, each with its own deadline. ApplyAt, ConfirmAt and FetchFrom
-// send the RPCs of client operations, which share deadlines so that an operation needs no timer of its own.
+// The Call methods send the RPCs of elections and repairs, each with its own deadline. ApplyAt, FetchFrom and the Start
+// methods send the RPCs of client operations, which share deadlines so that an operation needs no timer of its own.
 
 // CallGrant calls Grant on a replica, which may be this server. It fails without an RPC if the replica is suspected to
 // be down.
@@ -55,20 +56,6 @@ func (r *Replica) ApplyAt(to kv.Member, by kv.Ballot, records []kv.Record) ([]kv
 	return versions, r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
 }
 
-// ConfirmAt calls Confirm on another server, and validates the length of the response.
-func (r *Replica) ConfirmAt(to kv.Member, ranges []kv.OwnedRange) (refused []bool, err error) {
-	began := r.Steady()
-	refused, err = r.Peers.(kv.Confirmer).Confirm(r.RecordDeadlines.Get(r.Env), to, ranges)
-	if err == nil || errors.Is(err, context.DeadlineExceeded) {
-		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
-	}
-	err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
-	if err == nil && refused != nil && len(refused) != len(ranges) {
-		err = errlike.New(kv.ErrInvalid, "the response covers %d key ranges, but the request had %d", len(refused), len(ranges))
-	}
-	return refused, err
-}
-
 // FetchFrom calls Fetch on a replica, which may be this server. The result covers a nonempty prefix of wants, because a
 // response is limited in size.
 func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
@@ -77,14 +64,23 @@ func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.F
 	}
 	began := r.Steady()
 	found, err := r.Peers.Fetch(r.RecordDeadlines.Get(r.Env), to, by, wants)
+	return found, r.judgeFetch(to, began, wants, found, err)
+}
+
+// judgeFetch returns the error of a Fetch that has ended with found or err.
+func (r *Replica) judgeFetch(to kv.Member, began time.Time, wants []kv.Want, found []kv.Found, err error) error {
+	if err := r.judgeRead(to, began, err); err != nil {
+		return err
+	}
+	return cmp.Or(checkFound(wants, found), r.placeFound(found))
+}
+
+// judgeRead is like JudgeRecords, and also records the round-trip time of a read.
+func (r *Replica) judgeRead(to kv.Member, began time.Time, err error) error {
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
-	err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
-	if err == nil {
-		err = cmp.Or(checkFound(wants, found), r.placeFound(found))
-	}
-	return found, err
+	return r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
 }
 
 // checkFound returns an error unless found answers a nonempty prefix of wants.

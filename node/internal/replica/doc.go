@@ -44,6 +44,7 @@
 //	records.go         other access to the store under a ballot
 //	handle.go          the remaining RPC handlers
 //	call.go            RPCs to other replicas
+//	start.go           the forms of those RPCs that do not block
 //	nearread.go        votes in reads that bypass the owner
 //	state_promises.go  the table of promises
 //	state_inflight.go  the barrier between store accesses and new promises

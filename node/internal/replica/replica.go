@@ -74,6 +74,9 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	return nil
 }
 
+// InMemory reports whether the store never waits for a disk.
+func (r *Replica) InMemory() bool { return r.inMemory }
+
 // Requests returns the table of recent requests. The table is allocated on first use, to keep idle servers small.
 func (r *Replica) Requests() *requests {
 	if w := r.answeredRequests.Load(); w != nil {

@@ -66,11 +66,14 @@ func (b *nearBatch) planRest() (calls []nearCall) {
 	return calls
 }
 
-// finished reports whether all reads are decided.
-func (b *nearBatch) finished() bool {
+// outcome returns errNoQuorum unless all reads are decided.
+func (b *nearBatch) outcome() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.undecided == 0
+	if b.undecided > 0 {
+		return errNoQuorum
+	}
+	return nil
 }
 
 // close marks the remaining reads as decided. It returns their indexes, and the bytes that the caller must release.

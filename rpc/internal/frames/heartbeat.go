@@ -20,6 +20,12 @@ type heartbeats struct {
 
 type streamKey struct{}
 
+// StreamOf returns the stream to which a context belongs, or nil if that is not a frames stream.
+func StreamOf(ctx context.Context) *Stream {
+	s, _ := ctx.Value(streamKey{}).(*Stream)
+	return s
+}
+
 // EnableHeartbeats allows the stream to send empty messages, which the other end must ignore. Call it before the stream
 // is used.
 func (s *Stream) EnableHeartbeats() { s.heartbeats.enabled = true }
@@ -27,8 +33,8 @@ func (s *Stream) EnableHeartbeats() { s.heartbeats.enabled = true }
 // Hold declares that the server has stopped reading from the stream of ctx on purpose. The stream sends heartbeats
 // until release is called. Hold does nothing if ctx does not belong to a frames stream.
 func Hold(ctx context.Context) (release func()) {
-	s, ok := ctx.Value(streamKey{}).(*Stream)
-	if !ok {
+	s := StreamOf(ctx)
+	if s == nil {
 		return func() {}
 	}
 	s.heartbeats.holds.Add(1)
@@ -54,8 +60,8 @@ func (s *Stream) heartbeat() {
 	locked := s.writing.TryLock()
 	if locked { // otherwise a message is being sent, which also shows that the connection is alive
 		if !s.ended {
-			n, _ := s.conn.Write(make([]byte, headBytes)) // the reader notices a broken connection
-			s.traffic.Sent(n)
+			_ = s.writeAll(make([]byte, headBytes)) // the reader notices a broken connection
+			s.traffic.Sent(headBytes)
 		}
 		s.writing.Unlock()
 	}

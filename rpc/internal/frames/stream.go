@@ -2,6 +2,7 @@ package frames
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -28,6 +29,7 @@ const (
 
 const (
 	readBufferBytes = 16 << 10    // a larger message is collected in a buffer of its own
+	maxPooledRead   = 256 << 10   // up to this size, that buffer is reused
 	lingerTime      = time.Second // how long End waits for the other end to close the connection
 )
 
@@ -42,6 +44,7 @@ type Stream struct {
 	traffic Traffic
 	closed  sync.Once
 
+	socket  socket // nil if every write may block
 	writing sync.Mutex
 	ended   bool
 
@@ -64,38 +67,6 @@ var (
 // Context implements grpc.ClientStream and grpc.ServerStream. The context ends when the stream is closed or a read
 // fails. If the read failed on an invalid frame, that error is the context's cause.
 func (s *Stream) Context() context.Context { return s.ctx }
-
-// SendMsg implements grpc.ClientStream and grpc.ServerStream. It returns once the kernel has accepted the message.
-func (s *Stream) SendMsg(m any) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if s.ended {
-		return io.EOF
-	}
-	return s.write(0, m)
-}
-
-// write sends a frame; the caller holds writing.
-func (s *Stream) write(flags byte, m any) error {
-	buf := buffers.Get().(*[]byte)
-	defer buffers.Put(buf)
-	frame, err := wire.Append(append((*buf)[:0], flags, 0, 0, 0, 0), m)
-	if err != nil {
-		return status.Error(codes.Internal, err.Error())
-	}
-	if cap(frame) <= wire.MaxBatchBytes {
-		*buf = frame
-	}
-	binary.BigEndian.PutUint32(frame[1:], uint32(len(frame)-headBytes))
-	if _, err := s.conn.Write(frame); err != nil {
-		return s.broken(err)
-	}
-	s.traffic.Sent(len(frame))
-	return nil
-}
-
-// buffers holds the buffers in which messages are encoded.
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // RecvMsg implements grpc.ClientStream and grpc.ServerStream. It returns io.EOF if the other end has ended the stream
 // without an error.
@@ -150,7 +121,18 @@ func (s *Stream) decode(size int, m any) error {
 		return wire.Decode(b, m)
 	}
 	// The size comes from the peer and cannot be trusted, so the buffer grows only as data arrives.
-	b, err := io.ReadAll(largeMessage{io.LimitReader(s.in, int64(size)), s})
+	from := largeMessage{io.LimitReader(s.in, int64(size)), s}
+	var b []byte
+	var err error
+	if size <= maxPooledRead {
+		pooled := buffers.Get().(*[]byte)
+		defer buffers.Put(pooled)
+		buf := bytes.NewBuffer((*pooled)[:0])
+		_, err = buf.ReadFrom(from)
+		b, *pooled = buf.Bytes(), buf.Bytes()
+	} else {
+		b, err = io.ReadAll(from)
+	}
 	if err == nil && len(b) < size {
 		err = io.ErrUnexpectedEOF
 	}

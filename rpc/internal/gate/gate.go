@@ -71,6 +71,7 @@ func (f *framed) accept(raw, conn net.Conn, who credentials.AuthInfo) (net.Conn,
 		_ = conn.Close()
 		return nil, nil, err
 	}
+	stream.UseSocket(raw)
 	f.take(stream)
 	return nil, nil, credentials.ErrConnDispatched
 }

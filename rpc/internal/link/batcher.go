@@ -12,17 +12,15 @@ import (
 // Limits of a batcher.
 const (
 	maxQueuedCalls = 4096 // calls waiting to be sent; further callers block
-
-	promptCalls = 4                // with fewer calls in flight, a call is sent immediately
-	maxHold     = time.Millisecond // the longest that a call otherwise waits for a batch to fill
 )
 
 // batchStream is the caller's side of a Batch method. Each message carries several calls or several replies. One
-// goroutine sends, and another receives.
+// goroutine at a time sends, and another receives.
 type batchStream[C, R any] interface {
 	reaches(node ring.ID) bool // whether calls for a node may be sent
 	framesConn() *countedConn  // nil for a gRPC stream
 	send(calls []C) error
+	trySend(calls []C) bool // like send, but reports false instead of blocking
 	recv() ([]R, error)
 }
 
@@ -37,9 +35,8 @@ type batchCall interface {
 type batchReply interface{ GetSeq() uint64 }
 
 // batcher combines concurrent calls to one peer into the messages of one stream. A message costs much more than a call
-// in it, so a busy stream carries few, large messages. A call is sent immediately while fewer than promptCalls are in
-// flight. Otherwise calls wait until as many are queued as are in flight, but never longer than maxHold. The first call
-// opens the stream. If the stream breaks, the next call opens a new one. A batcher without a stream runs no goroutine.
+// in it, so a busy stream carries few, large messages; see Pace. The first call opens the stream. If the stream breaks,
+// the next call opens a new one. A batcher without a stream runs no goroutine.
 //
 // Unless the error of a failed call wraps ErrNotSent, the peer may have received the call.
 type batcher[C batchCall, R batchReply] struct {
@@ -55,11 +52,14 @@ type batcher[C batchCall, R batchReply] struct {
 
 	mu       sync.Mutex // guards the fields below; never held while blocking
 	closed   bool
-	running  bool         // a goroutine is opening the stream or sending on it
-	watched  bool         // a liveness check is scheduled
-	timed    bool         // a check for expired calls is scheduled
-	conn     *countedConn // see setConn
+	running  bool          // a goroutine is opening the stream or sending on it
+	watched  bool          // a liveness check is scheduled
+	timed    bool          // a check for expired calls is scheduled
+	conn     *countedConn  // see setOutlet
+	out      *outlet[C, R] // nil unless the stream is open
 	lastSeq  uint64
+	pace     Pace            // the most urgent pace among the calls in queue
+	awaited  uint64          // the first Gathered call in the last message that had any; 0 once the peer has replied to one
 	queue    []*waiter[C, R] // calls that have not been sent, including abandoned ones
 	bytes    int             // total size of the calls in queue
 	dequeued chan struct{}   // closed when the queue has space again; nil if no caller is blocked
@@ -69,22 +69,29 @@ type batcher[C batchCall, R batchReply] struct {
 // waiter tracks one call. Its state changes only under the batcher's lock. The goroutine that marks it as answered must
 // also set the result and call wake.
 type waiter[C batchCall, R batchReply] struct {
-	call  C
-	bytes int
-	until time.Time // the deadline; zero if only the caller's context limits the call
-	seq   uint64
-	state waiterState
-	reply R
-	err   error
-	done  chan struct{} // buffered
-	all   callGroup     // nil if the call was made alone
+	call    C
+	bytes   int
+	until   time.Time // the deadline; zero if only the caller's context limits the call
+	seq     uint64
+	state   waiterState
+	reply   R
+	err     error
+	done    chan struct{} // buffered
+	all     callGroup     // nil if the call was made alone
+	pace    Pace
+	started *started[R] // nil unless the call comes from Start
+	index   int         // the position among the calls of Start
 }
 
 // callGroup signals the one goroutine that waits for a group of calls.
 type callGroup chan struct{} // buffered; signals that at least one call may have been answered
 
-// wake wakes the goroutine that waits for the call's result.
+// wake passes the call's result to its callback, or wakes the goroutine that waits for it. The caller holds no lock.
 func (w *waiter[C, R]) wake() {
+	if w.started != nil {
+		w.started.answer(w.index, w.reply, w.err)
+		return
+	}
 	if w.all == nil {
 		w.done <- struct{}{}
 		return
@@ -125,11 +132,8 @@ func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err 
 // CallUntil is like Call, but also fails the call at the given deadline. That is cheaper than a context with a
 // deadline, because all calls share one timer; see expireCalls.
 func (b *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
-	if ctx.Err() != nil {
-		return reply, wire.Late(ctx, b.addr, false)
-	}
 	w := b.waiters.Get().(*waiter[C, R])
-	w.call, w.bytes, w.until, w.state = c, bytes, until, queued
+	w.call, w.bytes, w.until, w.state, w.pace = c, bytes, until, queued, balanced
 	if err := b.enqueue(ctx, bytes, w); err != nil {
 		return reply, err
 	}
@@ -161,7 +165,7 @@ func (b *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 	all := make([]*waiter[C, R], len(calls))
 	sum := 0
 	for i := range calls {
-		backing[i] = waiter[C, R]{call: calls[i], bytes: bytes[i], all: group}
+		backing[i] = waiter[C, R]{call: calls[i], bytes: bytes[i], all: group, pace: balanced}
 		all[i] = &backing[i]
 		sum += bytes[i]
 	}
@@ -213,14 +217,16 @@ func (b *batcher[C, R]) finished(ctx context.Context, w *waiter[C, R], late bool
 // enqueue waits until the queue has room, and then appends the calls, whose total size is bytes. An empty queue accepts
 // calls of any size, because a very large call could otherwise never be sent.
 func (b *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
+	if ctx.Err() != nil {
+		return wire.Late(ctx, b.addr, false)
+	}
 	for {
 		b.mu.Lock()
 		if b.closed {
 			b.mu.Unlock()
 			return wire.Interrupted(b.addr, false)
 		}
-		fits := b.bytes == 0 || b.bytes+bytes <= wire.MaxQueuedBytes
-		if len(b.queue) < maxQueuedCalls && fits {
+		if b.hasRoom(bytes) {
 			break // with the lock held
 		}
 		if b.dequeued == nil {
@@ -239,36 +245,38 @@ func (b *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter
 			return wire.Late(ctx, b.addr, false)
 		}
 	}
-	wasEmpty := len(b.queue) == 0
 	b.queue = append(b.queue, calls...)
-	b.bytes += bytes
-	if !b.watched {
-		b.watched = true
-		b.watch()
-	}
-	if !b.timed && !calls[0].until.IsZero() {
-		b.timed = true
-		time.AfterFunc(expiryInterval, b.expireCalls)
-	}
-	wake := wasEmpty || b.due() // the first call in the queue starts the sender's maxHold timer
-	start := !b.running
-	if start {
-		b.running = true
-		b.tasks.Add(1)
-	}
+	b.enqueued(calls[0], bytes)
+	due := b.dueOrHeld()
 	b.mu.Unlock()
-	if start {
-		go b.run()
-	}
-	if wake {
+	if due {
 		b.wakeSender()
 	}
 	return nil
 }
 
-// due reports whether the queued calls should be sent now. The caller holds mu.
-func (b *batcher[C, R]) due() bool {
-	return len(b.queue) > 0 && (len(b.sent) < promptCalls || len(b.queue) >= len(b.sent))
+// hasRoom reports whether the queue accepts calls of the given total size. The caller holds mu.
+func (b *batcher[C, R]) hasRoom(bytes int) bool {
+	return len(b.queue) < maxQueuedCalls && (b.bytes == 0 || b.bytes+bytes <= wire.MaxQueuedBytes)
+}
+
+// enqueued accounts for calls that have been appended to the queue, and opens the stream if necessary. The calls have
+// the given total size, and the same pace and deadline as first. The caller holds mu.
+func (b *batcher[C, R]) enqueued(first *waiter[C, R], bytes int) {
+	b.bytes += bytes
+	b.pace = max(b.pace, first.pace)
+	if !b.watched {
+		b.watched = true
+		b.watch()
+	}
+	if !b.timed && first.expires() {
+		b.timed = true
+		time.AfterFunc(expiryInterval, b.expireCalls)
+	}
+	if !b.running {
+		b.running = true
+		b.tasks.Go(b.run)
+	}
 }
 
 // wakeSender makes the sender check the queue.
@@ -295,42 +303,6 @@ func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 	// and new calls block in enqueue.
 	w.state = abandoned
 	return was, true
-}
-
-// take dequeues as many calls as fit in one message, marks them as sent, and appends them to calls. If the queue is not
-// due yet, take dequeues nothing, and its second result reports whether any calls are waiting. If late is true, the
-// calls have waited for maxHold and are taken regardless.
-func (b *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !late && !b.due() {
-		return calls, len(b.queue) > 0
-	}
-	n, bytes := 0, 0
-	for ; n < len(b.queue); n++ {
-		w := b.queue[n]
-		if w.state != abandoned {
-			tooLarge := len(calls) > 0 && bytes+w.bytes > wire.MaxBatchBytes
-			if len(calls) == wire.MaxBatchCalls || tooLarge {
-				break
-			}
-			bytes += w.bytes
-			b.lastSeq++
-			w.seq, w.state = b.lastSeq, sent
-			w.call.SetSeq(w.seq)
-			b.sent[w.seq] = w
-			calls = append(calls, w.call)
-		}
-		b.bytes -= w.bytes
-	}
-	rest := copy(b.queue, b.queue[n:])
-	clear(b.queue[rest:])
-	b.queue = b.queue[:rest]
-	if b.dequeued != nil && n > 0 {
-		close(b.dequeued)
-		b.dequeued = nil
-	}
-	return calls, false
 }
 
 // Close closes the stream, fails all pending calls, and waits for the batcher's goroutines to exit.

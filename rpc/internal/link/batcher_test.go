@@ -27,16 +27,30 @@ type fakeStream struct {
 }
 
 func (s *fakeStream) send(calls []*wire.OpCall) error {
-	seqs := make([]uint64, len(calls))
-	for i, c := range calls {
-		seqs[i] = c.GetSeq()
-	}
 	select {
-	case s.out <- seqs:
+	case s.out <- seqsOf(calls):
 		return nil
 	case <-s.ctx.Done():
 		return io.EOF
 	}
+}
+
+// trySend succeeds only if the test is already waiting for a message.
+func (s *fakeStream) trySend(calls []*wire.OpCall) bool {
+	select {
+	case s.out <- seqsOf(calls):
+		return true
+	default:
+		return false
+	}
+}
+
+func seqsOf(calls []*wire.OpCall) []uint64 {
+	seqs := make([]uint64, len(calls))
+	for i, c := range calls {
+		seqs[i] = c.GetSeq()
+	}
+	return seqs
 }
 
 func (s *fakeStream) reaches(ring.ID) bool { return true }

@@ -17,21 +17,23 @@ func (b *batcher[C, R]) expireCalls() {
 	now := time.Now()
 	var late []*waiter[C, R]
 	b.mu.Lock()
-	pending := false // whether a call has a deadline in the future
+	if b.closed { // Close fails the calls
+		b.mu.Unlock()
+		return
+	}
+	b.tasks.Add(1) // so that no callback runs after Close has returned
+	defer b.tasks.Done()
+	pending := false // whether a call may expire in the future
 	expired := func(w *waiter[C, R]) bool {
-		if w.state == abandoned || w.until.IsZero() {
+		if w.state == abandoned || !w.expires() {
 			return false
 		}
-
-		if now.Before(w.until) {
-			pending = true
-			return false
-		}
-
-		return true
+		ended := w.context().Err() != nil || (!w.until.IsZero() && !now.Before(w.until))
+		pending = pending || !ended
+		return ended
 	}
 	expire := func(w *waiter[C, R]) {
-		w.err = wire.Late(expiredContext, b.addr, w.state == sent)
+		w.err = wire.Late(w.context(), b.addr, w.state == sent)
 		w.state = answered
 		late = append(late, w)
 	}
@@ -60,8 +62,16 @@ func (b *batcher[C, R]) expireCalls() {
 	}
 }
 
-// expiredContext is a context whose deadline has passed.
-var expiredContext, _ = context.WithDeadline(context.Background(), time.Time{})
+// expires reports whether expireCalls must watch the call.
+func (w *waiter[C, R]) expires() bool { return w.started != nil || !w.until.IsZero() }
+
+// context returns the context that expireCalls checks. A blocking caller watches its context itself.
+func (w *waiter[C, R]) context() context.Context {
+	if w.started == nil {
+		return context.Background()
+	}
+	return w.started.ctx
+}
 
 // watch checks periodically, for as long as calls wait, whether the peer and the stream are still alive. The caller
 // holds mu.

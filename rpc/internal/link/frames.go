@@ -108,6 +108,7 @@ func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 		stream.Close()
 		return nil, setup.Err()
 	}
+	stream.UseSocket(raw.Conn)
 	return &framesStream{stream, raw}, nil
 }
 

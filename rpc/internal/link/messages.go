@@ -22,6 +22,19 @@ func (s *messages[C, R, CP, RP]) send(calls []CP) error {
 	return s.SendMsg(&s.out)
 }
 
+func (s *messages[C, R, CP, RP]) trySend(calls []CP) bool {
+	stream, ok := s.ClientStream.(*framesStream)
+	if !ok {
+		return false
+	}
+	s.out.Items = calls
+	sent := stream.TrySendMsg(&s.out)
+	if sent && s.observe != nil {
+		s.observe(len(calls))
+	}
+	return sent
+}
+
 func (s *messages[C, R, CP, RP]) recv() ([]RP, error) {
 	var in wire.Batch[R, RP]
 	err := s.RecvMsg(&in)

@@ -18,19 +18,18 @@ func (p *Peers) callReplica(ctx context.Context, addr string, call *wire.Replica
 	}
 	defer r.release()
 	reply, err := r.replica.Call(ctx, call, bytes)
-	if err != nil {
-		return nil, p.explain(r, err)
-	}
-	return reply, replyError(addr, reply)
+	return reply, p.replyError(r, reply, err)
 }
 
-// replyError returns the error in a reply from the server at addr, or nil.
-func replyError(addr string, reply *wire.ReplicaReply) error {
+// replyError returns the error of a call to r that has ended with the given reply or with err.
+func (p *Peers) replyError(r *remote, reply *wire.ReplicaReply, err error) error {
 	switch {
+	case err != nil:
+		return p.explain(r, err)
 	case reply.Error != nil:
-		return wire.ItemErrorFromProto(addr, reply.Error)
+		return wire.ItemErrorFromProto(r.addr, reply.Error)
 	case reply.Err != nil:
-		return wire.Malformed(addr, reply.Err)
+		return wire.Malformed(r.addr, reply.Err)
 	}
 	return nil
 }
@@ -182,39 +181,45 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 	}
 	defer r.release()
 	calls := make([]*wire.ReplicaCall, len(parts))
-	asked := make([]int, len(parts)) // the number of records or keys in each call
 	bytes := make([]int, len(parts))
 	for i := range parts {
-		part := &parts[i]
-		terms := wire.Terms{To: to, By: part.By}
-		if len(part.Wants) > 0 {
-			calls[i], asked[i], bytes[i] = fetchCall(terms, part.Wants)
-		} else {
-			calls[i], asked[i], bytes[i] = applyCall(terms, part.Records)
-		}
+		calls[i], bytes[i] = partCall(to, &parts[i])
 	}
 	r.replica.CallAll(ctx, calls, bytes, func(i int, reply *wire.ReplicaReply, err error) {
-		a, n := &answers[i], asked[i]
-		if err != nil {
-			err = p.explain(r, err)
-		} else {
-			err = replyError(to.Addr, reply)
-		}
-		switch {
-		case err != nil:
-			a.Err = err
-		case len(parts[i].Wants) > 0:
-			a.Found, a.Err = foundIn(reply, to, n)
-		default:
-			a.Versions, a.Err = versionsIn(reply, to, n)
-		}
+		answers[i] = p.partAnswer(r, to, calls[i], reply, err)
 	})
 	for i := range parts {
-		if a, n := &answers[i], asked[i]; a.Err == nil && n < len(parts[i].Records) {
+		if a, n := &answers[i], len(calls[i].Records); a.Err == nil && n < len(parts[i].Records) {
 			var rest []node.Version
 			rest, a.Err = p.Apply(ctx, to, parts[i].By, parts[i].Records[n:], nil)
 			a.Versions = append(a.Versions, rest...)
 		}
 	}
 	return answers
+}
+
+// partCall builds the call for as much of a part as fits in a message, and returns the call's size.
+func partCall(to node.Member, part *node.Part) (call *wire.ReplicaCall, bytes int) {
+	terms := wire.Terms{To: to, By: part.By}
+	if len(part.Wants) > 0 {
+		call, _, bytes = fetchCall(terms, part.Wants)
+	} else {
+		call, _, bytes = applyCall(terms, part.Records)
+	}
+	return call, bytes
+}
+
+// partAnswer converts the outcome of a call from partCall.
+func (p *Peers) partAnswer(
+	r *remote, to node.Member, call *wire.ReplicaCall, reply *wire.ReplicaReply, err error,
+) (a node.PartAnswer) {
+	a.Err = p.replyError(r, reply, err)
+	switch {
+	case a.Err != nil:
+	case len(call.Wants) > 0:
+		a.Found, a.Err = foundIn(reply, to, len(call.Wants))
+	default:
+		a.Versions, a.Err = versionsIn(reply, to, len(call.Records))
+	}
+	return a
 }

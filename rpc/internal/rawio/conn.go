@@ -58,6 +58,7 @@ type conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out direction
+	queue   queue
 }
 
 // direction holds the arguments and results of one call, so that the call allocates no closure.
@@ -83,21 +84,28 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
+	if c.queue.enabled.Load() {
+		return c.writeOrQueue(b)
+	}
 	return c.transfer("write", &c.out, syscall.RawConn.Write, b)
 }
 
-// transfer repeats a direction's attempt whenever the socket is ready, until the attempt finishes. It returns errors in
-// the same form as package net.
+// transfer repeats a direction's attempt whenever the socket is ready, until the attempt finishes.
 func (c *conn) transfer(op string, d *direction, poll func(syscall.RawConn, func(uintptr) bool) error, b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.bytes, d.done, d.err = b, 0, nil
 	err := poll(c.raw, d.attempt)
 	d.bytes = nil
+	return d.done, c.opError(op, err, d.err)
+}
+
+// opError returns the error of the poller or, if there is none, of the system call, in the form that package net uses.
+func (c *conn) opError(op string, err, errno error) error {
 	if failure, ok := err.(*net.OpError); ok {
 		failure.Op = op
-	} else if err == nil && d.err != nil {
-		err = &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, d.err)}
+	} else if err == nil && errno != nil {
+		err = &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
 	}
-	return d.done, err
+	return err
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/bits"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/node"
 )
@@ -42,50 +43,54 @@ func (s *Server) serveStream(ctx context.Context, open *window, receive func() e
 	}
 }
 
-// sharedDeadlines creates the contexts for the calls of one message. Calls with nearly the same timeout share a
+// sharedDeadlines creates the contexts for the calls of one stream. Calls with nearly the same deadline share a
 // context, because one context per call would cost about as much as decoding the call.
 type sharedDeadlines struct {
 	s      *Server
-	ctx    context.Context // the stream's context
-	groups []*deadlineGroup
+	ctx    context.Context  // the stream's context, whose end releases the remaining groups
+	recent []*deadlineGroup // oldest first; the list holds a reference to each
 }
+
+// maxRecentDeadlines bounds the contexts that a stream keeps for later calls.
+const maxRecentDeadlines = 8
 
 // deadlineGroup is a context that several calls share. It is canceled when its last user releases it.
 type deadlineGroup struct {
 	context.Context
-	cancel context.CancelFunc
-	millis uint32
-	users  atomic.Int32
+	cancel   context.CancelFunc
+	deadline time.Time
+	users    atomic.Int32
 }
 
+// release drops a reference. It does nothing if g is nil.
 func (g *deadlineGroup) release() {
+	if g == nil {
+		return
+	}
 	users := g.users.Add(-1)
 	if users == 0 {
 		g.cancel()
 	}
 }
 
-// get returns a context with a timeout of millis milliseconds, rounded down by up to a sixteenth. The caller must
-// release it.
-func (d *sharedDeadlines) get(millis uint32) *deadlineGroup {
-	shift := max(bits.Len32(millis)-5, 0)
-	millis = millis >> shift << shift
-	for _, g := range d.groups {
-		if g.millis == millis {
+// get returns a context that ends millis milliseconds after now, or up to a sixteenth of that time earlier. For the
+// meaning of 0 and the upper limit, see Server.bounded. The caller must release the context.
+func (d *sharedDeadlines) get(now time.Time, millis uint32) *deadlineGroup {
+	timeout := d.s.timeout(d.ctx, millis)
+	latest := now.Add(timeout)
+	for _, g := range slices.Backward(d.recent) {
+		if early := latest.Sub(g.deadline); early >= 0 && early <= timeout/16 {
 			g.users.Add(1)
 			return g
 		}
 	}
-	g := &deadlineGroup{millis: millis}
-	g.Context, g.cancel = d.s.bounded(d.ctx, millis)
-	g.users.Store(2) // one for the call, and one that the message holds until all its calls have started
-	d.groups = append(d.groups, g)
-	return g
-}
-
-// release drops the message's reference to each group.
-func (d *sharedDeadlines) release() {
-	for _, g := range d.groups {
-		g.release()
+	if len(d.recent) == maxRecentDeadlines {
+		d.recent[0].release()
+		d.recent = slices.Delete(d.recent, 0, 1)
 	}
+	g := &deadlineGroup{deadline: latest.Add(-timeout / 32)} // so that it also suits slightly shorter timeouts
+	g.Context, g.cancel = context.WithDeadline(d.ctx, g.deadline)
+	g.users.Store(2) // the caller and the list
+	d.recent = append(d.recent, g)
+	return g
 }

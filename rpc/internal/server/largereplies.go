@@ -16,6 +16,9 @@ import (
 // later than the program's, so the sender may still claim the reply.
 const ticketGrace = time.Second
 
+var errTooManyReplies = fmt.Errorf(
+	"%w: the program has run, but the server has too many unread replies to keep another", node.ErrUnknown)
+
 // largeReplies holds the replies to programs that are too large for a batch, until their senders claim them.
 type largeReplies struct {
 	memory transferMemory // bytes of the replies that are held or being sent
@@ -23,6 +26,7 @@ type largeReplies struct {
 
 	mu       sync.Mutex
 	byTicket map[uint64]heldReply
+	waitRoom int // how many more bytes of replies may wait for memory in the background
 }
 
 type heldReply struct {
@@ -31,13 +35,32 @@ type heldReply struct {
 }
 
 func newLargeReplies(maxUnread int, count metrics.Counter) *largeReplies {
-	return &largeReplies{memory: newTransferMemory(maxUnread), count: count, byTicket: make(map[uint64]heldReply)}
+	return &largeReplies{
+		memory: newTransferMemory(maxUnread), count: count, byTicket: make(map[uint64]heldReply), waitRoom: maxUnread,
+	}
+}
+
+// beginWait counts a reply that is about to call hold on a goroutine of its own, until endWait is called. It reports
+// false if too many bytes are waiting. Such replies need a limit, because they do not slow down their producer.
+func (l *largeReplies) beginWait(bytes int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.waitRoom <= 0 {
+		return false
+	}
+	l.waitRoom -= bytes
+	return true
+}
+
+func (l *largeReplies) endWait(bytes int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waitRoom += bytes
 }
 
 // hold removes a large reply from the result of op and returns its ticket. It returns 0 for any other result.
 //
-// When the memory for replies is used up, hold waits until ctx ends, which slows down whatever produces them. The
-// context must have a deadline.
+// When the memory for replies is used up, hold waits until ctx ends. The context must have a deadline.
 func (l *largeReplies) hold(ctx context.Context, op *node.Op, r *node.Result) (ticket uint64, err error) {
 	if !wire.LargeReply(op, r) {
 		return 0, nil
@@ -50,7 +73,7 @@ func (l *largeReplies) hold(ctx context.Context, op *node.Op, r *node.Result) (t
 	if !acquired {
 		l.count.Slowed()
 		if err := l.memory.acquire(ctx, size); err != nil {
-			return 0, fmt.Errorf("%w: the program has run, but the server has too many unread replies to keep another", node.ErrUnknown)
+			return 0, errTooManyReplies
 		}
 	}
 	l.count.Holds(size)

@@ -17,19 +17,20 @@ import (
 type replicaBatch struct {
 	s         *Server
 	ctx       context.Context // the stream's context
-	replies   *replier[wire.ReplicaReply]
+	replies   *replier[wire.ReplicaReply, *wire.ReplicaReply]
 	admission admission // applies to all calls of the batch
 	reserved  int       // bytes that the backlog has reserved for the reply to each read
 	prompt    bool      // the store never waits for a disk, so the calls run inline and need no deadline
 }
 
-// splitBatch splits off the items that can be executed together with the first.
+// splitBatch splits off the items that can be executed together with the first. It overwrites items.
 func splitBatch(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCall) bool) (same, others []*wire.ReplicaCall) {
-	for i := range items {
-		if i == 0 || fits(items[0], items[i]) {
-			same = append(same, items[i])
+	same = items[:1]
+	for _, item := range items[1:] {
+		if fits(items[0], item) {
+			same = append(same, item)
 		} else {
-			others = append(others, items[i])
+			others = append(others, item)
 		}
 	}
 	return same, others
@@ -39,14 +40,10 @@ type replicaAnswer = pendingReply[wire.ReplicaReply]
 
 // Batch executes a stream of record reads and writes from another server.
 func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]) error {
-	var out wire.ReplicaReplies // reused, which is safe because sends are sequential and SendMsg encodes before it returns
 	ctx := stream.Context()
 	open := newWindow(newBudget(nil))
 	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
-	replies := newReplier(open, unread, func(list []*wire.ReplicaReply) error {
-		out.Items = list
-		return stream.SendMsg(&out)
-	}, r.s.count.Batches("ReplicaService", "reply"))
+	replies := newReplier[wire.ReplicaReply](stream, open, unread, r.s.count.Batches("ReplicaService", "reply"))
 	received := r.s.count.Batches("ReplicaService", "received")
 	from := r.s.callerAddr(ctx)
 	return r.s.serveStream(ctx, open, func() error {
@@ -87,6 +84,7 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		return
 	}
 	var applies, fetches []*wire.ReplicaCall
+	var ready []replicaAnswer // these replies share a message
 	for _, call := range calls {
 		err := call.Err
 		if b.admission == refuseCall {
@@ -97,31 +95,36 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		}
 		switch {
 		case err != nil:
-			b.replies.reply(b.failed(call, err))
+			ready = append(ready, b.failed(call, err))
 		case len(call.Ranges) > 0: // a confirmation never blocks, so it runs inline
-			b.replies.reply(b.confirm(call)...)
+			ready = append(ready, b.confirm(call)...)
 		case len(call.Records) > 0:
 			applies = append(applies, call)
 		default:
 			fetches = append(fetches, call)
 		}
 	}
-	run := b.s.opts.Go
 	b.prompt = b.s.prompt()
-	if b.prompt {
-		// The goroutine that reads the stream also sends the replies, and may block until the caller has read earlier
-		// ones. That cannot deadlock, because the caller is a server, which always reads its replies.
-		run = func(f func()) { f() }
-	}
 	for len(applies) > 0 {
 		var same []*wire.ReplicaCall
 		same, applies = splitBatch(applies, func(first, call *wire.ReplicaCall) bool {
 			return first.Replaces == nil && call.Replaces == nil && first.Terms.To == call.Terms.To
 		})
-		run(func() { b.replies.reply(b.apply(same)...) })
+		if b.prompt {
+			ready = append(ready, b.apply(same)...)
+		} else {
+			b.s.opts.Go(func() { b.replies.post(b.apply(same)...) })
+		}
 	}
+	if b.prompt {
+		// fetchAll may block the goroutine that reads the stream until the caller has read earlier replies. That cannot
+		// deadlock, because the caller is a server, which always reads its replies.
+		b.fetchAll(fetches, ready)
+		return
+	}
+	b.replies.post(ready...)
 	if len(fetches) > 0 {
-		run(func() { b.fetchAll(fetches) })
+		b.s.opts.Go(func() { b.fetchAll(fetches, nil) })
 	}
 }
 
@@ -156,11 +159,10 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
-// fetchAll executes all reads in sequence, and sends their replies in as few messages as possible. If a quorum read
-// finds a record that is still being synced, the other reads of the message wait for that sync too. Answering them
-// separately would not isolate keys, because an owner puts the reads of several keys into one call.
-func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
-	var ready []replicaAnswer
+// fetchAll executes all reads in sequence, and sends their replies and those in ready in as few messages as possible.
+// If a quorum read finds a record that is still being synced, the other reads of the message wait for that sync too.
+// Answering them separately would not isolate keys, because an owner puts the reads of several keys into one call.
+func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall, ready []replicaAnswer) {
 	bytes := 0
 	for len(fetches) > 0 {
 		var same []*wire.ReplicaCall
@@ -173,14 +175,12 @@ func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 			}
 			ready = append(ready, answers...)
 			if bytes > wire.MaxBatchBytes {
-				b.replies.reply(ready...)
+				b.replies.reply(ready...) // waits for room, which bounds the memory for large values
 				ready, bytes = nil, 0
 			}
 		}
 	}
-	if len(ready) > 0 {
-		b.replies.reply(ready...)
-	}
+	b.replies.post(ready...)
 }
 
 func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
@@ -277,13 +277,17 @@ var _ exchanger = (*node.Process)(nil)
 func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer) {
 	defer b.recovered(items, &answers)
 	ctx, cancel := b.ctx, context.CancelFunc(func() {})
-	if !b.prompt {
+	if !b.prompt && !items[0].Terms.By.IsZero() { // only a read under a ballot waits for a sync
 		ctx, cancel = b.s.bounded(b.ctx, 0)
 	}
 	defer cancel()
 	wants := items[0].Wants
 	if len(items) > 1 {
-		wants = nil
+		n := 0
+		for _, item := range items {
+			n += len(item.Wants)
+		}
+		wants = make([]node.Want, 0, n)
 		for _, item := range items {
 			wants = append(wants, item.Wants...)
 		}

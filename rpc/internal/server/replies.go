@@ -4,27 +4,32 @@ import (
 	"runtime"
 	"sync"
 
+	"google.golang.org/grpc"
+
+	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // replier batches the replies of a stream. Each message carries the replies that were queued while the previous message
 // was being sent. An idle replier has no goroutine: the first goroutine to queue a reply becomes the sender.
-type replier[R any] struct {
-	open    *window // a call leaves this window when its reply has been sent
+type replier[R any, P wire.Item[R]] struct {
+	stream  grpc.ServerStream
+	frames  *frames.Stream // nil for a gRPC stream, on which every write may block
+	open    *window        // a call leaves this window when its reply has been sent
 	unread  *backlog
-	write   func(replies []*R) error
 	observe func(replies int)
 
 	mu      sync.Mutex
 	changed sync.Cond // the queue became shorter, or the stream broke
 	queue   []pendingReply[R]
 	bytes   int  // total size of the replies in queue
-	sending bool // a goroutine is running flush, or is about to
-	broken  bool // a write has failed, so enqueue no longer waits
+	sending bool // a goroutine is the sender
+	broken  bool // a write has failed, so no goroutine waits for room
 
-	// These buffers belong to flush, which reuses them.
-	batch   []pendingReply[R]
-	message []*R
+	// These fields belong to the sender, which reuses their memory.
+	batch      []pendingReply[R]
+	batchBytes int
+	message    wire.Batch[R, P]
 }
 
 // pendingReply is a reply, with the resources to release once it has been sent.
@@ -36,24 +41,52 @@ type pendingReply[R any] struct {
 	reserved int // bytes reserved in the backlog, which the reply's actual size replaces
 }
 
-func newReplier[R any](open *window, unread *backlog, write func([]*R) error, observe func(int)) *replier[R] {
-	r := &replier[R]{open: open, unread: unread, write: write, observe: observe}
+func newReplier[R any, P wire.Item[R]](
+	stream grpc.ServerStream, open *window, unread *backlog, observe func(int),
+) *replier[R, P] {
+	r := &replier[R, P]{stream: stream, frames: frames.StreamOf(stream.Context()), open: open, unread: unread, observe: observe}
 	r.changed.L = &r.mu
 	return r
 }
 
-// reply queues replies, and sends them unless another goroutine is already sending. It blocks while the queue is full,
-// which happens if the caller does not read its replies.
-func (r *replier[R]) reply(list ...pendingReply[R]) {
-	mustFlush := r.enqueue(list, true)
-	if mustFlush {
+// post queues replies and never blocks. It sends them itself if the socket has room, and otherwise starts a goroutine.
+// The queue stays bounded, because a call stays in the window, and its reply in the backlog, until it has been sent.
+func (r *replier[R, P]) post(list ...pendingReply[R]) {
+	if len(list) == 0 {
+		return
+	}
+	sender := r.enqueue(list, false)
+	if !sender {
+		return
+	}
+	if r.frames == nil {
+		go r.flush()
+		return
+	}
+	r.take()
+	sent := false
+	if r.batchBytes <= frames.SmallMessage {
+		sent = r.frames.TrySendMsg(&r.message)
+	}
+	if !sent {
+		go r.send()
+		return
+	}
+	r.finish(nil)
+}
+
+// reply is like post, for a goroutine that has no other work. It blocks while the queue is full, which happens if the
+// caller does not read its replies.
+func (r *replier[R, P]) reply(list ...pendingReply[R]) {
+	sender := r.enqueue(list, true)
+	if sender {
 		r.flush()
 	}
 }
 
 // enqueue queues replies. If wait is true, it first waits for room in the queue. If it returns true, the caller has
-// become the sender and must run flush.
-func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
+// become the sender.
+func (r *replier[R, P]) enqueue(list []pendingReply[R], wait bool) (sender bool) {
 	reserved, bytes, longest := 0, 0, 0
 	for i := range list {
 		reserved += list[i].reserved
@@ -68,43 +101,55 @@ func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	}
 	r.queue = append(r.queue, list...)
 	r.bytes += bytes
-	flush = !r.sending
+	sender = !r.sending
 	r.sending = true
-	return flush
+	return sender
 }
 
-// flush sends one message. If more replies are queued afterward, a new goroutine sends them, because the current one
-// may have other work to do.
-func (r *replier[R]) flush() {
+// flush sends one message, and may block.
+func (r *replier[R, P]) flush() {
 	// Other replies may be about to arrive, especially for calls from the same message. Yielding lets them join this
 	// message, and is nearly free if there are none.
 	runtime.Gosched()
+	r.take()
+	r.send()
+}
+
+// take moves as many replies as fit from the queue to the next message.
+func (r *replier[R, P]) take() {
 	r.mu.Lock()
 	n, bytes := 0, 0
 	for n < len(r.queue) && n < wire.MaxBatchCalls && (n == 0 || bytes+r.queue[n].bytes <= wire.MaxBatchBytes) {
 		bytes += r.queue[n].bytes
 		n++
 	}
-	r.batch = append(r.batch[:0], r.queue[:n]...)
-	rest := copy(r.queue, r.queue[n:])
-	clear(r.queue[rest:])
-	r.queue = r.queue[:rest]
+	// The slices trade places, so that only the replies that do not fit are copied.
+	r.batch, r.queue = r.queue[:n], append(r.batch[:0], r.queue[n:]...)
+	clear(r.batch[n : n+len(r.queue)])
 	r.bytes -= bytes
 	r.changed.Broadcast()
 	r.mu.Unlock()
 
+	r.batchBytes = bytes
 	for i := range r.batch {
-		r.message = append(r.message, &r.batch[i].reply)
+		r.message.Items = append(r.message.Items, &r.batch[i].reply)
 	}
 	if r.observe != nil {
 		r.observe(n)
 	}
-	err := r.write(r.message)
-	r.unread.hold(-bytes) // if gRPC still buffers the message, countedPool now accounts for it
+}
+
+// send sends the message that take has built, and may block.
+func (r *replier[R, P]) send() { r.finish(r.stream.SendMsg(&r.message)) }
+
+// finish releases a message whose write has ended with err. If more replies are queued, a new goroutine sends them,
+// because the current one may have other work to do.
+func (r *replier[R, P]) finish(err error) {
+	r.unread.hold(-r.batchBytes) // if gRPC still buffers the message, countedPool now accounts for it
 	r.leave()
 	clear(r.batch)
-	clear(r.message)
-	r.message = r.message[:0]
+	clear(r.message.Items)
+	r.message.Items = r.message.Items[:0]
 
 	r.mu.Lock()
 	r.broken = r.broken || err != nil
@@ -118,7 +163,7 @@ func (r *replier[R]) flush() {
 }
 
 // leave removes the calls whose replies have been sent from the window.
-func (r *replier[R]) leave() {
+func (r *replier[R, P]) leave() {
 	var calls, bytes [ignoreCall]int // by admission
 	for i := range r.batch {
 		calls[r.batch[i].enter]++

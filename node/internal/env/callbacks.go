@@ -1,0 +1,37 @@
+package env
+
+import (
+	"context"
+	"time"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// callbacks has forms of the most frequent RPCs that need no task. Where kv.Peers does not offer them, as in the
+// simulator, a caller runs the blocking form in a new task instead.
+//
+// A method never blocks. It calls its callback once per outcome, later or on another task, and the callback must not
+// block either. A call may take a few tens of milliseconds to notice that ctx has ended. The caller must never modify
+// the arguments again.
+type callbacks interface {
+	// StartExchange is kv.Exchanger.Exchange.
+	StartExchange(ctx context.Context, to kv.Member, parts []kv.Part, done func([]kv.PartAnswer))
+	// StartFetch is kv.Peers.Fetch without a ballot.
+	StartFetch(ctx context.Context, to kv.Member, wants []kv.Want, done func([]kv.Found, error))
+	// StartConfirm is kv.Confirmer.Confirm.
+	StartConfirm(ctx context.Context, to kv.Member, ranges []kv.OwnedRange, done func(refused []bool, err error))
+	// StartAll is kv.Gatherer.DoAll with a timeout, except that the calls of answer may be concurrent.
+	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []kv.Op, answer func(int, kv.Result, error))
+}
+
+// callbacksOf returns the callback forms of the RPCs, or nil. It passes peers to its own method, so that an
+// implementation can tell that a wrapper has embedded it, and decline to bypass that wrapper.
+func callbacksOf(peers kv.Peers) callbacks {
+	offer, ok := peers.(interface{ Callbacks(given kv.Peers) any })
+	if !ok {
+		return nil
+	}
+	c, _ := offer.Callbacks(peers).(callbacks)
+	return c
+}

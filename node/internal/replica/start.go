@@ -1,0 +1,69 @@
+package replica
+
+import (
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// The Start methods send the RPCs of client operations to another server, and never block. Each calls done once, later
+// or on another task, and done must not block. The caller must never modify the arguments again.
+
+// StartExchange sends parts that write to another server, and passes one answer for each part to done. There must be at
+// least one part. The records may have any total size, and those of one part are stored in order.
+func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, done func([]kv.PartAnswer)) {
+	if r.Callbacks == nil {
+		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })
+		return
+	}
+	r.Callbacks.StartExchange(r.RecordDeadlines.Get(r.Env), to, parts, func(answers []kv.PartAnswer) {
+		for i := range answers {
+			if a := &answers[i]; a.Err != nil || i == 0 {
+				a.Err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, a.Err)
+			}
+		}
+		done(answers)
+	})
+}
+
+// applyAll is the blocking form of StartExchange. If one message cannot carry several parts, it sends them in sequence.
+func (r *Replica) applyAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
+	if _, ok := r.Peers.(kv.Exchanger); ok && len(parts) > 1 {
+		return r.exchangeAll(to, parts)
+	}
+	answers := make([]kv.PartAnswer, len(parts))
+	for i := range parts {
+		answers[i].Versions, answers[i].Err = r.ApplyAt(to, parts[i].By, parts[i].Records)
+	}
+	return answers
+}
+
+// StartFetch is like FetchFrom without a ballot.
+func (r *Replica) StartFetch(to kv.Member, wants []kv.Want, done func([]kv.Found, error)) {
+	if r.Callbacks == nil {
+		r.Runtime.Go(func() { done(r.FetchFrom(to, kv.Ballot{}, wants)) })
+		return
+	}
+	began := r.Steady()
+	r.Callbacks.StartFetch(r.RecordDeadlines.At(r.Env, began), to, wants, func(found []kv.Found, err error) {
+		done(found, r.judgeFetch(to, began, wants, found, err))
+	})
+}
+
+// StartConfirm calls Confirm, and validates the length of the response. Peers must be a kv.Confirmer.
+func (r *Replica) StartConfirm(to kv.Member, ranges []kv.OwnedRange, done func(refused []bool, err error)) {
+	began := r.Steady()
+	ctx := r.RecordDeadlines.At(r.Env, began)
+	ended := func(refused []bool, err error) {
+		err = r.judgeRead(to, began, err)
+		if err == nil && refused != nil && len(refused) != len(ranges) {
+			err = errlike.New(kv.ErrInvalid, "the response covers %d key ranges, but the request had %d",
+				len(refused), len(ranges))
+		}
+		done(refused, err)
+	}
+	if r.Callbacks == nil {
+		r.Runtime.Go(func() { ended(r.Peers.(kv.Confirmer).Confirm(ctx, to, ranges)) })
+		return
+	}
+	r.Callbacks.StartConfirm(ctx, to, ranges, ended)
+}

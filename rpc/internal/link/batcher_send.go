@@ -1,0 +1,190 @@
+package link
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/chordkv/chord/rpc/internal/frames"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// Pace says how long a call may wait for others to share its message. No call waits longer than maxHold, and a message
+// takes all queued calls along, whatever their pace.
+type Pace uint8
+
+// The paces, in order of increasing urgency.
+const (
+	// Gathered calls wait while the peer has replied to none of the Gathered calls in the previous message. A caller
+	// that sends one call at a time therefore never waits.
+	Gathered Pace = iota
+	// balanced calls, which come from blocking callers, are sent at once while fewer than promptCalls are in flight.
+	// Otherwise they wait until as many calls are queued as are in flight.
+	balanced
+	// AtOnce calls do not wait.
+	AtOnce
+)
+
+const (
+	promptCalls = 4
+	maxGathered = 32 << 10 // bytes of Gathered calls that are worth a message of their own
+	maxHold     = time.Millisecond
+)
+
+// outlet is the sending side of an open stream. The batcher's lock guards its state. Any goroutine may send a message
+// if that does not block, and the batcher's sender goroutine sends all others.
+type outlet[C, R any] struct {
+	stream batchStream[C, R]
+	hold   *time.Timer // runs while queued calls are not due; the sender goroutine waits for it
+	held   bool        // the timer is running
+	late   bool        // the timer has expired, so the queued calls are due
+
+	busy    bool // a goroutine is sending the message in calls, and owns that field
+	blocked bool // that goroutine could not send without blocking, and has left the message to the sender goroutine
+	calls   []C
+}
+
+// due reports whether the queued calls should be sent now. The caller holds mu.
+func (b *batcher[C, R]) due() bool {
+	switch b.pace {
+	case Gathered:
+		return b.awaited == 0 || b.bytes >= maxGathered
+	case balanced:
+		return len(b.sent) < promptCalls || len(b.queue) >= len(b.sent)
+	}
+	return true
+}
+
+// dueOrHeld reports whether a message can and should be sent now. If the queued calls are not due yet, it starts the
+// timer that limits their wait. The caller holds mu.
+func (b *batcher[C, R]) dueOrHeld() (due bool) {
+	o := b.out
+	if o == nil || o.busy || len(b.queue) == 0 {
+		return false // the goroutine that opens the stream, or that is sending, checks the queue afterward
+	}
+	due = o.late || b.due()
+	if !due && !o.held {
+		o.held = true
+		o.hold.Reset(maxHold)
+	}
+	return due
+}
+
+// directMessages is how many messages a goroutine other than the sender sends in a row. It has other work to do.
+const directMessages = 2
+
+// sendAndUnlock sends the calls that are due without blocking, and leaves to the sender goroutine what it cannot send.
+// The caller holds mu, which sendAndUnlock releases.
+func (b *batcher[C, R]) sendAndUnlock() {
+	defer b.mu.Unlock()
+	for n := 0; ; n++ {
+		due := b.dueOrHeld()
+		if !due {
+			return
+		}
+		if n == directMessages || b.pace == balanced || b.bytes > frames.SmallMessage {
+			b.wakeSender()
+			return
+		}
+		o := b.out
+		b.take(o)
+		b.mu.Unlock()
+		sent := len(o.calls) == 0 || o.stream.trySend(o.calls)
+		b.mu.Lock()
+		if !sent {
+			o.blocked = true
+			b.wakeSender()
+			return
+		}
+		o.release()
+	}
+}
+
+// release makes the outlet available for the next message. The caller holds the batcher's lock.
+func (o *outlet[C, R]) release() {
+	clear(o.calls)
+	o.calls, o.busy, o.blocked = o.calls[:0], false, false
+}
+
+// send is the sender goroutine. It moves calls from the queue to the stream until sending fails or ctx ends.
+func (b *batcher[C, R]) send(ctx context.Context, o *outlet[C, R]) {
+	for {
+		b.mu.Lock()
+		due := b.dueOrHeld()
+		if due {
+			b.take(o)
+		}
+		ours := due || o.blocked
+		b.mu.Unlock()
+		if ours {
+			if len(o.calls) > 0 {
+				if err := o.stream.send(o.calls); err != nil {
+					return
+				}
+			}
+			b.mu.Lock()
+			o.release()
+			b.mu.Unlock()
+			continue
+		}
+		select {
+		case <-o.hold.C:
+			b.mu.Lock()
+			o.late, o.held = o.held, false
+			b.mu.Unlock()
+		case <-b.wake:
+			// The first caller has woken the sender, but others may be about to call, especially those whose replies
+			// have just arrived in the same message. Yielding lets them join this batch, and is nearly free if there
+			// are none.
+			runtime.Gosched()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// take dequeues as many calls as fit in one message, marks them as sent, and puts them in the outlet, which the caller
+// must release. It fails the calls for virtual nodes that the connected server does not host. The caller holds mu.
+func (b *batcher[C, R]) take(o *outlet[C, R]) {
+	if o.held {
+		o.hold.Stop()
+	}
+	o.busy, o.held, o.late = true, false, false
+	before := b.lastSeq
+	n, bytes := 0, 0
+	for ; n < len(b.queue); n++ {
+		w := b.queue[n]
+		tooLarge := w.state == queued && len(o.calls) > 0 && bytes+w.bytes > wire.MaxBatchBytes
+		if len(o.calls) == wire.MaxBatchCalls || tooLarge {
+			break
+		}
+		b.bytes -= w.bytes
+		if w.state == abandoned {
+			continue
+		}
+		if !o.stream.reaches(w.call.For()) {
+			w.state, w.err = answered, misdirectedError(b.addr)
+			go w.wake()
+			continue
+		}
+		bytes += w.bytes
+		b.lastSeq++
+		w.seq, w.state = b.lastSeq, sent
+		w.call.SetSeq(w.seq)
+		b.sent[w.seq] = w
+		o.calls = append(o.calls, w.call)
+		if w.pace == Gathered && b.awaited <= before {
+			b.awaited = w.seq
+		}
+	}
+	rest := copy(b.queue, b.queue[n:])
+	clear(b.queue[rest:])
+	b.queue = b.queue[:rest]
+	if rest == 0 {
+		b.pace = Gathered
+	}
+	if b.dequeued != nil {
+		close(b.dequeued)
+		b.dequeued = nil
+	}
+}
