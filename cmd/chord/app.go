@@ -64,6 +64,7 @@ type app struct {
 type operatorClient interface {
 	chordv1.AdminServiceClient
 	chordv1.AccessServiceClient
+	chordv1.FormatServiceClient
 }
 
 // globals are the flags that every command has.

@@ -49,7 +49,8 @@ func dialAdmin(addr string, pass *access.Pass) (operatorClient, io.Closer, error
 	return struct {
 		chordv1.AdminServiceClient
 		chordv1.AccessServiceClient
-	}{chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn)}, conn, nil
+		chordv1.FormatServiceClient
+	}{chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn), chordv1.NewFormatServiceClient(conn)}, conn, nil
 }
 
 // run executes one command line and returns the exit code.

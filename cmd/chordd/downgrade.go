@@ -1,12 +1,16 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node/store"
 )
 
@@ -15,31 +19,58 @@ func newDowngradeCommand(env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "downgrade DIR",
 		Short: "Convert a stopped server's data directory for an older build",
-		Long: `Convert a data directory from format 7 to format 6, so that builds up to commit a0ab3395 can open it. Stop the
-server, run this command as the user who owns DIR, and then start the older build.
+		Long: `Convert a data directory to the previous data format. Stop the server, run this command as the user who owns DIR,
+and then start the older build. Keys and values do not change. If the command is interrupted, the directory keeps
+its format.
 
-The command reads all records and removes the saved replies that make retries of Redis commands safe. Keys and values
-do not change. If the command is interrupted, run it again. It refuses a directory that holds Redis streams.
+From format 8 to format 7, for builds such as commit 2c016d55: first run "chord data-format 7" once, while all
+servers are up. The command refuses a directory that still holds data in format 8.
 
-Read "Downgrading" in docs/upgrading.md first. The older "chord gc-chunks --yes" deletes the elements of large Redis
-collections that were renamed, unless you have rewritten them.`,
+From format 7 to format 6, for builds up to commit a0ab3395: the command removes the saved replies that make retries
+of Redis commands safe. It refuses a directory that holds Redis streams. To go from format 8 to format 6, run the
+command twice.
+
+Read "Downgrading" in docs/upgrading.md first. The "chord gc-chunks --yes" of format 6 deletes the elements of large
+Redis collections that were renamed, unless you have rewritten them.`,
 		Example: `  sudo -u chord chordd downgrade /var/lib/chord`,
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			was := readFormat(args[0])
 			var read atomic.Int64
 			bar := startBar(env.stderr, "read", "records", &read)
 			converted, err := store.Downgrade(cmd.Context(), args[0], &read)
 			bar.Stop()
+			if err != nil {
+				return err
+			}
+			if was.Step.Fenced() {
+				fmt.Fprintln(env.stderr, `Warning: when this server stopped, its ring refused older servers. If other servers are still running, `+
+					`start this server with the current build, run "chord data-format 7", and then downgrade it again.`)
+			}
 			switch {
-			case err != nil:
-			case converted:
-				_, err = fmt.Fprintf(env.stdout, "Converted %s to data format 6. Start the older build next.\n", args[0])
+			case !converted:
+				_, err = fmt.Fprintf(env.stdout, "%s does not have data format 7 or 8, so nothing was changed.\n", args[0])
+			case was.Format == dataformat.Current:
+				_, err = fmt.Fprintf(env.stdout, "Converted %s to data format 7. Start the older build next, or run this command again for data format 6.\n", args[0])
 			default:
-				_, err = fmt.Fprintf(env.stdout, "%s does not have data format 7, so nothing was changed.\n", args[0])
+				_, err = fmt.Fprintf(env.stdout, "Converted %s to data format 6. Start the older build next.\n", args[0])
 			}
 			return err
 		},
 	}
 	registerCompletions(cmd, cmd.Flags())
 	return cmd
+}
+
+// savedFormat is the part of a data directory's chord.json that describes its format.
+type savedFormat struct {
+	Format int             `json:"format"`
+	Step   dataformat.Step `json:"format_step"`
+}
+
+// readFormat ignores errors, because store.Downgrade reads the same file and explains what is wrong with it.
+func readFormat(dir string) (f savedFormat) {
+	text, _ := os.ReadFile(filepath.Join(dir, "chord.json"))
+	_ = json.Unmarshal(text, &f)
+	return f
 }

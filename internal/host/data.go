@@ -56,6 +56,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.Sync = sync
 	opts.Log = e.log.With().Str("part", "store").Logger()
 	opts.Fatal, opts.BeforeReceipts = func(err error) { d.user.Load().fail(err) }, d.dir.AllowReceipts
+	opts.BeforeRedo = func() error { return d.dir.RaiseFormat(0) }
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {

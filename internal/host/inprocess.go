@@ -78,7 +78,9 @@ func (r Ring) assemble(members []ring.Ref) error {
 		if err := p.core.Bootstrap(all); err != nil {
 			return err
 		}
-		p.upgrade.Assume()
+		if err := p.upgrade.Assume(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (p *process) newUpgradeTracker() *upgrade.Tracker {
 			p.log.Warn().Err(err).Str("file", upgradeName).Msg("cannot read whether all servers are upgraded; asking the other servers instead")
 		}
 	}
-	return upgrade.New(&upgradeRing{process: p}, state)
+	return upgrade.New(&upgradeRing{process: p}, state, p.data.formatStep())
 }
 
 // watchReleases makes the tracker check each server that becomes a ring neighbor.
@@ -59,9 +59,10 @@ func (p *process) watchReleases(events *node.Events) {
 	}
 }
 
-// checkUpgrade lets the first Redis commands run at the owner, if all servers support that and respond promptly.
+// checkUpgrade lets the first Redis commands run at the owner and in the current data format, if all servers support
+// that and respond promptly.
 func (p *process) checkUpgrade(ctx context.Context) {
-	if !p.upgrade.Complete() {
+	if !p.upgrade.Complete() || !p.upgrade.Step().Stable() {
 		ctx, cancel := context.WithTimeout(ctx, upgradeWait)
 		defer cancel()
 		p.upgrade.Check(ctx)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/chordkv/chord/internal/dataformat"
 )
 
 // upgraded returns an error unless the server at addr knows that its ring is upgraded.
@@ -12,7 +14,7 @@ func upgraded(t *testing.T, addr string) error {
 	c := client(t, addr)
 	defer c.Close()
 	h, err := c.Hello(t.Context())
-	if err == nil && !h.RingUpgraded {
+	if err == nil && (!h.RingUpgraded || dataformat.Step(h.FormatStep).Format() != 8) {
 		err = errors.New(addr + " does not know that the ring is upgraded")
 	}
 	return err
@@ -21,8 +23,8 @@ func upgraded(t *testing.T, addr string) error {
 func TestRingInOneProgramIsUpgraded(t *testing.T) {
 	t.Parallel()
 	for _, p := range runRing(t, []Config{inMemory(), inMemory()}, Options{}) {
-		if !p.upgrade.Complete() {
-			t.Errorf("%s does not know that the ring is upgraded", p.Addr())
+		if !p.upgrade.Complete() || p.upgrade.Format() != 8 {
+			t.Errorf("%s does not know that the ring is upgraded, or writes data format %d", p.Addr(), p.upgrade.Format())
 		}
 	}
 }
@@ -45,7 +47,7 @@ func TestUpgradeIsRemembered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !p.upgrade.Complete() {
+	if !p.upgrade.Complete() || p.upgrade.Format() != 8 {
 		t.Error("the restarted server has forgotten that the ring is upgraded")
 	}
 	if err := p.release(); err != nil {

@@ -24,7 +24,8 @@ var ours = []struct {
 	{"node/internal/reconcile", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/replica", "internal/errlike"}},
 	{"node/internal/owner", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/overlay", "node/internal/replica", "node/internal/reconcile", "internal/errlike"}},
 	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike", "internal/redo", "internal/keyspace"}},
-	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike", "internal/redo"}},
+	{"internal/dataformat", []string{"node/kv", "internal/redo"}},
+	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike", "internal/redo", "internal/dataformat"}},
 	{"node", []string{
 		"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica",
 		"node/internal/reconcile", "node/internal/owner", "node/internal/serve", "internal/errlike", "internal/scramble",
@@ -32,7 +33,7 @@ var ours = []struct {
 	{"proto", nil},
 	{"rpc/internal/wire", []string{"ring", "node", "proto", "rpc", "internal/errlike", "internal/keyspace"}},
 	{"rpc/internal/metrics", []string{"node", "rpc/internal/wire"}},
-	{"rpc/internal/self", []string{"ring", "node", "proto", "rpc/internal/wire"}},
+	{"rpc/internal/self", []string{"ring", "node", "proto", "rpc/internal/wire", "internal/dataformat", "internal/errlike"}},
 	{"rpc/internal/rawio", nil},
 	{"rpc/internal/tunnel", []string{"proto", "rpc"}},
 	{"rpc/internal/frames", []string{"rpc/internal/wire"}},
@@ -40,8 +41,8 @@ var ours = []struct {
 	{"rpc/internal/client", []string{"rpc/internal/peers", "rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/errlike", "internal/retry", "internal/keyspace"}},
 	{"rpc/internal/peers", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/reach"}},
 	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio", "internal/keyspace"}},
-	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace", "internal/redo"}},
+	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis", "internal/dataformat"}},
+	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace", "internal/redo", "internal/dataformat"}},
 	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach", "internal/redo"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/activity", []string{"ring"}},
@@ -68,10 +69,10 @@ var ours = []struct {
 	{"internal/journal", []string{"ring", "node"}},
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat", "internal/keyspace"}},
 	{"internal/evict", []string{"ring", "node", "rpc", "internal/redis", "internal/typed"}},
-	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace", "internal/redo"}},
+	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace", "internal/redo", "internal/dataformat"}},
 	{"internal/kube", []string{"proto", "internal/host"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace", "internal/redo"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace", "internal/redo"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace", "internal/redo", "internal/dataformat"}},
+	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace", "internal/redo", "internal/dataformat"}},
 }
 
 // pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,
@@ -125,7 +126,7 @@ func folder(pkg string) string {
 // checkForeign checks an import from outside this module. The core and the packages that it imports may import only
 // the standard library, and package ring only a part of it.
 func (p *pass) checkForeign(spec *ast.ImportSpec, path string) {
-	restricted := core(p.name) || p.name == "internal/keyspace" || p.name == "internal/redo"
+	restricted := core(p.name) || p.name == "internal/keyspace" || p.name == "internal/redo" || p.name == "internal/dataformat"
 	if !restricted || strings.HasPrefix(path, p.module+"/") {
 		return
 	}

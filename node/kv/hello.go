@@ -83,6 +83,12 @@ type Hello struct {
 	// RingTime is the time on which the sender and the other servers agree, whereas Clock may be wrong. It is zero if the
 	// sender does not know that time, and for older releases.
 	RingTime time.Time
+	// DataFormat is the newest data format that the sender can read. It is 0 if that format is 7 or older.
+	DataFormat int
+	// FormatStep tells servers how far their ring has come in switching its data format. It only grows.
+	FormatStep uint64
+	// FormatDrained is true if the ring is returning to data format 7, and the sender stores no more records of format 8.
+	FormatDrained bool
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

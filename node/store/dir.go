@@ -46,6 +46,7 @@ type Dir struct {
 	id identity
 
 	receipts atomic.Bool // AllowReceipts has succeeded
+	redo     atomic.Bool // RaiseFormat has succeeded
 }
 
 // DirOptions configures OpenDir.
@@ -319,7 +320,7 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	}
 	err = d.update(func(id *identity) { // also syncs the directory, which makes the rename durable
 		id.LastAlive, id.Contact = now.UTC(), nil
-		id.Cluster = hexID{}
+		id.Cluster, id.FormatStep = hexID{}, 0
 		id.Placement = ring.BySHA256
 		id.Format = max(id.Format, identityFormat)
 	})

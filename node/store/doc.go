@@ -100,5 +100,5 @@
 //
 //   - dir.go, identity.go, serverid.go, founders.go, clock.go: the directory and its small files.
 //   - backup.go, backup_files.go, restore.go, inspect.go, readonly.go: backups, restores and offline checks.
-//   - receipts.go: converting between data formats 6 and 7.
+//   - format.go, downgrade.go: raising and lowering the data format.
 package store

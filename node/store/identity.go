@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -23,10 +24,12 @@ import (
 //	4  expiry times and manifests, which would look corrupt
 //	5  placement by slot, under which keys would not be found, and flags and data types, which would look corrupt
 //	6  promises, which a program for format 5 would break
+//	7  receipts and streams, which would look corrupt
+//	8  the records of package redo, whose changes would be lost
 //
 // OpenDir raises a directory to identityFormat only if the server belongs to no ring. A directory of a ring in an older
 // format keeps that format until the ring has been re-created, so the upgrade can be rolled back until then. A
-// directory reaches receiptsFormat only through Dir.AllowReceipts.
+// directory reaches receiptsFormat only through Dir.AllowReceipts, and format 8 only through Dir.RaiseFormat.
 const identityFormat = 6
 
 // receiptsFormat is the format of a directory whose records may have receipts. A program that supports only format 6
@@ -36,6 +39,7 @@ const receiptsFormat = 7
 // identity is the content of chord.json.
 type identity struct {
 	Format      int            `json:"format"`
+	FormatStep  uint64         `json:"format_step,omitempty"` // a dataformat.Step; only in format 8
 	Process     hexID          `json:"process"`
 	Cluster     hexID          `json:"cluster"`             // zero until the server has joined a cluster
 	Placement   ring.Placement `json:"placement,omitempty"` // the cluster's key placement; SHA-256 if absent
@@ -89,9 +93,9 @@ func decodeIdentity(raw []byte) (identity, error) {
 	if err := json.Unmarshal(raw, &head); err != nil {
 		return identity{}, damaged(err)
 	}
-	if head.Format > receiptsFormat {
+	if head.Format > dataformat.Current {
 		return identity{}, fmt.Errorf("it was written by a newer version of Chord (data format %d), and this version supports only formats up to %d; run the newer version",
-			head.Format, receiptsFormat)
+			head.Format, dataformat.Current)
 	}
 	var id identity
 	if err := json.Unmarshal(raw, &id); err != nil {

@@ -44,6 +44,9 @@ type PebbleOptions struct {
 	// BeforeReceipts is called before every write that includes a record with kv.Receipts or a kv.Stream. If it returns
 	// an error, the write fails. For the store of a data directory, set it to [Dir.AllowReceipts]. It may be nil.
 	BeforeReceipts func() error
+	// BeforeRedo is like BeforeReceipts, for a record that requires data format 8. For the store of a data directory, it
+	// must call [Dir.RaiseFormat].
+	BeforeRedo func() error
 	// FS is the file system that holds the store. If FS is nil, the store uses the operating system's file system.
 	FS vfs.FS
 }

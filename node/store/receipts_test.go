@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 )
@@ -51,6 +52,7 @@ func openWithReceipts(t *testing.T, path string) (*store.Dir, *store.Pebble) {
 	t.Helper()
 	d, opts := openDir(t, path, dirOptions()), smallOptions()
 	opts.BeforeReceipts = d.AllowReceipts
+	opts.BeforeRedo = func() error { return d.RaiseFormat(0) }
 	return d, openPebble(t, d.RecordsPath(), opts)
 }
 
@@ -176,5 +178,44 @@ func TestDowngradeRefusesStreams(t *testing.T) {
 	closeBoth(t, d, p)
 	if converted, err := store.Downgrade(t.Context(), path, new(atomic.Int64)); !converted || err != nil {
 		t.Errorf("got %v, %v", converted, err)
+	}
+}
+
+// A journal or a log raises the directory and its backups to format 8, and prevents a downgrade until it is finished.
+func TestFormat8(t *testing.T) {
+	journal, head := put(string(kv.JournalOf([]byte("{tag}key"))), "changes", 1), put("board", "\x02pagesid8"+redo.LogMarker+"log", 1)
+	journal.Flags, head.Form = redo.JournalFlags, kv.SortedSet
+	for _, r := range []kv.Record{journal, head} {
+		path, restored := t.TempDir(), t.TempDir()
+		d, p := openWithReceipts(t, path)
+		kept := withReceipts(put("key", "v", 1), 10)
+		apply(t, p, kept)
+		wantFormat(t, path, 7)
+		apply(t, p, r)
+		wantFormat(t, path, 8)
+		backup := filepath.Join(path, "backup")
+		err := errors.Join(d.RaiseFormat(2), d.RaiseFormat(1), d.Backup(p, backup, start), store.Restore(t.Context(), backup, restored, new(atomic.Int64)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := store.Downgrade(t.Context(), restored, new(atomic.Int64)); err == nil || !strings.Contains(err.Error(), "chord data-format 7") {
+			t.Errorf("%q: got %v, want a refusal with advice", r.Key, err)
+		}
+		wantFormat(t, restored, 8)
+
+		d, p = openWithReceipts(t, restored)
+		if got := d.FormatStep(); got != 2 {
+			t.Errorf("the restored directory has step %d, want 2", got)
+		}
+		apply(t, p, tombstone(string(r.Key), 2))
+		closeBoth(t, d, p)
+		if converted, err := store.Downgrade(t.Context(), restored, new(atomic.Int64)); !converted || err != nil {
+			t.Errorf("got %v, %v", converted, err)
+		}
+		wantFormat(t, restored, 7)
+		d, p = openWithReceipts(t, restored)
+		if got, _ := get(t, p, "key"); !equal(got, kept) || d.FormatStep() != 0 {
+			t.Errorf("got %+v and step %d, want %+v and step 0", got, d.FormatStep(), kept)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -23,6 +24,9 @@ const (
 
 // Run keeps the Tracker up to date until ctx ends. The server must be a member of its ring.
 func (t *Tracker) Run(ctx context.Context) {
+	var draining sync.WaitGroup
+	defer draining.Wait()
+	draining.Go(func() { t.drain(ctx) })
 	for ctx.Err() == nil {
 		t.Check(ctx)
 		var next <-chan time.Time
@@ -50,15 +54,20 @@ func (t *Tracker) unfinished() bool {
 			return true
 		}
 	}
-	return !t.Complete()
+	return !t.Complete() || !t.Step().Stable()
 }
 
 // Check brings the Tracker up to date once. The server must be a member of its ring.
 func (t *Tracker) Check(ctx context.Context) {
 	t.greet(ctx, t.due())
-	if !t.unconfirmed() {
-		return
+	if t.unconfirmed() {
+		t.confirm(ctx)
 	}
+	t.advance(ctx)
+}
+
+// confirm tries to establish that the upgrade is complete.
+func (t *Tracker) confirm(ctx context.Context) {
 	if known := t.ring.Known(); len(known) > 0 {
 		t.greet(ctx, []string{known[rand.N(len(known))]})
 	}

@@ -5,4 +5,7 @@
 // handshake, or from a survey of the whole ring. None of these counts while the server knows of an old server. In a
 // large ring only one server surveys, so the cost stays linear. Once the upgrade is complete, a server sends a
 // handshake only after a hint that the server at some address may have changed.
+//
+// The same handshakes move the ring through the stages of package dataformat; see format.go. There, a server is ready
+// for data format 8 if it sets node.Hello.DataFormat.
 package upgrade

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 )
 
@@ -24,6 +25,10 @@ type Ring interface {
 	Members(ctx context.Context) ([]string, error)
 	// Changed is called when the State has changed. It should save the State for the next run.
 	Changed(State)
+	// Stepped durably saves a step of the switch between data formats, before the Tracker acts on it.
+	Stepped(dataformat.Step) error
+	// Drain has the local store's records of format 8 converted. It reports whether it found none.
+	Drain(ctx context.Context) (clean bool)
 }
 
 // State is what a server remembers across restarts.
@@ -47,6 +52,14 @@ type Tracker struct {
 
 	surveyAt time.Time // the earliest time of the next survey
 
+	step    atomic.Uint64 // a dataformat.Step
+	drained atomic.Uint64 // the latest step in which Ring.Drain found nothing
+	stepped chan struct{} // signals a new step to drain
+	saving  sync.Mutex    // held while a step is saved
+
+	countedStep dataformat.Step // the step of the latest count
+	recountAt   time.Time       // when that count is repeated, even if servers still lag
+
 	mu    sync.Mutex
 	peers map[string]*peer // by address
 }
@@ -67,6 +80,13 @@ type peer struct {
 	hinted  bool      // it may have changed since the last handshake
 	asked   time.Time // the start of the last handshake
 	silent  time.Time // the start of the first handshake that failed; zero if the last one succeeded
+
+	// The switch between data formats, as of the last handshake that succeeded.
+	format      int
+	step        dataformat.Step
+	drained     bool
+	olderMember bool // it was a member and could not read format 8, so it counts even while the ring has dropped it
+	counted     bool // it was a member at the latest count
 }
 
 // forgetAfter is how long a server must be down before it no longer delays the upgrade. Without a limit, a machine that
@@ -76,9 +96,10 @@ const forgetAfter = time.Hour
 // gone reports whether the server has been down for too long to count.
 func (p *peer) gone() bool { return !p.silent.IsZero() && time.Since(p.silent) >= forgetAfter }
 
-// New returns a Tracker that starts from the given State.
-func New(ring Ring, from State) *Tracker {
-	t := &Tracker{ring: ring, wake: make(chan struct{}, 1), peers: make(map[string]*peer)}
+// New returns a Tracker that starts from the given State and step.
+func New(ring Ring, from State, step dataformat.Step) *Tracker {
+	t := &Tracker{ring: ring, wake: make(chan struct{}, 1), stepped: make(chan struct{}, 1), peers: make(map[string]*peer)}
+	t.step.Store(uint64(step))
 	for _, s := range from.Old {
 		t.peers[s.Addr] = &peer{id: s.ID, release: old, hinted: true}
 	}
@@ -104,11 +125,12 @@ func (t *Tracker) OldAddrs() (addrs []string) {
 }
 
 // Assume declares the upgrade complete, for a new ring whose servers all run in this program. Call it before Run.
-func (t *Tracker) Assume() {
+func (t *Tracker) Assume() error {
 	t.mu.Lock()
 	clear(t.peers)
 	t.mu.Unlock()
 	t.publish(true)
+	return t.Adopt(dataformat.Step(dataformat.Active))
 }
 
 // Hint reports that the server at addr is new to this server, or may have restarted. It never blocks.
@@ -132,9 +154,11 @@ func (t *Tracker) at(addr string) *peer {
 	return t.peers[addr]
 }
 
-func (t *Tracker) wakeUp() {
+func (t *Tracker) wakeUp() { signal(t.wake) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case t.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -188,6 +212,11 @@ func (t *Tracker) record(g *node.Greeting, began time.Time) {
 		return
 	}
 	p.id, p.silent, p.release = g.Process.String(), time.Time{}, old
+	p.format, p.step, p.drained = g.DataFormat, dataformat.Step(g.FormatStep), g.FormatDrained
+	p.olderMember = g.Member && g.DataFormat < dataformat.Current
+	if g.DataFormat >= dataformat.Current { // it may have moved to this address while it was upgraded
+		maps.DeleteFunc(t.peers, func(_ string, q *peer) bool { return q.id == p.id && q.olderMember })
+	}
 	if g.Programs {
 		p.release = current
 		// The server may have moved to this address while it was upgraded.
@@ -206,7 +235,8 @@ func (t *Tracker) publish(confirmed bool) {
 		}
 	}
 	slices.SortFunc(now.Old, func(a, b Server) int { return strings.Compare(a.Addr, b.Addr) })
-	if now.Complete = len(now.Old) == 0 && (was.Complete || confirmed); now.Complete {
+	now.Complete = len(now.Old) == 0 && (was.Complete || confirmed)
+	if now.Complete && t.Step().Stable() {
 		maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.gone() && !p.hinted })
 	}
 	t.state.Store(now)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 )
@@ -20,12 +21,14 @@ type fakeRing struct {
 	servers    map[string]*node.Hello // by address; nil if the server is down
 	large      bool                   // another server surveys
 	saved      State
+	step       dataformat.Step
+	redo       int // searches of the store that will find a record of format 8
 	handshakes int
 	surveys    int
 }
 
 func server(id byte, programs bool) *node.Hello {
-	return &node.Hello{Process: node.Identity{Process: [16]byte{id}}, Member: true, Programs: programs}
+	return &node.Hello{Process: node.Identity{Process: [16]byte{id}}, Member: true, Programs: programs, DataFormat: map[bool]int{true: 8}[programs]}
 }
 
 func (r *fakeRing) Greet(_ context.Context, addrs []string) (greetings []node.Greeting) {
@@ -34,6 +37,9 @@ func (r *fakeRing) Greet(_ context.Context, addrs []string) (greetings []node.Gr
 	for _, addr := range addrs {
 		g := node.Greeting{Asked: addr, Err: node.ErrUnreachable}
 		if h := r.servers[addr]; h != nil {
+			if h.DataFormat >= 8 {
+				h.FormatStep = max(h.FormatStep, uint64(r.step))
+			}
 			g.Hello, g.Err = *h, nil
 		}
 		greetings = append(greetings, g)
@@ -63,6 +69,20 @@ func (r *fakeRing) Changed(s State) {
 	r.saved = s
 }
 
+func (r *fakeRing) Stepped(step dataformat.Step) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.step = step
+	return nil
+}
+
+func (r *fakeRing) Drain(context.Context) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.redo--
+	return r.redo < 0
+}
+
 func (r *fakeRing) set(addr string, h *node.Hello) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +108,7 @@ func (r *fakeRing) cost(d time.Duration) (handshakes, surveys int) {
 
 // start runs a tracker from the saved state until stop is called or the test ends.
 func (r *fakeRing) start(t *testing.T) (tracker *Tracker, stop func()) {
-	tracker = New(r, r.saved)
+	tracker = New(r, r.saved, r.step)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { tracker.Run(ctx) })

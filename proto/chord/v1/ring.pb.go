@@ -246,11 +246,14 @@ type HelloResponse struct {
 	// While the server re-creates a ring: its store is a backup, and a majority confirmed the server's ownership of its
 	// key ranges when the backup was taken.
 	Confirmed     bool   `protobuf:"varint,26,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
-	Programs      bool   `protobuf:"varint,27,opt,name=programs,proto3" json:"programs,omitempty"`                             // the server runs programs and stores Record.receipts
-	RingUpgraded  bool   `protobuf:"varint,28,opt,name=ring_upgraded,json=ringUpgraded,proto3" json:"ring_upgraded,omitempty"` // the server knows that every server of its ring sets the field "programs"
-	Evict         string `protobuf:"bytes,29,opt,name=evict,proto3" json:"evict,omitempty"`                                    // the server's --evict setting, in canonical form
-	RingTimeMs    uint64 `protobuf:"varint,30,opt,name=ring_time_ms,json=ringTimeMs,proto3" json:"ring_time_ms,omitempty"`     // the time on which the servers agree, whereas clock_ms may be wrong; 0 if unknown
-	ZoneName      string `protobuf:"bytes,31,opt,name=zone_name,json=zoneName,proto3" json:"zone_name,omitempty"`              // the server's --zone setting; empty from older versions
+	Programs      bool   `protobuf:"varint,27,opt,name=programs,proto3" json:"programs,omitempty"`                                // the server runs programs and stores Record.receipts
+	RingUpgraded  bool   `protobuf:"varint,28,opt,name=ring_upgraded,json=ringUpgraded,proto3" json:"ring_upgraded,omitempty"`    // the server knows that every server of its ring sets the field "programs"
+	Evict         string `protobuf:"bytes,29,opt,name=evict,proto3" json:"evict,omitempty"`                                       // the server's --evict setting, in canonical form
+	RingTimeMs    uint64 `protobuf:"varint,30,opt,name=ring_time_ms,json=ringTimeMs,proto3" json:"ring_time_ms,omitempty"`        // the time on which the servers agree, whereas clock_ms may be wrong; 0 if unknown
+	ZoneName      string `protobuf:"bytes,31,opt,name=zone_name,json=zoneName,proto3" json:"zone_name,omitempty"`                 // the server's --zone setting; empty from older versions
+	DataFormat    uint32 `protobuf:"varint,32,opt,name=data_format,json=dataFormat,proto3" json:"data_format,omitempty"`          // the newest data format that the server can read; 0 if that is 7 or older
+	FormatStep    uint64 `protobuf:"varint,33,opt,name=format_step,json=formatStep,proto3" json:"format_step,omitempty"`          // how far the ring has come in switching its data format; it only grows
+	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a return to format 7: the server stores no more records of format 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,6 +489,27 @@ func (x *HelloResponse) GetZoneName() string {
 		return x.ZoneName
 	}
 	return ""
+}
+
+func (x *HelloResponse) GetDataFormat() uint32 {
+	if x != nil {
+		return x.DataFormat
+	}
+	return 0
+}
+
+func (x *HelloResponse) GetFormatStep() uint64 {
+	if x != nil {
+		return x.FormatStep
+	}
+	return 0
+}
+
+func (x *HelloResponse) GetFormatDrained() bool {
+	if x != nil {
+		return x.FormatDrained
+	}
+	return false
 }
 
 type NeighborsRequest struct {
@@ -1190,7 +1214,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x8c\a\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xf5\a\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1225,7 +1249,12 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x05evict\x18\x1d \x01(\tR\x05evict\x12 \n" +
 	"\fring_time_ms\x18\x1e \x01(\x04R\n" +
 	"ringTimeMs\x12\x1b\n" +
-	"\tzone_name\x18\x1f \x01(\tR\bzoneNameJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\tzone_name\x18\x1f \x01(\tR\bzoneName\x12\x1f\n" +
+	"\vdata_format\x18  \x01(\rR\n" +
+	"dataFormat\x12\x1f\n" +
+	"\vformat_step\x18! \x01(\x04R\n" +
+	"formatStep\x12%\n" +
+	"\x0eformat_drained\x18\" \x01(\bR\rformatDrainedJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

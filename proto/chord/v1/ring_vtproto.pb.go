@@ -218,6 +218,32 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FormatDrained {
+		i--
+		if m.FormatDrained {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x90
+	}
+	if m.FormatStep != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FormatStep))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x88
+	}
+	if m.DataFormat != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DataFormat))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x80
+	}
 	if len(m.ZoneName) > 0 {
 		i -= len(m.ZoneName)
 		copy(dAtA[i:], m.ZoneName)
@@ -1312,6 +1338,15 @@ func (m *HelloResponse) SizeVT() (n int) {
 	l = len(m.ZoneName)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.DataFormat != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DataFormat))
+	}
+	if m.FormatStep != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.FormatStep))
+	}
+	if m.FormatDrained {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2803,6 +2838,64 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 			}
 			m.ZoneName = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 32:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DataFormat", wireType)
+			}
+			m.DataFormat = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DataFormat |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 33:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FormatStep", wireType)
+			}
+			m.FormatStep = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FormatStep |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 34:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FormatDrained", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FormatDrained = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -97,7 +97,7 @@ func (g *Gate) Options() []grpc.ServerOption {
 // Caller returns the permissions of an RPC's caller.
 func (g *Gate) Caller(ctx context.Context) *access.Grant {
 	if g.port == nil {
-		if isPeer(ctx) {
+		if IsPeer(ctx) {
 			return &somePeer
 		}
 		return &Anybody

@@ -25,8 +25,8 @@ import (
 // idleAfter is how long a connection must go without an RPC before it can be evicted for another.
 const idleAfter = 10 * time.Second
 
-// isPeer reports whether the caller claims to be a server. In a plaintext ring the claim cannot be verified.
-func isPeer(ctx context.Context) bool {
+// IsPeer reports whether the caller claims to be a server. In a plaintext ring the claim cannot be verified.
+func IsPeer(ctx context.Context) bool {
 	agent := metadata.ValueFromIncomingContext(ctx, "user-agent")
 	return len(agent) > 0 && strings.HasPrefix(agent[0], link.PeerAgent)
 }
@@ -206,7 +206,7 @@ func (cc *clientConn) begin(ctx context.Context, method string) (end func(), err
 		return func() {}, nil
 	}
 	cc.Touch()
-	if sessionOf(ctx) == nil && isPeer(ctx) { // an encrypted ring identifies servers by certificate instead
+	if sessionOf(ctx) == nil && IsPeer(ctx) { // an encrypted ring identifies servers by certificate instead
 		cc.limiter.leave(cc)
 	} else if !cc.client.Load() && strings.Contains(method, ".KVService/") {
 		admitted := cc.limiter.admitClient(cc)

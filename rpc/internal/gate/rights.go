@@ -72,6 +72,8 @@ var rights = map[string]roles{
 	chordv1.AdminService_Leave_FullMethodName:     operators | audited,
 	chordv1.AdminService_Drain_FullMethodName:     operators | audited,
 
+	chordv1.FormatService_DataFormat_FullMethodName: operators | audited,
+
 	chordv1.ObserveService_Observe_FullMethodName: processes | operators,
 	chordv1.CheckService_Tell_FullMethodName:      processes,
 

@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/metrics"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -91,7 +92,10 @@ var errRerouted = fmt.Errorf("the connection was replaced: %w", context.Deadline
 // explain returns the error to report for a call to r that ended with err. It handles two cases: the peer refused the
 // call because it cannot connect back to this server, or a change of the route ended the call.
 func (p *Peers) explain(r *remote, err error) error {
-	if err == nil || p.routes == nil {
+	if err == nil {
+		return nil
+	}
+	if err = self.ExplainFence(r.addr, err); p.routes == nil {
 		return err
 	}
 	sent := !errors.Is(err, wire.ErrNotSent)

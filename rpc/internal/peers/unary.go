@@ -71,6 +71,9 @@ func (p *Peers) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	if err == nil {
 		err = wire.CheckMember(h)
 	}
+	if err == nil {
+		err = self.Greeted(p.local, &h)
+	}
 	return h, err
 }
 

@@ -3,6 +3,7 @@ package self
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -62,9 +63,8 @@ func (m *Mark) Carried() metadata.MD {
 	return nil
 }
 
-// attach adds the cluster ID, if one is set, to the outgoing metadata of ctx.
-func (m *Mark) attach(ctx context.Context) context.Context {
-	carried := m.Carried()
+// attach adds metadata, which may be nil, to the outgoing metadata of ctx.
+func attach(ctx context.Context, carried metadata.MD) context.Context {
 	if carried == nil {
 		return ctx
 	}
@@ -76,16 +76,21 @@ func (m *Mark) attach(ctx context.Context) context.Context {
 
 // DialOptions returns interceptors that attach the current cluster ID to every RPC on a connection.
 func (m *Mark) DialOptions() []grpc.DialOption {
+	return carry(func(string) metadata.MD { return m.Carried() })
+}
+
+// carry returns interceptors that attach metadata to every RPC on a connection.
+func carry(carried func(method string) metadata.MD) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {
-			return invoker(m.attach(ctx), method, req, reply, conn, opts...)
+			return invoker(attach(ctx, carried(method)), method, req, reply, conn, opts...)
 		}),
 		grpc.WithChainStreamInterceptor(func(
 			ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, streamer grpc.Streamer, opts ...grpc.CallOption,
 		) (grpc.ClientStream, error) {
-			return streamer(m.attach(ctx), desc, conn, method, opts...)
+			return streamer(attach(ctx, carried(method)), desc, conn, method, opts...)
 		}),
 	}
 }
@@ -97,7 +102,7 @@ func Admit(ctx context.Context, l *Local) error {
 	if len(marks) == 0 {
 		return nil
 	}
-	theirs, err := ParseClusterID(marks[0])
+	theirs, err := ParseClusterID(strings.TrimSuffix(marks[0], fenceSuffix))
 	if err != nil {
 		return fmt.Errorf("%w: %w", wire.ErrWrongCluster, err)
 	}

@@ -3,6 +3,7 @@ package self
 import (
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -33,6 +34,7 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 	}
 	id, _ := l.Cluster()
 	write, read := l.Config.Quorums()
+	step := l.step() // before Drained, so that the response never credits a step with the search of an earlier one
 	return &chordv1.HelloResponse{
 		Cluster: wire.ClusterToProto(id), Self: wire.IdentityToProto(l.Identity, l.Addr), Member: member,
 		Gathered: wire.CandidatesToProto(h.Gathered), Expect: uint32(h.Expect), Was: wire.ClusterToProto(h.Was), Wanted: h.Wanted,
@@ -42,6 +44,7 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 		Nodes: wire.RefsToProto(l.nodes()), ClockMs: uint64(l.now().UnixMilli()), Forms: true,
 		Followed: wire.FollowedToProto(h.Followed), Confirmed: h.Confirmed, SubstituteTags: true,
 		Programs: true, RingUpgraded: l.Upgraded != nil && l.Upgraded(), Evict: l.Evict, ZoneName: l.ZoneName,
+		DataFormat: dataformat.Current, FormatStep: uint64(step), FormatDrained: l.Format != nil && l.Format.Drained(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -37,6 +38,8 @@ type Local struct {
 	Upgraded func() bool
 	Evict    string // see node.Hello.Evict
 	ZoneName string // the zone's name; Identity.Zone is its hash
+	// Format is the server's part in switching the ring's data format. If it is nil, the server takes no part.
+	Format dataformat.Switch
 
 	cluster  Mark
 	links    Links                         // nil if the server handles no partial network faults
@@ -56,9 +59,6 @@ func (l *Local) SetCluster(id node.ClusterID) {
 
 // nodes returns the server's virtual nodes.
 func (l *Local) nodes() []ring.Ref { return l.Identity.Refs(l.Addr) }
-
-// MarkOf returns the Mark for the server's outgoing RPCs.
-func MarkOf(l *Local) *Mark { return &l.cluster }
 
 // Announce makes the server include the bootstrap state a in every Hello message. The server keeps sending the state
 // after the bootstrap has finished, because other servers may still need to learn that this server agreed to the list

@@ -56,6 +56,9 @@ type AdminOptions struct {
 // Server's own listener, set ServerOptions.Admin.
 func (s *Server) RegisterAdmin(reg grpc.ServiceRegistrar, opts AdminOptions) {
 	reg.RegisterService(withCheck(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
+	if format := s.local.Format; format != nil {
+		reg.RegisterService(withCheck(chordv1.FormatService_ServiceDesc, s.checkTarget), formatService{format: format})
+	}
 }
 
 // adminService implements AdminService. It converts its errors to gRPC statuses itself, because it may be registered on

@@ -25,6 +25,11 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 			return nil, err
 		}
 	}
+	if m.GetSelf() != nil && self.CallerIsOld(ctx) { // the oldest servers cannot be recognized by their user agent
+		if err := self.AdmitOld(r.s.local); err != nil {
+			return nil, err
+		}
+	}
 	p, err := r.s.process()
 	if err := self.Meet(r.s.local, m); err != nil {
 		return nil, err

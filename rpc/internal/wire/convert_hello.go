@@ -29,6 +29,7 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 		MaxKeyBytes: int(m.GetMaxKeyBytes()), MaxValueBytes: int(m.GetMaxValueBytes()),
 		Forms: m.GetForms(), SubstituteTags: m.GetSubstituteTags(), Confirmed: m.GetConfirmed(),
 		Programs: m.GetPrograms(), RingUpgraded: m.GetRingUpgraded(), Evict: m.GetEvict(),
+		DataFormat: int(m.GetDataFormat()), FormatStep: m.GetFormatStep(), FormatDrained: m.GetFormatDrained(),
 	}
 	for _, b := range m.GetFollowed() {
 		r, err := readRange(b)

@@ -1,0 +1,7 @@
+// Package dataformat defines how a ring switches between data formats 7 and 8. Format 8 adds the records of package
+// redo. A server that cannot read them is called old.
+//
+// Each server saves a [Step] in its data directory and sends it with every RPC. A server that sees a later Step adopts
+// it before it handles the RPC, so all servers converge, including one that returns after a long absence. Package
+// internal/host/upgrade decides when a ring takes the next Step.
+package dataformat
