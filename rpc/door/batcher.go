@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/chordkv/chord/internal/deadline"
 	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 )
@@ -21,9 +21,9 @@ type Batcher struct {
 	// goroutine. See node.Process.DoEach.
 	Each func(ctx context.Context, ops []node.Op, answer func(i int, r node.Result, err error))
 
-	// singles holds idle requests of one operation. It is not global, because a request contains a channel, which must
-	// not travel from one synctest bubble to another.
-	singles sync.Pool
+	// idle holds requests for reuse. It is not global, because a request contains a channel, which must not travel from
+	// one synctest bubble to another.
+	idle sync.Pool
 
 	mu      sync.Mutex
 	waiting []*request
@@ -32,66 +32,80 @@ type Batcher struct {
 
 // request is the set of operations that one connection is waiting for.
 type request struct {
-	ops      []node.Op
-	ctx      context.Context // of the caller, while it waits
-	deadline time.Time
+	done chan struct{} // buffered
 
-	mu        sync.Mutex
-	answers   []node.Answer
-	answered  []bool
+	mu  sync.Mutex
+	ctx context.Context // of the caller
+	// revisable is set for an attempt that must stop as soon as its caller gives up; see Revise.
+	revisable bool
+	cancel    context.CancelFunc // of the batch; set if the request is revisable and has been sent
+	ops       []node.Op          // the caller's, so they are read only until the request is abandoned
+	answers   []node.Answer      // Index is unanswered until the response has arrived
 	pending   int
-	abandoned bool          // the caller has stopped waiting
-	done      chan struct{} // buffered
+	abandoned bool // the caller has stopped waiting
+
+	// The storage of a request that has one operation.
+	op     [1]node.Op
+	answer [1]node.Answer
 }
 
-func newRequest(ops []node.Op) *request {
-	return &request{
-		ops: ops, answers: make([]node.Answer, len(ops)), answered: make([]bool, len(ops)),
-		pending: len(ops), done: make(chan struct{}, 1),
-	}
-}
+const unanswered = -1
 
 // Do executes an operation as part of a batch and returns the result. It does not retry.
 func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
-	r, ok := b.singles.Get().(*request)
-	if !ok {
-		r = newRequest(make([]node.Op, 1))
-	}
-	r.ops[0] = op
-	a := b.wait(ctx, r)[0]
-	if r.pending == 0 { // otherwise a late response could reach the request's next user
-		r.ops[0], r.answers[0], r.answered[0], r.pending, r.abandoned = node.Op{}, node.Answer{}, false, 1, false
-		r.ctx = nil
-		b.singles.Put(r)
-	}
-	return a.Result, a.Err
+	r := b.newRequest()
+	r.op[0], r.revisable = op, op.Kind == node.OpProgram && revisions(ctx) != nil
+	b.execute(ctx, r, r.op[:], r.answer[:])
+	result, err := r.answer[0].Result, r.answer[0].Err
+	b.recycle(r)
+	return result, err
 }
 
-// DoBatch implements [BatchRing].
+// DoBatch implements [BatchRing]. It does not read ops after it has returned.
 func (b *Batcher) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 	if len(ops) == 0 {
 		return nil
 	}
-	return b.wait(ctx, newRequest(ops))
+	r, answers := b.newRequest(), make([]node.Answer, len(ops))
+	b.execute(ctx, r, ops, answers)
+	b.recycle(r)
+	return answers
 }
 
-// wait submits a request and returns its responses.
-func (b *Batcher) wait(ctx context.Context, r *request) []node.Answer {
-	r.ctx = ctx
-	r.deadline, _ = ctx.Deadline()
-	if b.enqueue(r) {
-		// Other connections are likely to submit now, especially those whose responses arrived in the same message as
-		// ours. Yielding lets them join this batch, and costs nothing if there are none.
+func (b *Batcher) newRequest() *request {
+	if r, ok := b.idle.Get().(*request); ok {
+		return r
+	}
+	return &request{done: make(chan struct{}, 1)}
+}
+
+// recycle keeps a request for reuse, unless a late response could reach its next user.
+func (b *Batcher) recycle(r *request) {
+	r.mu.Lock() // also waits until deliver has returned
+	complete := r.pending == 0
+	r.mu.Unlock()
+	if complete {
+		*r = request{done: r.done}
+		b.idle.Put(r)
+	}
+}
+
+// execute submits a request and waits until its answers are set.
+func (b *Batcher) execute(ctx context.Context, r *request, ops []node.Op, answers []node.Answer) {
+	r.ctx, r.ops, r.answers, r.pending = ctx, ops, answers, len(ops)
+	for i := range answers {
+		answers[i].Index = unanswered
+	}
+	if leads := b.enqueue(r); leads {
+		// Other connections are likely to submit now, especially those that became readable in the same poll. Yielding
+		// lets them join this batch, and costs little if there are none.
 		runtime.Gosched()
 		b.send(b.dequeueAll())
 	}
 	select {
 	case <-r.done:
-		r.mu.Lock() // wait until deliver has returned
-		defer r.mu.Unlock()
-		return r.answers
 	case <-ctx.Done():
-		return r.abandon(ctx)
+		r.abandon()
 	}
 }
 
@@ -118,69 +132,102 @@ type answerSlot struct {
 	i int
 }
 
-// send starts the operations of all requests, under the latest of their deadlines.
+// send starts the operations of all requests that are not abandoned yet.
 func (b *Batcher) send(requests []*request) {
+	ctx, cancel := batchContext(requests)
 	n := 0
 	for _, r := range requests {
 		n += len(r.ops)
 	}
 	ops, slots := make([]node.Op, 0, n), make([]answerSlot, 0, n)
-	deadline, bounded := time.Time{}, true
 	for _, r := range requests {
-		ops = append(ops, r.ops...)
-		for i := range r.ops {
-			slots = append(slots, answerSlot{r, i})
+		r.mu.Lock()
+		if !r.abandoned {
+			ops, r.cancel = append(ops, r.ops...), cancel
+			for i := range r.ops {
+				slots = append(slots, answerSlot{r, i})
+			}
 		}
-		if bounded = bounded && !r.deadline.IsZero(); r.deadline.After(deadline) {
-			deadline = r.deadline
-		}
-	}
-	ctx, cancel := context.Background(), func() {}
-	if bounded {
-		ctx, cancel = context.WithDeadline(ctx, deadline)
+		r.mu.Unlock()
 	}
 	var pending atomic.Int64
 	pending.Store(int64(len(ops)))
 	b.Each(ctx, ops, func(i int, r node.Result, err error) {
-		slots[i].deliver(slots[i].i, r, err)
+		slots[i].deliver(slots[i].i, &r, err)
 		if pending.Add(-1) == 0 {
 			cancel()
 		}
 	})
 }
 
-func (r *request) deliver(i int, result node.Result, err error) {
+// batchContext returns the context of a batch, which has the latest deadline of its requests. The long deadline of a
+// revisable request counts only if there are no others, because their writes must not outlive their commands.
+func batchContext(requests []*request) (context.Context, context.CancelFunc) {
+	latest, revisable := requests[0], false
+	for _, r := range requests {
+		revisable = revisable || r.revisable
+		if latest.revisable && !r.revisable || latest.revisable == r.revisable && endsLater(r.ctx, latest.ctx) {
+			latest = r
+		}
+	}
+	end, bounded := latest.ctx.Deadline()
+	shared := deadline.Shared(latest.ctx)
+	switch {
+	case !bounded:
+		return context.WithCancel(context.Background())
+	case shared == nil:
+		return context.WithDeadline(context.Background(), end)
+	case revisable:
+		return context.WithCancel(shared)
+	}
+	return shared, func() {}
+}
+
+// endsLater reports whether a has a later deadline than b. No deadline is the latest of all.
+func endsLater(a, b context.Context) bool {
+	endA, boundedA := a.Deadline()
+	endB, boundedB := b.Deadline()
+	return boundedB && (!boundedA || endA.After(endB))
+}
+
+func (r *request) deliver(i int, result *node.Result, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.abandoned {
 		return
 	}
+	a := &r.answers[i]
+	a.Index, a.Result, a.Err = i, *result, err
 	// The value is charged here, and dropped if refused, because the caller may not be scheduled for a long time.
 	if err == nil {
-		err = chargeValue(r.ctx, &r.ops[i], &result)
+		a.Err = chargeValue(r.ctx, &r.ops[i], &a.Result)
 	}
-	r.answers[i], r.answered[i] = node.Answer{Index: i, Result: result, Err: err}, true
 	if r.pending--; r.pending == 0 {
-		r.done <- struct{}{} // under the lock, because the request may be reused as soon as the lock is released
+		r.done <- struct{}{}
 	}
 }
 
-// abandon returns the responses received so far. The other operations fail with the error of ctx.
-func (r *request) abandon(ctx context.Context) []node.Answer {
+// abandon fails the unanswered operations with the error of the caller's context. For a revisable request it also
+// cancels the batch. The other operations of that batch then fail as after a timeout, and Keys retries them.
+func (r *request) abandon() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.abandoned = true; r.pending == 0 {
+	if r.pending == 0 {
 		<-r.done
+		return
 	}
-	for i, answered := range r.answered {
-		if answered {
+	r.abandoned = true
+	if r.revisable && r.cancel != nil {
+		r.cancel()
+	}
+	for i := range r.answers {
+		if r.answers[i].Index != unanswered {
 			continue
 		}
-		err := ctx.Err()
+		err := r.ctx.Err()
 		if retry.Writes(&r.ops[i]) {
 			err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 		}
 		r.answers[i] = node.Answer{Index: i, Err: err}
 	}
-	return r.answers
 }

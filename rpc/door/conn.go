@@ -37,13 +37,16 @@ type conn struct {
 	session Session
 	replies replies
 	account *quota.Account  // in the budget for reads
-	base    context.Context // the parent of every command's context; see stopping
+	timeout context.Context // the deadline of the latest run, which other connections share
+	ctx     context.Context // timeout, with the account and the Server; see stopping
 	began   time.Time       // start of the latest run
+	run     Run             // the run in progress
 	stop    atomic.Bool
 
 	life      context.Context // ends when the server stops or disconnects the client
 	dismissed atomic.Bool     // see Server.Disconnect
 	blocked   atomic.Bool     // in await
+	watcher   *watcher        // set during await
 
 	readNow func(fd uintptr) bool
 	readErr error
@@ -59,7 +62,6 @@ type conn struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, reads: minReads, account: s.cfg.Memory.reads.NewAccount()}
-	c.base = context.WithValue(c.account.Context(), serverKey{}, s)
 	c.socket.init(nc)
 	c.readNow = c.read
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
@@ -256,22 +258,18 @@ func (c *conn) grow() error {
 }
 
 // begin returns the context of a run that starts now.
-func (c *conn) begin() (context.Context, context.CancelFunc) {
+func (c *conn) begin() context.Context {
 	c.began = time.Now()
-	return context.WithDeadline(c.base, c.began.Add(c.server.cfg.Timeout))
+	if timeout := c.server.timeouts.After(c.began); timeout != c.timeout {
+		c.timeout, c.ctx = timeout, c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
+	}
+	return c.ctx
 }
 
 // work executes the buffered commands. It reports whether the connection must be closed.
 func (c *conn) work() (closes bool) {
-	if len(c.waiting()) == 0 {
-		return false
-	}
-	if ready := c.ready(); !ready { // before the deadline of the first run is set
-		return true
-	}
-	ctx, cancel := c.begin()
-	defer func() { cancel() }()
-	for renew := false; ; {
+	var ctx context.Context
+	for renew := true; ; {
 		in := c.waiting()
 		if n := int(min(c.skip, int64(len(in)))); n > 0 {
 			c.skip -= int64(n)
@@ -285,15 +283,16 @@ func (c *conn) work() (closes bool) {
 			return true
 		}
 		if renew {
-			cancel()
-			ctx, cancel = c.begin()
+			ctx = c.begin()
 		}
 		out := getBuffer()
-		run := Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
-		taken := c.session.Serve(ctx, in, &run)
+		c.run = Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
+		taken := c.session.Serve(ctx, in, &c.run)
+		run := c.run
+		c.run = Run{}
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
-		renew = !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
+		renew = taken == len(in) || !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
 		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
 		out.ended = c.account.Settle(cap(run.Out))
 		c.drop(taken)

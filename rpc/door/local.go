@@ -2,7 +2,6 @@ package door
 
 import (
 	"context"
-	"slices"
 
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/internal/retry"
@@ -42,10 +41,10 @@ type localRing struct {
 
 var _ BatchRing = (*localRing)(nil)
 
-func isLarge(op node.Op) bool { return len(op.Value) >= LargeValue }
+func isLarge(op *node.Op) bool { return len(op.Value) >= LargeValue }
 
 func (l *localRing) Do(ctx context.Context, op node.Op) (node.Result, error) {
-	if isLarge(op) || op.Kind == node.OpProgram && revisions(ctx) != nil { // a batch cannot be interrupted
+	if isLarge(&op) {
 		return l.doUnbatched(ctx, op)
 	}
 	return l.batcher.Do(ctx, op)
@@ -56,8 +55,10 @@ func (l *localRing) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 }
 
 func (l *localRing) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
-	if slices.ContainsFunc(ops, isLarge) {
-		return rpc.DoAll(ctx, l.doUnbatched, ops)
+	for i := range ops {
+		if isLarge(&ops[i]) {
+			return rpc.DoAll(ctx, l.doUnbatched, ops)
+		}
 	}
 	return l.batcher.DoBatch(ctx, ops)
 }

@@ -35,7 +35,7 @@ func (k *Keys) batchRing() (BatchRing, bool) {
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	ring, ok := k.batchRing()
 	if ok && len(ops) > 1 && ctx.Err() == nil && client.DistinctKeys(ops) {
-		return k.doBatch(ctx, ring, slices.Clone(ops), func(int) func() { return nil })
+		return k.doBatch(ctx, ring, k.toKeep(ops), func(int) func() { return nil })
 	}
 	chains := client.ChainsOf(ops)
 	if !ok || len(chains) < 2 || ctx.Err() != nil {
@@ -66,6 +66,19 @@ func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 		answers[a.Index] = a
 	}
 	return answers
+}
+
+// toKeep returns the operations in a slice that doBatch may keep. It copies them unless they are all reads, which
+// doBatch does not modify, and go to a ring that is done with them when it returns.
+func (k *Keys) toKeep(ops []node.Op) []node.Op {
+	_, shareable := k.Ring.(*localRing)
+	for i := 0; shareable && i < len(ops); i++ {
+		shareable = ops[i].Kind == node.OpGet
+	}
+	if shareable {
+		return ops
+	}
+	return slices.Clone(ops)
 }
 
 // doBatch executes operations on different keys as one batch, and retries those that fail. It keeps ops, which the

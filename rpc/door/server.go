@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/deadline"
 )
 
 // DefaultMaxConns is the default limit on a Server's concurrent connections.
@@ -43,6 +45,9 @@ type Server struct {
 	life  context.Context // ends when no more is to be read
 	end   context.CancelFunc
 
+	timeouts    deadline.Source // of runs
+	watchDelays deadline.Source // see watchDelay
+
 	rejections zerolog.Logger // logs at most one line per second
 
 	mu        sync.Mutex
@@ -52,6 +57,10 @@ type Server struct {
 	admitted  context.Context // of new connections; ends with life, or at the next call of Disconnect
 	dismiss   context.CancelFunc
 }
+
+// timeoutSlack is the fraction of Config.Timeout (one 256th) by which a run may time out early, so that the runs of all
+// connections can share a few timers.
+const timeoutSlack = 256
 
 // NewServer returns a Server that is not listening yet. Call [Server.Serve] to start it.
 func NewServer(cfg Config) *Server {
@@ -65,6 +74,8 @@ func NewServer(cfg Config) *Server {
 		cfg.Memory = NewMemory(0)
 	}
 	s := &Server{cfg: cfg, listeners: make(map[net.Listener]struct{}), open: make(map[*conn]struct{})}
+	s.timeouts.Timeout, s.timeouts.Slack = cfg.Timeout, cfg.Timeout/timeoutSlack
+	s.watchDelays.Timeout, s.watchDelays.Slack = watchDelay, watchDelay/2
 	s.rejections = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second})
 	s.life, s.end = context.WithCancel(context.Background())
 	s.admitted, s.dismiss = context.WithCancel(s.life)

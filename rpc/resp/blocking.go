@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -147,6 +146,9 @@ func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
 	if c.NoWait || c.client.Err() != nil {
 		return nil, c.client.Err()
 	}
+	if conn, ok := s.client.conn.(interface{ WatchClient() }); ok { // as all connections of a door.Server are
+		conn.WatchClient()
+	}
 	var late <-chan time.Time
 	if c.Timeout > 0 {
 		late = time.After(c.Timeout - time.Since(c.began))
@@ -244,12 +246,16 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 			g.keys = append(g.keys, append([]byte(c.prefix), c.Destination...))
 		}
 	}
-	began, timeout := time.Now(), popTimeout
+	began := time.Now()
+	ctx := door.Own(s.door.popTimeouts.After(began))
 	if !g.mayWrite && steps[0].Ticket != nil {
-		timeout = announceTimeout
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, announceTimeout)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(door.Own(context.WithoutCancel(commands[0].client)), timeout)
-	defer cancel()
+	if memory := quota.From(commands[0].client); memory != nil {
+		ctx = memory.Account().Attach(ctx)
+	}
 	ctx, settle := quota.Detach(ctx) // a client that stays blocked must not keep the memory that was reserved for a reply
 	defer settle()
 	x := s.newDispatch(ctx, s.door.atOwner())
@@ -288,10 +294,12 @@ func withoutDisconnected(g *group, commands []*blockedCommand) door.Revise {
 	}
 }
 
+// copied returns a deep copy of args.
 func copied(args [][]byte) [][]byte {
-	own := make([][]byte, len(args))
+	own, all := make([][]byte, len(args)), make([]byte, 0, totalLen(args))
 	for i, a := range args {
-		own[i] = bytes.Clone(a)
+		all = append(all, a...)
+		own[i] = all[len(all)-len(a) : len(all) : len(all)]
 	}
 	return own
 }

@@ -197,7 +197,7 @@ func (x *dispatch) send(g *group) bool {
 	case x.replyBytes.Load() >= maxReplyBytes:
 		err = door.ErrTooMuch
 	case g.local:
-		r, err = d.keys.CompareAndSet(x.ctx, op, g.keys[1:], d.local.RunContext)
+		r, err = d.keys.CompareAndSet(x.ctx, op, slices.Clone(g.keys[1:]), d.local.RunContext)
 	default:
 		r, err = d.keys.Do(x.ctx, op)
 	}

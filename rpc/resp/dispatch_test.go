@@ -153,6 +153,18 @@ func TestProgramRetries(t *testing.T) {
 	}
 }
 
+// A pipeline that repeats a key takes one round trip, because the steps on that key form a program.
+func TestRepeatedKeyTakesOneBatch(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, c := startSpy(t)
+		c.steps([2]string{"set a 1\r\nset b 2\r\nset a 3 nx\r\nset a 4\r\nget b", "+OK +OK $-1 +OK $1 2"})
+		if len(s.batches) != 1 {
+			t.Errorf("sent %s, want one batch", s.sent())
+		}
+		c.want("$1 4", "get", "a")
+	})
+}
+
 // hung is a server whose programs wait for an owner that does not respond, until the next owner takes over.
 type hung struct {
 	*node.Process
@@ -168,6 +180,15 @@ func (h *hung) Do(ctx context.Context, op node.Op) (node.Result, error) {
 		}
 	}
 	return h.Process.Do(ctx, op)
+}
+
+func (h *hung) DoEach(ctx context.Context, ops []node.Op, answer func(int, node.Result, error)) {
+	for i, op := range ops {
+		go func() {
+			r, err := h.Do(ctx, op)
+			answer(i, r, err)
+		}()
+	}
 }
 
 // Nothing is popped for a client that disconnects during a failover. A client in the same round gets the element.

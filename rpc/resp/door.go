@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/internal/deadline"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/program"
@@ -63,14 +64,15 @@ type Door struct {
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
-	waitQueues waitQueues
-	turns      turns
-	local      *program.Runner // for scripts without keys, and for compare-and-set
-	scripts    *lua.Scripts
-	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
-	routes     [len(routeNames)]atomic.Int64
-	started    time.Time
-	runID      string
+	waitQueues  waitQueues
+	popTimeouts deadline.Source
+	turns       turns
+	local       *program.Runner // for scripts without keys, and for compare-and-set
+	scripts     *lua.Scripts
+	queued      atomic.Int64 // bytes of commands queued by MULTI, across all connections
+	routes      [len(routeNames)]atomic.Int64
+	started     time.Time
+	runID       string
 
 	streamNodeEntries atomic.Int64 // set by CONFIG SET; 0 means the default
 
@@ -99,6 +101,7 @@ func New(cfg Config) *Door {
 		cleanups: make(chan struct{}, maxCleanups),
 	}
 	d.runID = newRunID()
+	d.popTimeouts.Timeout, d.popTimeouts.Slack = popTimeout, 100*time.Millisecond
 	if d.activity = cfg.Keys.Activity; d.activity == nil {
 		d.activity = door.NewActivity()
 	}

@@ -23,7 +23,10 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	if plan := p.plan(ctx, s); plan != nil {
 		answers = p.runPlan(ctx, s, plan)
 		known += p.countGroups(s, plan.groups)
-	} else if len(p.ops) > 0 {
+	} else if len(p.ops) == 1 {
+		answers = p.oneAnswer[:]
+		answers[0].Result, answers[0].Err = s.door.keys.Do(ctx, p.ops[0])
+	} else if len(p.ops) > 1 {
 		answers = s.door.keys.DoAll(ctx, p.ops)
 	}
 	if p.exec != nil {
@@ -80,7 +83,8 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 	w, now, next := &s.Reply, time.Now(), 0
 	took := now.Sub(began)
 	var commands activity.Ops
-	for _, c := range p.calls {
+	for i := range p.calls {
+		c := &p.calls[i]
 		from := len(w.Out)
 		switch {
 		case c.err != nil:

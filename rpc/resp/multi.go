@@ -70,12 +70,7 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	}
 	d.queued.Add(int64(size))
 	t.size, t.keys = t.size+size, t.keys+keyCount(cmd, args)
-	own, all := make([][]byte, len(args)), make([]byte, 0, size)
-	for i, a := range args {
-		all = append(all, a...)
-		own[i] = all[len(all)-len(a) : len(all) : len(all)]
-	}
-	t.queue = append(t.queue, own)
+	t.queue = append(t.queue, copied(args))
 	return nil
 }
 

@@ -33,7 +33,11 @@ type pipeline struct {
 	hits, misses int64        // of reads
 	failed       door.Failure // why the current command failed, for metrics
 
-	v redis.Value // reused for each read
+	// These fields save allocations.
+	v          redis.Value // of the current read
+	planned    plan
+	firstGroup group          // of planned
+	oneAnswer  [1]node.Answer // if there is only one step
 }
 
 // pipelines is a pool of empty pipelines. A session borrows one while it runs commands.
@@ -160,20 +164,24 @@ func (p *pipeline) put(s *session, st step, op node.Op) {
 	}
 }
 
-// maxKept is the largest capacity, in commands, that a pipeline keeps for reuse.
-const maxKept = 64
+// maxKept is the largest capacity of a list that a pipeline keeps for reuse.
+const maxKept = 256
+
+// emptied returns an empty list that reuses the memory of list, unless that is large.
+func emptied[T any](list []T) []T {
+	if cap(list) > maxKept {
+		return nil
+	}
+	clear(list)
+	return list[:0]
+}
 
 // reset empties the pipeline and drops its references to arguments and values.
 func (p *pipeline) reset() {
-	if max(cap(p.calls), cap(p.ops), cap(p.args)/4) > maxKept {
-		p.calls, p.steps, p.ops, p.args = nil, nil, nil, nil
-	}
-	clear(p.calls)
-	clear(p.steps)
-	clear(p.ops)
-	clear(p.args)
-	p.calls, p.steps, p.ops, p.args, p.size, p.v = p.calls[:0], p.steps[:0], p.ops[:0], p.args[:0], 0, redis.Value{}
-	p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0
+	p.calls, p.steps, p.ops, p.args = emptied(p.calls), emptied(p.steps), emptied(p.ops), emptied(p.args)
+	p.v, p.oneAnswer[0] = redis.Value{}, node.Answer{}
+	p.size, p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0, 0
+	p.resetPlan()
 }
 
 // addError appends a command that is rejected.

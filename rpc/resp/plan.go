@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -61,11 +62,28 @@ func (g *group) forbidWrites() {
 
 // keyUse summarizes the steps on one key, or on a hash tag whose steps must be in one program.
 type keyUse struct {
+	key           []byte
 	reads, writes int
 	readsPages    bool
+	deletes       bool
 	inProgram     bool
 	group         *group
 	get           int // one more than the index of the operation that its reads share
+}
+
+// fasterAsProgram reports whether steps that could be single operations should form a program. As single operations,
+// the steps on a key that changes take one round trip each.
+func (u *keyUse) fasterAsProgram(ctx context.Context, s *session, atOwner bool) bool {
+	switch {
+	case u.writes == 0 || u.reads+u.writes == 1:
+		return false
+	case u.reads > 1:
+		return true
+	case u.deletes: // a program that creates and deletes a key sends no del event
+		return false
+	}
+	// Compare-and-set takes two round trips too, and a program needs the permission to read.
+	return atOwner && s.door.keys.Changes(ctx, u.key)
 }
 
 // plan returns nil if each step is simply its own operation.
@@ -73,11 +91,14 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 	atOwner := s.door.atOwner()
 	switch {
 	case p.watch != nil, p.inOrder(s):
-	case len(p.steps) == 1 && p.needsProgram(0, atOwner):
-		g := new(group)
-		g.add(s, &p.steps[0], p.ops[0].Key)
-		return &plan{atOwner: atOwner, groups: []*group{g}}
-	case len(p.steps) <= 1, !p.atomic && !slices.ContainsFunc(p.steps, func(st step) bool { return st.answer == nil }):
+	case len(p.steps) == 1 && p.needsProgram(0, atOwner), len(p.steps) > 1 && p.atomic && p.oneKey():
+		pl := p.newPlan(atOwner)
+		g := p.newGroup()
+		for i := range p.steps {
+			g.add(s, &p.steps[i], p.ops[i].Key)
+		}
+		return pl
+	case len(p.steps) <= 1:
 		return nil
 	case !p.atomic && p.onlyOperations(atOwner) && rpcclient.DistinctKeys(p.ops):
 		return nil
@@ -86,11 +107,10 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 	if simple {
 		return nil
 	}
-	pl := &plan{atOwner: atOwner}
+	pl := p.newPlan(atOwner)
 	groupOf := func(u *keyUse) *group {
 		if u.group == nil {
-			u.group = new(group)
-			pl.groups = append(pl.groups, u.group)
+			u.group = p.newGroup()
 		}
 		return u.group
 	}
@@ -114,6 +134,39 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 	return pl
 }
 
+// newPlan returns the pipeline's plan, which is empty.
+func (p *pipeline) newPlan(atOwner bool) *plan {
+	p.planned.atOwner = atOwner
+	return &p.planned
+}
+
+// newGroup adds an empty group to the pipeline's plan.
+func (p *pipeline) newGroup() *group {
+	g := &p.firstGroup
+	if len(p.planned.groups) > 0 {
+		g = new(group)
+	}
+	p.planned.groups = append(p.planned.groups, g)
+	return g
+}
+
+// resetPlan empties the plan and its first group, and keeps their memory for the next commands.
+func (p *pipeline) resetPlan() {
+	g := &p.firstGroup
+	p.planned = plan{groups: emptied(p.planned.groups)}
+	*g = group{steps: emptied(g.steps), keys: emptied(g.keys), program: program.Program{Steps: emptied(g.program.Steps)}}
+}
+
+// oneKey reports whether all steps have the same first key.
+func (p *pipeline) oneKey() bool {
+	for i := range p.ops {
+		if !bytes.Equal(p.ops[i].Key, p.ops[0].Key) {
+			return false
+		}
+	}
+	return true
+}
+
 // onlyOperations reports whether no step needs a program.
 func (p *pipeline) onlyOperations(atOwner bool) bool {
 	for i := range p.steps {
@@ -132,7 +185,7 @@ func (p *pipeline) keyUses(ctx context.Context, s *session, atOwner bool) (uses 
 		return []keyUse{{inProgram: true}}, useOf, false
 	}
 	uses, simple = make([]keyUse, 0, len(p.steps)), true
-	byKey, byTag := make(map[string]int), p.atomicTags(ctx, s)
+	byKey, byTag := make(map[string]int, len(p.steps)), p.atomicTags(ctx, s)
 	for i := range p.steps {
 		st, key := &p.steps[i], p.ops[i].Key
 		index, name, wholeTag := byKey, key, false
@@ -153,12 +206,15 @@ func (p *pipeline) keyUses(ctx context.Context, s *session, atOwner bool) (uses 
 		if st.readOnly() {
 			u.reads, u.readsPages = u.reads+1, u.readsPages || p.readsPages(i)
 		} else {
-			u.writes++
+			u.writes, u.deletes = u.writes+1, u.deletes || p.ops[i].Kind == node.OpDelete
 			u.inProgram = u.inProgram || u.readsPages // the write would free pages that the read has yet to fetch
 		}
-		u.inProgram = u.inProgram || wholeTag || p.needsProgram(i, atOwner) ||
-			p.atomic && u.reads+u.writes > 1 ||
-			u.reads > 1 && u.writes > 0 // as single operations, they would each take a round trip
+		u.key = key
+		u.inProgram = u.inProgram || wholeTag || p.needsProgram(i, atOwner) || p.atomic && u.reads+u.writes > 1
+	}
+	for i := range uses {
+		u := &uses[i]
+		u.inProgram = u.inProgram || u.fasterAsProgram(ctx, s, atOwner)
 		simple = simple && !u.inProgram && u.reads <= 1
 	}
 	return uses, useOf, simple

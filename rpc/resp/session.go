@@ -59,7 +59,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
-	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, s.replyBytes()) {
+	for taken < len(in) && s.takesMore(r) {
 		n, err := s.parser.Next(in[taken:])
 		taken, r.Skip = taken+n, s.parser.Skip
 		if err != nil {
@@ -90,6 +90,15 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	return taken
 }
 
+// takesMore reports whether the current run may take another command.
+func (s *session) takesMore(r *door.Run) bool {
+	p := s.pipeline
+	if s.closes || s.waits != nil || r.Skip != 0 || len(p.calls) >= maxRun || p.size >= maxRunBytes {
+		return false
+	}
+	return !r.Enough(p.reads, s.replyBytes())
+}
+
 // replyBytes returns the size of the replies that the current run has produced so far.
 func (s *session) replyBytes() int { return len(s.Out) + s.pipeline.buffered }
 
@@ -100,6 +109,8 @@ func (s *session) Close() {
 	s.visitor.Leave()
 	s.door.clients.remove(s.client)
 }
+
+var queuedReply = []byte("+QUEUED\r\n")
 
 // do runs a command or adds it to the pipeline.
 func (s *session) do(ctx context.Context, args [][]byte) {
@@ -136,7 +147,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.tx.broken = s.tx.open
 		s.pipeline.addError(err)
 	case put:
-		s.pipeline.addReply([]byte("+QUEUED\r\n"), nil)
+		s.pipeline.addReply(queuedReply, nil)
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
@@ -184,7 +195,8 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 // fromBrowser reports whether args are the start of an HTTP request. Without this check, a web page could make a
 // browser send commands in the body of a request.
 func fromBrowser(args [][]byte) bool {
-	return bytes.EqualFold(args[0], []byte("post")) || bytes.EqualFold(args[0], []byte("host:"))
+	is := func(word string) bool { return len(args[0]) == len(word) && bytes.EqualFold(args[0], []byte(word)) }
+	return is("post") || is("host:")
 }
 
 // suppress drops the reply that starts at an offset, if CLIENT REPLY has turned replies off.
