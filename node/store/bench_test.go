@@ -144,3 +144,74 @@ func BenchmarkDigest(b *testing.B) {
 		}
 	})
 }
+
+// BenchmarkBatches measures the time per record of the batches that an owner sends, without the cost of preparing them.
+func BenchmarkBatches(b *testing.B) {
+	const n = 200_000
+	for _, test := range []struct {
+		name, keys string
+		size       int
+		tombstones bool
+	}{
+		{"5 values", "key-%d", 5, false},
+		{"300 values", "key-%d", 300, false},
+		{"40000 tombstones", "{tag}%d", 40_000, true},
+	} {
+		records := make([]kv.Record, n)
+		for i := range records {
+			key := fmt.Appendf(nil, test.keys, i)
+			records[i] = kv.Record{Place: ring.BySlot.Of(key), Key: key, Value: value100, Version: version(1)}
+		}
+		b.Run(test.name, func(b *testing.B) {
+			benchStores(b, func(b *testing.B, s kv.Store) {
+				if _, err := s.Apply(records); err != nil {
+					b.Fatal(err)
+				}
+				b.ReportAllocs()
+				batch := make([]kv.Record, test.size)
+				next := 0
+				for b.Loop() {
+					for i := range batch {
+						batch[i] = records[next%n]
+						batch[i].Version, batch[i].Tombstone = version(2+next), test.tombstones
+						next++
+					}
+					if _, err := s.Apply(batch); err != nil {
+						b.Fatal(err)
+					}
+				}
+				b.ReportMetric(float64(b.Elapsed())/float64(next), "ns/record")
+			})
+		})
+	}
+}
+
+// BenchmarkGetUncached reads from a disk store that is much larger than its cache. The numbers of keys and bytes are a
+// tenth of those of a server with three million keys and default settings.
+func BenchmarkGetUncached(b *testing.B) {
+	const n = 300_000
+	opts := store.DefaultPebbleOptions()
+	opts.CacheBytes, opts.MemTableBytes = 96<<20/10, opts.MemTableBytes/10
+	s := openPebble(b, b.TempDir(), opts)
+	prefill(b, s, n)
+	rng := rand.New(rand.NewPCG(1, 2))
+	b.Run("record", func(b *testing.B) {
+		b.ReportAllocs()
+		for b.Loop() {
+			r := benchRecord(rng.Uint64N(n))
+			if _, ok, err := s.GetAt(r.Place, r.Key); !ok || err != nil {
+				b.Fatal(ok, err)
+			}
+		}
+	})
+	b.Run("version", func(b *testing.B) {
+		b.ReportAllocs()
+		for b.Loop() {
+			r := benchRecord(rng.Uint64N(n))
+			if v, err := s.VersionAt(r.Place, r.Key); v != r.Version || err != nil {
+				b.Fatal(v, err)
+			}
+		}
+	})
+	b.Log(s.Stats().DiskBytes / n) //TMP
+}

@@ -221,9 +221,14 @@ func decodeParts(diskKey, raw []byte) (head, fields, error) {
 	return h, p, nil
 }
 
+// versionIn returns the version in a disk value.
+func versionIn(raw []byte) kv.Version {
+	return kv.Version{Time: binary.BigEndian.Uint64(raw[2:]), Origin: binary.BigEndian.Uint64(raw[10:])}
+}
+
 // decodeBody parses the output of encodeBody. It returns false if raw is too short for its fields.
 func decodeBody(raw []byte) (h head, p fields, ok bool) {
-	h.version = kv.Version{Time: binary.BigEndian.Uint64(raw[2:]), Origin: binary.BigEndian.Uint64(raw[10:])}
+	h.version = versionIn(raw)
 	h.tombstone = raw[1]&flagTombstone != 0
 	value := raw[headerBytes:]
 	if raw[0] >= formFormat {

@@ -96,7 +96,9 @@ func (s site) span() span {
 // location of b. add returns the leaf at the end of that path.
 func (b *block) add(at site, d delta) (*block, site) {
 	for {
-		b.count.Add(d.count)
+		if d.count != 0 { // most writes are overwrites, and an atomic addition is not free
+			b.count.Add(d.count)
+		}
 		b.hash.Add(d.hash)
 		kids := b.kids.Load()
 		if kids == nil {

@@ -74,7 +74,7 @@ func addNoData(s kv.Store, records []kv.Record) bool {
 // The overhead of an item, measured on the heap. treeBytes is the item's leaf, and timeBytes is its entry in a time
 // index. The method weight adds another sixteenth, because the allocator rounds sizes up.
 const (
-	treeBytes = 25
+	treeBytes = 27
 	timeBytes = 65
 )
 

@@ -43,6 +43,14 @@ func (it *item) head() head {
 	return h
 }
 
+// version returns the version of the item's record, or the zero version for a nil item.
+func (it *item) version() kv.Version {
+	if it == nil {
+		return kv.Version{}
+	}
+	return versionIn(it.body())
+}
+
 // record returns the item's record, which shares its memory.
 func (it *item) record() kv.Record {
 	body := it.body()
@@ -52,7 +60,7 @@ func (it *item) record() kv.Record {
 	return recordOf(it.place, it.key(), body, h, p, receipts)
 }
 
-func (it *item) hash() uint64 { return EntryHash(it.key(), it.head().version) }
+func (it *item) hash() uint64 { return EntryHash(it.key(), it.version()) }
 
 // leaf is an item's entry in a sorted collection. It repeats the first 8 bytes of the ring position. Those bytes decide
 // nearly every comparison, which avoids the CPU cache miss of reading the item.

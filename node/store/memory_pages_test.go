@@ -78,6 +78,37 @@ func TestPages(t *testing.T) {
 	check(leaves[:1], leaves[1:])
 }
 
+// Keys with the same position are told apart and ordered by their bytes, even across pages. A page never runs out of
+// free slots, however often its keys are replaced.
+func TestPagesWithEqualPositions(t *testing.T) {
+	const live = pageLeaves + 100
+	var p pages
+	at := func(i int) place { return place{ring.ID{1}, fmt.Appendf(nil, "%05d", i*7919%10_000)} }
+	for i := range 4 * live {
+		p.insert(leaf{prefixOf(at(i).id), newItem(&kv.Record{Place: at(i).id, Key: at(i).key})})
+		if i >= live {
+			p.delete(at(i - live))
+		}
+	}
+	var got, want []string
+	for i := range 4 * live {
+		found := p.find(at(i)) != nil
+		if found != (i >= 3*live) {
+			t.Fatalf("key %q: found is %v", at(i).key, found)
+		}
+		if found {
+			want = append(want, string(at(i).key))
+		}
+	}
+	p.ascend(place{}, func(l leaf) bool {
+		got = append(got, string(l.key()))
+		return true
+	})
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Errorf("got the keys %q, want %q", got, want)
+	}
+}
+
 func BenchmarkPages(b *testing.B) {
 	for _, kind := range []string{"spread", "clustered"} {
 		b.Run(kind, func(b *testing.B) {

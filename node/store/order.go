@@ -17,12 +17,15 @@ import (
 // input is Version.Time and Version.Origin, as 8 big-endian bytes each, followed by the key. Replicas compare sums of
 // these hashes, so the function is part of the wire protocol and must not change within a protocol version.
 func EntryHash(key []byte, v kv.Version) uint64 {
-	var head [16]byte
-	binary.BigEndian.PutUint64(head[:8], v.Time)
-	binary.BigEndian.PutUint64(head[8:], v.Origin)
+	var input [96]byte
+	binary.BigEndian.PutUint64(input[:], v.Time)
+	binary.BigEndian.PutUint64(input[8:], v.Origin)
+	if n := copy(input[versionBytes:], key); n == len(key) { // one call is faster than a Digest
+		return xxhash.Sum64(input[:versionBytes+n])
+	}
 	var d xxhash.Digest
 	d.Reset()
-	_, _ = d.Write(head[:]) // a Digest's Write cannot fail
+	_, _ = d.Write(input[:versionBytes]) // a Digest's Write cannot fail
 	_, _ = d.Write(key)
 	return d.Sum64()
 }
@@ -96,8 +99,14 @@ func inOrder(records []kv.Record) []slot {
 		return slots
 	}
 	slices.SortFunc(slots, func(a, b slot) int {
+		if x, y := prefixOf(a.id), prefixOf(b.id); x != y { // decides nearly every comparison without reading the records
+			return cmp.Compare(x, y)
+		}
+		if c := a.id.Compare(b.id); c != 0 {
+			return c
+		}
 		x, y := &records[a.record], &records[b.record]
-		if c := cmp.Or(a.id.Compare(b.id), bytes.Compare(x.Key, y.Key)); c != 0 {
+		if c := bytes.Compare(x.Key, y.Key); c != 0 {
 			return c
 		}
 		switch {
@@ -114,7 +123,7 @@ func inOrder(records []kv.Record) []slot {
 // sameKey returns the number of leading slots that have the same key.
 func sameKey(records []kv.Record, slots []slot) int {
 	n := 1
-	for n < len(slots) && bytes.Equal(records[slots[n].record].Key, records[slots[0].record].Key) {
+	for n < len(slots) && slots[n].id == slots[0].id && bytes.Equal(records[slots[n].record].Key, records[slots[0].record].Key) {
 		n++
 	}
 	return n
