@@ -213,5 +213,4 @@ func BenchmarkGetUncached(b *testing.B) {
 			}
 		}
 	})
-	b.Log(s.Stats().DiskBytes / n) //TMP
 }

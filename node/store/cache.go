@@ -43,8 +43,9 @@ type cacheShard struct {
 	//
 	//	slot number (4) | size of the entry (2) | length of the data (2) | data
 	//
-	// The data is a disk value without its checksum and its version, which is in the slot. The entries from next to
-	// oldest have been evicted, and those from oldest to end remain from the previous pass over the log.
+	// The data is a disk value without its checksum and its version, which is in the slot. If only the head of a record
+	// is cached, and the record has an expiry time, the data is just that time. The entries from next to oldest have
+	// been evicted, and those from oldest to end remain from the previous pass over the log.
 	records           []byte
 	next, oldest, end int
 }
@@ -69,7 +70,7 @@ type slotState uint32
 
 const (
 	slotTombstone slotState = 1 << 31
-	slotExpires   slotState = 1 << 30         // the expiry time is only in the record
+	slotExpires   slotState = 1 << 30         // the expiry time is only in the entry
 	slotEntry     slotState = slotExpires - 1 // 1 + the offset of the entry in units of entryAlign; 0 if there is none
 )
 
@@ -164,23 +165,43 @@ func (at *cacheCursor) head() (h head, ok bool) {
 	if at.slot < 0 {
 		return h, false
 	}
-	if state := at.bucket.states[at.slot]; state&slotExpires == 0 {
-		return head{version: at.bucket.versions[at.slot], tombstone: state&slotTombstone != 0}, true
+	state := at.bucket.states[at.slot]
+	h = head{version: at.bucket.versions[at.slot], tombstone: state&slotTombstone != 0}
+	if state&slotExpires == 0 {
+		return h, true
 	}
-	if body := at.appendBody(nil); body != nil {
-		h, _, ok = decodeBody(body)
+	entry := at.entry()
+	if entry == nil {
+		return head{}, false
 	}
-	return h, ok
+	expires := entry[entryHeader:]
+	if data := at.data(); data != nil {
+		expires = data[expiryOffset(data[0])-versionBytes:]
+	}
+	h.expires = int64(binary.BigEndian.Uint64(expires))
+	return h, true
+}
+
+// data returns the key's disk value without its checksum and its version, or nil if the record is not cached.
+func (at *cacheCursor) data() []byte {
+	entry := at.entry()
+	if entry == nil {
+		return nil
+	}
+	if n := binary.LittleEndian.Uint16(entry[6:]); n > expiryBytes {
+		return entry[entryHeader:][:n]
+	}
+	return nil
 }
 
 // appendBody returns a new slice with a prefix and the key's disk value, without its checksum. It returns nil if the
 // record is not cached.
 func (at *cacheCursor) appendBody(prefix []byte) []byte {
-	entry := at.entry()
-	if entry == nil {
+	data := at.data()
+	if data == nil {
 		return nil
 	}
-	data, version := entry[entryHeader:][:binary.LittleEndian.Uint16(entry[6:])], at.bucket.versions[at.slot]
+	version := at.bucket.versions[at.slot]
 	b := append(make([]byte, 0, len(prefix)+versionBytes+len(data)), prefix...)
 	b = append(b, data[:versionOffset]...)
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, version.Time), version.Origin)
@@ -200,6 +221,9 @@ func (at *cacheCursor) entry() []byte {
 
 func entrySize(entry []byte) int { return int(binary.LittleEndian.Uint16(entry[4:])) }
 
+// entrySizeFor returns the size of an entry whose data has the given length.
+func entrySizeFor(length int) int { return (entryHeader + length + entryAlign - 1) &^ (entryAlign - 1) }
+
 // set replaces what is cached for the key. body is its disk value without the checksum. If body is nil or too large,
 // only the head is cached.
 func (at *cacheCursor) set(h head, body []byte) {
@@ -207,9 +231,13 @@ func (at *cacheCursor) set(h head, body []byte) {
 	if at.slot < 0 {
 		at.slot = at.victim()
 	}
+	length := len(body) - versionBytes
+	if body == nil || entrySizeFor(length) > min(maxCachedBytes, len(at.shard.records)/8) {
+		body, length = nil, expiryBytes
+	}
 	var state slotState
-	switch size := (entryHeader + len(body) - versionBytes + entryAlign - 1) &^ (entryAlign - 1); {
-	case body == nil || size > min(maxCachedBytes, len(at.shard.records)/8):
+	switch size := entrySizeFor(length); {
+	case body == nil && (h.expires == 0 || size > len(at.shard.records)):
 	case size <= len(entry):
 		state = at.bucket.states[at.slot] & slotEntry
 	default:
@@ -224,11 +252,16 @@ func (at *cacheCursor) set(h head, body []byte) {
 	at.bucket.fingerprints[at.slot] = at.fingerprint
 	at.bucket.versions[at.slot] = h.version
 	at.bucket.states[at.slot] = state
-	if entry = at.entry(); entry != nil {
-		binary.LittleEndian.PutUint16(entry[6:], uint16(len(body)-versionBytes))
-		copy(entry[entryHeader:], body[:versionOffset])
-		copy(entry[entryHeader+versionOffset:], body[versionOffset+versionBytes:])
+	if entry = at.entry(); entry == nil {
+		return
 	}
+	binary.LittleEndian.PutUint16(entry[6:], uint16(length))
+	if body == nil {
+		binary.BigEndian.PutUint64(entry[entryHeader:], uint64(h.expires))
+		return
+	}
+	copy(entry[entryHeader:], body[:versionOffset])
+	copy(entry[entryHeader+versionOffset:], body[versionOffset+versionBytes:])
 }
 
 func (at *cacheCursor) remove() {

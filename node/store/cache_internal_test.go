@@ -61,7 +61,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 		default:
 			r := kv.Record{
 				Version: kv.Version{Time: uint64(step + 1), Origin: rng.Uint64()}, Tombstone: n%5 == 0, Expires: int64(n % 3),
-				Value: bytes.Repeat([]byte{byte(step)}, rng.IntN(250)),
+				Value: bytes.Repeat([]byte{byte(step)}, rng.IntN(250)), Flags: uint64(n % 2),
 			}
 			var body []byte
 			if n%7 > 0 {
@@ -69,6 +69,9 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 				encodeBody(body, &r)
 			}
 			at.set(headOf(&r), body)
+			if h, ok := at.head(); !ok || h != headOf(&r) {
+				t.Fatalf("step %d: got the head %+v, %v right after caching %+v", step, h, ok, headOf(&r))
+			}
 			model[string(key)] = cached{headOf(&r), body}
 		}
 		at.unlock()
@@ -102,7 +105,7 @@ func TestCacheCapacity(t *testing.T) {
 		if _, ok := at.version(); ok {
 			withVersion++
 		}
-		if at.entry() != nil {
+		if at.data() != nil {
 			withRecord++
 		}
 	})

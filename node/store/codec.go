@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"unsafe"
 
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -221,6 +222,14 @@ func decodeParts(diskKey, raw []byte) (head, fields, error) {
 	return h, p, nil
 }
 
+// expiryOffset returns where the expiry time is in a disk value. The format must have that field.
+func expiryOffset(format byte) int {
+	if format >= formFormat {
+		return headerBytes + formBytes
+	}
+	return headerBytes
+}
+
 // versionIn returns the version in a disk value.
 func versionIn(raw []byte) kv.Version {
 	return kv.Version{Time: binary.BigEndian.Uint64(raw[2:]), Origin: binary.BigEndian.Uint64(raw[10:])}
@@ -272,21 +281,21 @@ func decodeBody(raw []byte) (h head, p fields, ok bool) {
 
 // decodeRecord checks a disk value and returns the record, whose slices are copies. The error wraps kv.ErrCorrupt.
 func decodeRecord(diskKey, raw []byte) (kv.Record, error) {
-	h, p, err := decodeParts(diskKey, raw)
-	if err != nil {
+	if _, _, err := decodeParts(diskKey, raw); err != nil {
 		return kv.Record{}, err
 	}
-	key := userKey(diskKey)
-	both := append(append(make([]byte, 0, len(key)+len(p.value)), key...), p.value...)
-	p.value = both[len(key):]
-	return recordOf(placeIn(diskKey), both[:len(key):len(key)], raw, h, p, kv.Receipts(p.receipts)), nil
+	key, body := userKey(diskKey), bodyOf(raw)
+	both := append(append(make([]byte, 0, len(key)+len(body)), key...), body...)
+	return recordOf(placeIn(diskKey), both[:len(key):len(key)], both[len(key):]), nil
 }
 
 // bodyOf returns a disk value without its checksum.
 func bodyOf(raw []byte) []byte { return raw[:len(raw)-checksumBytes] }
 
-// recordOf builds a record from a disk value and its decoded parts. The record shares the memory of key and p.value.
-func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipts) kv.Record {
+// recordOf decodes a valid disk value without its checksum. The record shares the memory of key and raw, so the caller
+// must never change raw again.
+func recordOf(at ring.ID, key, raw []byte) kv.Record {
+	h, p, _ := decodeBody(raw)
 	r := kv.Record{
 		Place:     at,
 		Key:       key,
@@ -294,8 +303,8 @@ func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipt
 		Tombstone: h.tombstone,
 		Expires:   h.expires,
 		Request:   kv.RequestID(raw[18:headerBytes]),
-		History:   kv.History(p.history),
-		Receipts:  receipts,
+		History:   kv.History(sharedString(p.history)),
+		Receipts:  kv.Receipts(sharedString(p.receipts)),
 		Manifest:  raw[1]&flagManifest != 0,
 	}
 	if raw[0] >= formFormat {
@@ -305,6 +314,14 @@ func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipt
 		r.Value = p.value
 	}
 	return r
+}
+
+// sharedString converts bytes that never change to a string, without a copy. An empty result keeps no memory alive.
+func sharedString(b []byte) string {
+	if len(b) == 0 {
+		return ""
+	}
+	return unsafe.String(&b[0], len(b))
 }
 
 // expired returns the tombstone that replaces an expired record. If the value was a large collection, its pages still

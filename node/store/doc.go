@@ -33,13 +33,13 @@
 //
 // With SyncAlways, Apply, Replace and Drop return only after everything that their result depends on has been synced:
 //
-//   - A call waits for its own commit. Syncing that commit also makes all earlier commits durable, because the
-//     write-ahead log is sequential, and Pebble syncs each log file before it opens the next.
+//   - A call waits for its own commits. After the last one, it syncs the write-ahead log. That sync also makes all
+//     earlier commits durable, because the log is sequential, and Pebble syncs each log file before it opens the next.
 //   - A call waits for any commit that it has observed. Suppose that Apply reports that a newer version is already
 //     stored. The caller then stops sending the older version, so the newer version must be durable. But the newer
 //     version may be visible before it is synced. The store therefore counts unsynced commits per lock stripe (a group
-//     of keys that share a lock). If the count for the key's stripe is not zero, the call commits an empty log record
-//     and waits until that record is synced.
+//     of keys that share a lock). If the count for the key's stripe is not zero, the call syncs the log even if it
+//     has written nothing.
 //
 // A write compares versions and commits while it holds the lock for the key's stripe. It releases the lock before it
 // waits for the disk. If two writes to a key are concurrent, the second write therefore sees the commit of the first,

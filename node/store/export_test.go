@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -118,9 +117,6 @@ func Seal(diskKey, raw []byte) {
 
 // SoundBlock is validBlock.
 func SoundBlock(b []byte) bool { return validBlock(b) }
-
-// SyncPause is the time from one sync of the log to the next.
-func (p *Pebble) SyncPause() time.Duration { return p.syncPause() }
 
 // NewDiskFS wraps fs in a diskFS that allows the given number of blocking reads.
 func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns) }

@@ -52,13 +52,7 @@ func (it *item) version() kv.Version {
 }
 
 // record returns the item's record, which shares its memory.
-func (it *item) record() kv.Record {
-	body := it.body()
-	h, p, _ := decodeBody(body)
-	// Receipts can be large, and need no copy because an item never changes.
-	receipts := kv.Receipts(unsafe.String(unsafe.SliceData(p.receipts), len(p.receipts)))
-	return recordOf(it.place, it.key(), body, h, p, receipts)
-}
+func (it *item) record() kv.Record { return recordOf(it.place, it.key(), it.body()) }
 
 func (it *item) hash() uint64 { return EntryHash(it.key(), it.version()) }
 

@@ -116,7 +116,6 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 		WALBytesPerSync:             512 << 10,
-		WALMinSyncInterval:          p.syncPause,
 		FormatMajorVersion:          pebble.FormatNewest,
 		Logger:                      logger,
 		EventListener:               p.listener(),

@@ -51,9 +51,8 @@ type lifecycle struct {
 
 // unsynced tracks the writes that are in the log but not yet synced.
 type unsynced struct {
-	waiting   atomic.Int64 // with SyncAlways: number of records that are committed but not synced
-	syncBegan atomic.Int64 // start of the latest or next sync, in Unix nanoseconds
-	dirty     atomic.Bool  // with SyncInterval: there has been a commit since the last sync
+	waiting atomic.Int64 // with SyncAlways: number of writes that are waiting for a sync
+	dirty   atomic.Bool  // with SyncInterval: there has been a commit since the last sync
 }
 
 // counts holds the counters behind Stats and Metrics.
@@ -170,18 +169,32 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 		case <-ticker.C:
 			dirty := p.dirty.Swap(false)
 			if dirty {
-				p.syncLog()
+				_ = p.syncLog() // has reported any failure
 			}
 		}
 	}
 }
 
-// syncLog waits until all earlier commits are synced. A failed sync is fatal.
-func (p *Pebble) syncLog() {
+// syncLog waits until all earlier commits are synced. Calls that arrive during a sync share the next one. A failed sync
+// is fatal, unless the store is closing.
+func (p *Pebble) syncLog() error {
 	defer p.watchDisk().Stop()
-	if err := p.db.LogData(nil, pebble.Sync); err != nil {
+	// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
+	b := p.db.NewBatch()
+	err := b.LogData(nil, nil)
+	if err == nil {
+		err = p.db.ApplyNoSyncWait(b, pebble.Sync)
+	}
+	if err == nil {
+		err = b.SyncWait()
+	}
+	if err == nil {
+		return b.Close()
+	}
+	if !p.space.closing.Load() {
 		p.fail(err)
 	}
+	return err
 }
 
 // watchDisk starts a timer that reports a slow disk. The caller must stop the timer when its wait for the disk ends.

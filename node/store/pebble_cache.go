@@ -54,9 +54,7 @@ func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok
 	if t.committing() || both == nil {
 		return r, t, absent && !t.committing()
 	}
-	body := both[len(key):]
-	h, f, _ := decodeBody(body) // only valid records are cached
-	return recordOf(id, both[:len(key):len(key)], body, h, f, kv.Receipts(f.receipts)), t, true
+	return recordOf(id, both[:len(key):len(key)], both[len(key):]), t, true
 }
 
 // cachedVersion is like cachedRecord, but needs only the version index.
@@ -131,7 +129,7 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 		if kind == pebble.InternalKeyKindSet {
 			body := bodyOf(raw)
 			h, _, _ := decodeBody(body) // the caller has just encoded it
-			wasRead := at.absent() || at.entry() != nil
+			wasRead := at.absent() || at.data() != nil
 			if !wasRead && int64(len(body)) > roomPerRecord {
 				body = nil
 			}

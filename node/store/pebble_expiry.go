@@ -43,7 +43,7 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 			}
 		}
 	}
-	return keys, errors.Join(err, p.awaitSyncAll(changes))
+	return keys, errors.Join(err, p.awaitSync(changes))
 }
 
 // leases returns up to limit entries of the expiry index whose time is earlier than the given bound, oldest first.

@@ -127,7 +127,7 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 			case <-time.After(probeEvery):
 			}
 			began := p.syncs.clock.start()
-			p.syncLog()
+			_ = p.syncLog() // has reported any failure
 			took := p.syncs.clock.stop() - began
 			quick++
 			if took >= slowSync {

@@ -219,9 +219,9 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.space.admitDrop(); err != nil {
 		return err
 	}
-	c, err := p.changePromises(gone, promises)
+	err := p.changePromises(gone, promises)
 	if err == nil {
-		err = p.awaitSync(c)
+		err = p.syncLog()
 	}
 	if err != nil {
 		return storeError(fmt.Sprintf("save %d promises", len(promises)), err)
@@ -231,7 +231,7 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 
 // changePromises commits a change of the promises without waiting for the sync. The caller waits after the lock has
 // been released, so that concurrent changes can share a sync.
-func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change, error) {
+func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) error {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()
 	b := p.db.NewBatch()
@@ -247,10 +247,10 @@ func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change,
 		err = errors.Join(err, b.Set(key, rows[i], nil), setSynced(b, promises[i].Arc.Through, synced[i]))
 	}
 	if err == nil {
-		err = p.db.ApplyNoSyncWait(b, pebble.Sync)
+		err = p.db.Apply(b, pebble.NoSync)
 	}
 	if err != nil {
-		return nil, uncertain(errors.Join(err, b.Close()))
+		return uncertain(errors.Join(err, b.Close()))
 	}
 	for _, through := range gone {
 		delete(p.promises.rows, through)
@@ -260,5 +260,5 @@ func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change,
 		p.promises.rows[promises[i].Arc.Through] = rows[i]
 		p.promises.synced[promises[i].Arc.Through] = synced[i]
 	}
-	return &change{batch: b, waits: true}, nil
+	return b.Close()
 }

@@ -247,7 +247,7 @@ func (r *edgeReader) close() error {
 func (p *Pebble) syncSeen() error {
 	for i := range p.stripes {
 		if p.stripes[i].unsynced.Load() > 0 {
-			return p.db.LogData(nil, pebble.Sync)
+			return p.syncLog()
 		}
 	}
 	return nil

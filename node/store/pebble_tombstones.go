@@ -36,28 +36,36 @@ func appendIndexKey(dst []byte, space byte, time uint64, diskKey []byte) []byte 
 }
 
 // entryKey returns the record's key in the time index, or nil if the record needs no entry.
-func (h head) entryKey(diskKey []byte) []byte {
+func (h head) entryKey(diskKey []byte) []byte { return h.appendEntryKey(nil, diskKey) }
+
+// appendEntryKey appends the record's key in the time index, if the record needs an entry.
+func (h head) appendEntryKey(dst, diskKey []byte) []byte {
 	switch {
 	case h.tombstone:
-		return appendIndexKey(nil, tombstoneSpace, h.version.Time, diskKey)
+		return appendIndexKey(dst, tombstoneSpace, h.version.Time, diskKey)
 	case h.expiring():
-		return appendIndexKey(nil, expirySpace, uint64(h.expires), diskKey)
+		return appendIndexKey(dst, expirySpace, uint64(h.expires), diskKey)
 	}
-	return nil
+	return dst
 }
 
 // index updates the time index when a record's head changes. It takes the old head and the new head. A zero head means
 // that there is no record.
 func (c *change) index(diskKey []byte, was, now head) error {
-	if entry := was.entryKey(diskKey); entry != nil {
-		c.counted(entry, -1)
-		if err := c.batch.Delete(entry, nil); err != nil {
+	if was.expiring() && now.expiring() && was.expires == now.expires {
+		return nil
+	}
+	c.entry = was.appendEntryKey(c.entry[:0], diskKey)
+	if len(c.entry) > 0 {
+		c.counted(c.entry, -1)
+		if err := c.batch.Delete(c.entry, nil); err != nil {
 			return err
 		}
 	}
-	if entry := now.entryKey(diskKey); entry != nil {
-		c.counted(entry, +1)
-		return c.batch.Set(entry, nil, nil)
+	c.entry = now.appendEntryKey(c.entry[:0], diskKey)
+	if len(c.entry) > 0 {
+		c.counted(c.entry, +1)
+		return c.batch.Set(c.entry, nil, nil)
 	}
 	return nil
 }
