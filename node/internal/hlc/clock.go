@@ -19,7 +19,7 @@ type Clock struct {
 	Origin   uint64                    // the Version.Origin of the versions that this clock assigns
 	MaxAhead time.Duration             // Config.MaxClockAhead
 	Last     atomic.Uint64             // the newest timestamp that the clock has assigned or observed
-	Check    func(now time.Time) error // returns an error if the wall clock cannot be trusted; may be nil
+	Check    func(now time.Time) error // returns an error if the wall clock cannot be trusted; see Known
 
 	Note  func(upTo time.Time) error // saves an upper bound on the versions to disk; nil if nothing is saved
 	Noted atomic.Uint64              // the bound that is on disk, up to which versions may be assigned
@@ -44,24 +44,51 @@ func SpanOf(d time.Duration) uint64 { return uint64(d.Milliseconds()) << 16 }
 // while other tasks assign versions. In the opposite order, Last would then appear to be ahead of the wall clock.
 func (c *Clock) Read() (last uint64, now time.Time) { return c.Last.Load(), c.Runtime.Now() }
 
-// Known returns an error if the server does not know the correct time.
+// Known returns an error if the server does not know the correct time. Check decides that if it is set, and otherwise
+// the Runtime if it is a Timekeeper.
 func (c *Clock) Known(now time.Time) error {
-	if c.Check == nil {
-		return nil
+	if c.Check != nil {
+		return c.Check(now)
 	}
-	return c.Check(now)
+	if k, ok := c.Runtime.(*Timekeeper); ok {
+		return k.Check(now)
+	}
+	return nil
+}
+
+// A reading is the results of Read and Known.
+type reading struct {
+	last    uint64
+	now     time.Time
+	unknown error
+}
+
+// read combines Read and Known, so that a Timekeeper reads the system's clocks once instead of twice.
+func (c *Clock) read() (r reading) {
+	if k, ok := c.Runtime.(*Timekeeper); ok && c.Check == nil {
+		r.last = c.Last.Load()
+		r.now, r.unknown = k.read()
+		return r
+	}
+	r.last, r.now = c.Read()
+	r.unknown = c.Known(r.now)
+	return r
 }
 
 // Trusted returns an error that wraps ErrClockSkew if the clock must not assign versions, because the time is unknown
 // or the wall clock has been set back. Its arguments are the results of Read.
 func (c *Clock) Trusted(last uint64, now time.Time) error {
-	if err := c.Known(now); err != nil {
-		return fmt.Errorf("%w: %w", kv.ErrClockSkew, err)
+	return c.trusted(reading{last, now, c.Known(now)})
+}
+
+func (c *Clock) trusted(r reading) error {
+	if r.unknown != nil {
+		return fmt.Errorf("%w: %w", kv.ErrClockSkew, r.unknown)
 	}
 	// If the wall clock is correct, no version is more than MaxAhead in the future, and the saved bound is at most
 	// noteAhead later than that.
-	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
-		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(last, wall))
+	if wall := WallOf(r.now); r.last > wall+SpanOf(c.MaxAhead+noteAhead) {
+		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(r.last, wall))
 	}
 	return nil
 }
@@ -74,17 +101,18 @@ func (c *Clock) Trusted(last uint64, now time.Time) error {
 //     after an immediate restart of this server, or of a server whose versions it has observed.
 func (c *Clock) CatchUp(ctx context.Context) error {
 	const turns = 50
-	for i := 0; i < turns && errors.Is(c.Known(c.Runtime.Now()), errJumped); i++ {
+	r := c.read()
+	for i := 0; i < turns && errors.Is(r.unknown, errJumped); i++ {
 		if err := c.Runtime.Sleep(ctx, time.Second/turns); err != nil {
 			return err
 		}
+		r = c.read()
 	}
-	last, now := c.Read()
-	limit := WallOf(now) + SpanOf(c.MaxAhead*9/10)
-	if last <= limit || c.Trusted(last, now) != nil {
+	limit := WallOf(r.now) + SpanOf(c.MaxAhead*9/10)
+	if r.last <= limit || c.trusted(r) != nil {
 		return nil
 	}
-	return c.Runtime.Sleep(ctx, Ahead(last, limit)+time.Millisecond)
+	return c.Runtime.Sleep(ctx, Ahead(r.last, limit)+time.Millisecond)
 }
 
 // Next returns a version that is newer than after, and newer than every version that the clock has assigned or
@@ -96,19 +124,19 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 	}
 	// Bound: each further iteration requires another task to have advanced the clock.
 	for {
-		last, now := c.Read() // Read in every iteration, because ensureBound may have waited for the disk.
-		if err := c.Trusted(last, now); err != nil {
+		r := c.read() // Read in every iteration, because ensureBound may have waited for the disk.
+		if err := c.trusted(r); err != nil {
 			return kv.Version{}, err
 		}
-		wall := WallOf(now)
-		t := max(wall, after.Time+1, last+1)
+		wall := WallOf(r.now)
+		t := max(wall, after.Time+1, r.last+1)
 		if t > wall+SpanOf(c.MaxAhead) {
 			return kv.Version{}, fmt.Errorf("%w: the timestamp of an earlier write is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(t, wall))
 		}
 		if err := c.ensureBound(t); err != nil {
 			return kv.Version{}, err
 		}
-		if c.Last.CompareAndSwap(last, t) {
+		if c.Last.CompareAndSwap(r.last, t) {
 			return kv.Version{Time: t, Origin: c.Origin}, nil
 		}
 	}
@@ -198,7 +226,7 @@ func (c *Clock) ExpiryTime() uint64 {
 // time. It does nothing while the correct time is unknown. The wall clock might then be far ahead, and after its
 // correction, no version could be assigned until the wrong time had really come.
 func (c *Clock) hold(t uint64) {
-	if c.Known(c.Runtime.Now()) == nil {
+	if c.read().unknown == nil {
 		Raise(&c.Last, t)
 	}
 }

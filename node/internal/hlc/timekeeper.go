@@ -48,12 +48,22 @@ func NewTimekeeper(rt kv.Steadier, maxSkew time.Duration, onJump func()) *Timeke
 
 // Now implements Runtime.
 func (k *Timekeeper) Now() time.Time {
+	now, _ := k.read()
+	return now
+}
+
+// read returns the results of both Now and Check, from one reading of the clocks.
+func (k *Timekeeper) read() (time.Time, error) {
 	estimate := k.found.Load()
 	now, wall, right := k.clocks(estimate)
-	if (wall.Sub(right) - estimate.off).Abs() > k.maxSkew/2 {
+	jump := wall.Sub(right) - estimate.off
+	if jump.Abs() > k.maxSkew/2 {
 		k.onJump()
 	}
-	return now
+	if estimate.err == nil && jump > k.maxSkew/2 {
+		return now, errJumped
+	}
+	return now, estimate.err
 }
 
 // clocks returns three times: wall is the reading of the system clock, right is the correct time according to the
@@ -85,25 +95,14 @@ var errJumped = errors.New("the system clock has jumped and is being checked aga
 // Check returns an error if the time cannot be trusted. That is the case if Err returns an error, or if the system
 // clock has jumped forward since the last call of Compare. A server calls Check before it assigns a version to a write.
 func (k *Timekeeper) Check(time.Time) error {
-	_, err := k.checked()
+	_, err := k.read()
 	return err
 }
 
 // Agreed returns the current time, and reports whether it passes Check.
 func (k *Timekeeper) Agreed() (now time.Time, ok bool) {
-	now, err := k.checked()
+	now, err := k.read()
 	return now, err == nil
-}
-
-// checked returns the current time and the result of Check.
-func (k *Timekeeper) checked() (time.Time, error) {
-	estimate := k.found.Load()
-	now, wall, right := k.clocks(estimate)
-	if estimate.err == nil && wall.Sub(right)-estimate.off > k.maxSkew/2 {
-		k.onJump()
-		return now, errJumped
-	}
-	return now, estimate.err
 }
 
 // Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's

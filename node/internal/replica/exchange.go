@@ -43,12 +43,18 @@ func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	if err := r.placeRecords(records); err != nil {
 		return err
 	}
+	return r.observe(newestOf(records))
+}
+
+// newestOf returns the newest version among records. Advancing the clock past that version covers all the others, and
+// reads the wall clock only once.
+func newestOf(records []kv.Record) (newest kv.Version) {
 	for i := range records {
-		if err := r.observe(records[i].Version); err != nil {
-			return err
+		if v := records[i].Version; v.Newer(newest) {
+			newest = v
 		}
 	}
-	return nil
+	return newest
 }
 
 // applyParts checks the ballots of the parts that have no error in answers yet, and stores the records of those that

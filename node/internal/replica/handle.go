@@ -26,9 +26,7 @@ func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records
 	if err := r.placeRecords(records); err != nil {
 		return nil, err
 	}
-	for i := range records {
-		r.Clock.Follow(records[i].Version.Time)
-	}
+	r.Clock.Follow(newestOf(records).Time)
 	return r.Fill(by, records, replaces)
 }
 

@@ -56,9 +56,6 @@ type overseer interface {
 func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	r.Env, r.Store, r.name = e, s, name
 	r.Clock = hlc.Clock{Runtime: e.Runtime, Origin: e.Identity.Origin(), MaxAhead: e.Config.MaxClockAhead}
-	if k, ok := e.Runtime.(*hlc.Timekeeper); ok {
-		r.Clock.Check = k.Check
-	}
 	if p, ok := s.(kv.Prompter); ok {
 		r.inMemory = p.Prompt()
 	}

@@ -61,8 +61,14 @@ func (l *outcomeLog) Add(r *kv.Record) {
 	first := 1 // the write before the oldest outcome is unknown
 	if n := len(*links); !h.Lost() {
 		first = 0
-	} else if n > 0 && (*links)[n-1].Version == h.At(kv.MaxOutcomes-2).Version {
-		first = kv.MaxOutcomes - 1 // the usual case: the previous record was the last one added
+	} else if n > 0 {
+		// Usually the previous record was the last one added, so only the outcomes after its own are new.
+		for i := kv.MaxOutcomes - 2; i > 0; i-- {
+			if h.At(i).Version == (*links)[n-1].Version {
+				first = i + 1
+				break
+			}
+		}
 	}
 	for i := first; i < kv.MaxOutcomes; i++ {
 		k := link{Outcome: h.At(i)}
