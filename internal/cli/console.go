@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -124,9 +123,7 @@ func (c *Console) Note(format string, args ...any) {
 
 // PrintJSON writes one line of JSON to stdout.
 func (c *Console) PrintJSON(v any) error {
-	enc := json.NewEncoder(c.Stdout)
-	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
+	return encodeJSON(c.Stdout, v)
 }
 
 // StyleFor returns the style of a stream, which is a terminal or is not.

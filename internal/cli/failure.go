@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -80,10 +79,8 @@ func (f *Failure) Print(w io.Writer, program string, asJSON bool, style Style) {
 		Attempted []string `json:"attempted,omitempty"`
 		Retryable bool     `json:"retryable"`
 	}
-	enc := json.NewEncoder(w)
-	enc.SetEscapeHTML(false)
-	// An error of Encode can only be one of w, which is where errors go.
-	_ = enc.Encode(map[string]body{"error": {f.Code, f.Message, f.Hint, f.Attempted, f.Retryable}})
+	// Only w can fail, and w is where errors are reported.
+	_ = encodeJSON(w, map[string]body{"error": {f.Code, f.Message, f.Hint, f.Attempted, f.Retryable}})
 }
 
 // WantsJSON finds -o json in a command line that could not be parsed as a whole.

@@ -25,3 +25,11 @@ func TestSharesAreRecognized(t *testing.T) {
 		}
 	}
 }
+
+func TestCSVHasNoFormulas(t *testing.T) {
+	for text, want := range map[string]string{"=1+1": "'=1+1", "@a": "'@a", "-1+A1": "'-1+A1", "-1.5": "-1.5", "-": "-", "a=b": "a=b"} {
+		if got := withoutFormula(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}

@@ -138,6 +138,8 @@ func (d datafile) csv() []byte {
 				line[i] = ""
 			case float64:
 				line[i] = strconv.FormatFloat(v, 'g', -1, 64)
+			case string:
+				line[i] = withoutFormula(v)
 			default:
 				line[i] = fmt.Sprint(v)
 			}
@@ -146,6 +148,15 @@ func (d datafile) csv() []byte {
 	}
 	w.Flush()
 	return b.Bytes()
+}
+
+// withoutFormula prefixes an apostrophe to a text that a spreadsheet would evaluate.
+func withoutFormula(text string) string {
+	_, notNumber := strconv.ParseFloat(text, 64)
+	if len(text) > 1 && strings.ContainsRune("=+-@\t\r", rune(text[0])) && notNumber != nil {
+		return "'" + text
+	}
+	return text
 }
 
 // jsonl is the file for scripts: an object a row, members in the order of the columns, null for none.

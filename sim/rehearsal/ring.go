@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -102,6 +103,7 @@ func (r *Ring) Validate() error {
 	addrs, ids, up := map[string]bool{}, map[ring.ServerID]bool{}, false
 	for i, s := range r.Servers {
 		check(s.Addr != "" && !strings.ContainsFunc(s.Addr, unicode.IsSpace), "servers[%d]: addr must be set, and must not contain spaces", i)
+		check(printable(s.Addr+s.Zone+s.Version), "servers[%d]: addr, zone and version must be printable", i)
 		check(!addrs[s.Addr], "servers[%d]: another server has the address %q", i, s.Addr)
 		if s.ID != "" {
 			id, ok := parseServerID(s.ID)
@@ -117,6 +119,9 @@ func (r *Ring) Validate() error {
 		addrs[s.Addr], up = true, up || !s.Down
 	}
 	check(up, "servers must list at least one server that is not down")
+	for i, sentence := range r.Assumed {
+		check(printable(sentence), "assumed[%d] must be printable", i)
+	}
 	var previous uint64
 	for i, s := range r.Data {
 		through, ok := parsePosition(s.Through)
@@ -126,6 +131,11 @@ func (r *Ring) Validate() error {
 		previous = through
 	}
 	return errors.Join(errs...)
+}
+
+// printable reports whether a text from a file is safe to show on a terminal.
+func printable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 // allFinite reports whether all values are finite and not negative.

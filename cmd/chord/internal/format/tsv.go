@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -146,7 +147,7 @@ func appendField(dst, b []byte, like bool) []byte {
 // likeDrive is text behind which an escape would look like a path.
 var likeDrive = regexp.MustCompile(`(?:^|[\t "])[A-Za-z]:$`)
 
-// AppendEscaped appends b to dst, with TSV escapes for backslashes, control characters and invalid UTF-8.
+// AppendEscaped appends b to dst, with TSV escapes for backslashes, unprintable characters and invalid UTF-8.
 func AppendEscaped(dst, b []byte) []byte {
 	for len(b) > 0 {
 		r, size := utf8.DecodeRune(b)
@@ -161,11 +162,10 @@ func AppendEscaped(dst, b []byte) []byte {
 			dst = append(dst, `\n`...)
 		case r == '\r':
 			dst = append(dst, `\r`...)
-		case string(b[:size]) == byteOrderMark: // at the beginning of the file it would not be read as part of the key
-			dst = append(dst, `\xef\xbb\xbf`...)
-		case r < ' ' || r == 0x7f || r == utf8.RuneError && size == 1:
-			dst = append(dst, `\x`...)
-			dst = hex.AppendEncode(dst, b[:1])
+		case !strconv.IsPrint(r) || r == utf8.RuneError && size == 1: // a terminal may obey it, and import skips a BOM
+			for i := range size {
+				dst = hex.AppendEncode(append(dst, `\x`...), b[i:i+1])
+			}
 		default:
 			dst = append(dst, b[:size]...)
 		}
