@@ -218,6 +218,8 @@ func streamSetID(args [][]byte) (Change, error) {
 		switch newest := s.Range(stream.ID{}, stream.MaxID, 1, true); {
 		case !s.v.found:
 			return ErrNoKey
+		case last.Less(s.MaxDeleted):
+			return Error("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 		case newest.Len() > 0 && last.Less(newest.ID(0)):
 			return Error("ERR The ID specified in XSETID is smaller than the target stream top item")
 		case added >= 0 && added < int64(s.Length):

@@ -172,9 +172,26 @@ func createConsumer(args [][]byte) ([][]byte, Txn, error) {
 	})
 }
 
-// see records that a consumer is active, and creates it if necessary.
-func (s openStream) see(g *stream.Group, consumer []byte) {
-	if g.SetConsumer(stream.Consumer{Name: consumer, Seen: s.v.now}) {
+// seenPrecision is how far a consumer's idle time may be too high, in milliseconds. Recording every attempt would turn
+// each poll of a quiet stream into a write.
+const seenPrecision = 1000
+
+// see records that a consumer has tried to read or claim, and creates it if necessary.
+func (s openStream) see(g *stream.Group, name []byte) {
+	c, exists := g.Consumer(name)
+	if !exists {
+		c.Active = stream.NeverActive
+	} else if since := s.v.now - c.Seen; since >= 0 && since < seenPrecision {
+		return
+	}
+	c.Seen = s.v.now
+	g.SetConsumer(c)
+	s.commit()
+}
+
+// activate records that a consumer gets pending entries, and creates it if necessary.
+func (s openStream) activate(g *stream.Group, name []byte) {
+	if g.SetConsumer(stream.Consumer{Name: name, Seen: s.v.now, Active: s.v.now}) {
 		s.commit()
 	}
 }

@@ -43,10 +43,15 @@ func describeConsumers(s openStream, args [][]byte, w *Reply) error {
 	consumers := g.Consumers()
 	w.Array(len(consumers))
 	for _, c := range consumers {
-		w.Map(3)
+		w.Map(4)
 		w.field("name").Bulk(c.Name)
 		w.field("pending").Integer(int64(g.PendingOf(c.Name).Len()))
 		w.field("idle").Integer(max(s.v.now-c.Seen, 0))
+		inactive := max(s.v.now-c.Active, 0)
+		if c.Active == stream.NeverActive {
+			inactive = -1
+		}
+		w.field("inactive").Integer(inactive)
 	}
 	return nil
 }
@@ -151,9 +156,10 @@ func describeGroupFully(g *stream.Group, limit int, w *Reply) {
 	consumers := g.Consumers()
 	w.field("consumers").Array(len(consumers))
 	for _, c := range consumers {
-		w.Map(4)
+		w.Map(5)
 		w.field("name").Bulk(c.Name)
 		w.field("seen-time").Integer(c.Seen)
+		w.field("active-time").Integer(c.Active)
 		describePending(g.PendingOf(c.Name), false)
 	}
 }

@@ -133,7 +133,7 @@ func (c *claim) try(p stream.Pending) {
 
 func (c *claim) take(p stream.Pending, e stream.Entry) {
 	if len(c.claimed) == 0 {
-		c.s.see(c.g, c.consumer)
+		c.s.activate(c.g, c.consumer)
 	}
 	if p.Consumer, p.Delivered = c.consumer, c.delivered; c.deliveries >= 0 {
 		p.Deliveries = c.deliveries
@@ -180,6 +180,7 @@ func streamClaim(args [][]byte) (Change, error) {
 			g.Move(stream.Position{LastDelivered: last, EntriesRead: g.EntriesRead})
 			s.commit()
 		}
+		s.see(g, c.consumer)
 		s.Prefetch(ids)
 		g.Prefetch(ids)
 		for _, id := range ids {
@@ -258,6 +259,7 @@ func streamAutoClaim(args [][]byte) (Change, error) {
 	}
 	return onGroup(args, func(s openStream, g *stream.Group, w *Reply) error {
 		c := claim{s: s, g: g, consumer: args[2], minIdle: minIdle, delivered: s.v.now, deliveries: -1, justID: justID}
+		s.see(g, c.consumer)
 		cursor := c.scan(start, count)
 		w.Array(3)
 		w.streamID(cursor)

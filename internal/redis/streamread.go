@@ -45,7 +45,7 @@ func parseStreamRead(args [][]byte, grouped bool) (r *StreamRead, err error) {
 			rest = rest[2:]
 		case n > 1 && isWord(rest[0], "streams"):
 			if n%2 == 0 {
-				err = Error("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
+				err = errUnbalanced(grouped)
 			}
 			r.options, r.Keys, r.IDs = args[:len(args)-n+1], rest[1:1+n/2], rest[1+n/2:]
 		case n > 2 && isWord(rest[0], "group"):
@@ -64,6 +64,13 @@ func parseStreamRead(args [][]byte, grouped bool) (r *StreamRead, err error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+func errUnbalanced(grouped bool) error {
+	if grouped {
+		return Error("ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.")
+	}
+	return Error("ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.")
 }
 
 func onlyForGroups(option Error, grouped bool) error {
@@ -170,6 +177,9 @@ func (r *StreamRead) run(values []*Value, w *Reply) error {
 		if err != nil {
 			return err
 		}
+		if r.Grouped {
+			at.s.see(at.g, r.consumer)
+		}
 		if result, ok := r.read(at, r.Keys[i], cmp.Or(r.count, math.MaxInt)); ok {
 			results = append(results, result)
 		}
@@ -184,7 +194,7 @@ func (r *StreamRead) read(at readPosition, key []byte, limit int) (result readRe
 	first, ok := at.after.Next()
 	switch {
 	case at.history:
-		if at.s.see(at.g, r.consumer); ok {
+		if ok {
 			result.history = r.redeliver(at, first, limit)
 		}
 		return result, true
@@ -199,7 +209,11 @@ func (r *StreamRead) read(at readPosition, key []byte, limit int) (result readRe
 
 // deliver gives new entries to the consumer.
 func (r *StreamRead) deliver(at readPosition, entries stream.Entries) {
-	at.s.see(at.g, r.consumer)
+	if r.noAck {
+		at.s.see(at.g, r.consumer)
+	} else {
+		at.s.activate(at.g, r.consumer)
+	}
 	at.g.Advance(entries)
 	for i := 0; i < entries.Len() && !r.noAck; i++ {
 		at.g.SetPending(stream.Pending{ID: entries.ID(i), Consumer: r.consumer, Delivered: at.s.v.now, Deliveries: 1})
@@ -269,10 +283,7 @@ func (r *StreamRead) Resume(v *Value, w *Reply) {
 		if result, ok := r.read(at, r.Keys[0], cmp.Or(r.count, blockedCount)); ok {
 			w.readResults([]readResult{result})
 		}
-	case !r.Grouped:
-	case at.s.Stream == nil || !v.found:
-		w.Fail(Error("UNBLOCKED the stream key no longer exists"))
-	default:
-		w.Fail(Error("NOGROUP the consumer group this client was blocked on no longer exists"))
+	case r.Grouped:
+		w.Fail(err)
 	}
 }

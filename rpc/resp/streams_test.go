@@ -108,7 +108,7 @@ func TestBlockedStreamReads(t *testing.T) {
 		wantBlocked(t, later, next, either)
 
 		c.want("$3 2-0", "xadd", "a", "2", "f", "v")
-		wantReply(t, next, "*1 "+inStream("a", "2-0"))
+		wantReply(t, next, "*2 "+inStream("a", "2-0")+" "+inStream("a", "2-0"))
 		wantReply(t, either, "*1 "+inStream("a", "2-0"))
 		c.say("multi\r\nxadd a 6 f v\r\ndel a\r\nexec\r\n")
 		wantBlocked(t, later)
@@ -156,15 +156,16 @@ func TestBlockedGroups(t *testing.T) {
 		c.say("xgroup setid a g 0\r\n")
 		wantReply(t, workers[1], "*1 "+inStream("a", "1-0"))
 
+		const noGroup = "-NOGROUP No such key 'a' or consumer group 'g' in XREADGROUP with GROUP option"
 		c.say("xgroup destroy a g\r\n")
 		for _, w := range workers[2:] {
-			wantReply(t, w, "-NOGROUP the consumer group this client was blocked on no longer exists")
+			wantReply(t, w, noGroup)
 		}
-		for _, command := range []string{"del a", "set a x", "flushall", "pexpire a 1"} {
+		for command, want := range map[string]string{"del a": noGroup, "set a x": wrongType, "flushall": noGroup, "pexpire a 1": noGroup} {
 			c.say("del a\r\nxgroup create a g $ mkstream\r\n")
 			w := d.talk(t).waits("xreadgroup group g w block 0 streams a >")
 			c.say(command + "\r\n")
-			if got := <-w; got != "-UNBLOCKED the stream key no longer exists" {
+			if got := <-w; got != want {
 				t.Errorf("after %s: got %s", command, got)
 			}
 		}
@@ -214,5 +215,71 @@ func TestNewestIDsAreReadTogether(t *testing.T) {
 		}
 		c.s.door.talk(t).want("$3 2-0", "xadd", "{t}b", "2", "f", "v")
 		wantReply(t, reply, "*1 "+inStream("{t}b", "2-0"))
+	})
+}
+
+// numberAfter returns the integer that follows a field's name in a reply.
+func numberAfter(t *testing.T, reply, field string) (n int64) {
+	t.Helper()
+	_, rest, _ := strings.Cut(reply, " "+field+" :")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		t.Fatalf("%s has no number %s", reply, field)
+	}
+	return n
+}
+
+// The lag counts the entries that a group can still read, however the others were removed.
+func TestLagAfterRemovals(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		for removal, left := range map[string]int64{
+			"xtrim s maxlen 2": 2, "xtrim s minid 5": 2, "xadd s maxlen 3 7 f v": 3, "xtrim s maxlen 0": 0, "xdel s 1 2 3": 3,
+		} {
+			c.say("del s\r\nxgroup create s g $ mkstream\r\nxadd s 1 f v\r\nxreadgroup group g c streams s >\r\n")
+			for id := 2; id <= 6; id++ {
+				c.ask("xadd", "s", fmt.Sprint(id), "f", "v")
+			}
+			for _, step := range []struct {
+				command string
+				lag     int64
+			}{{removal, left}, {"xreadgroup group g c streams s >", 0}, {"xadd s 9 f v", 1}, {"xreadgroup group g c streams s >", 0}} {
+				c.say(step.command + "\r\n")
+				if got := numberAfter(t, c.ask("xinfo", "groups", "s"), "lag"); got != step.lag {
+					t.Errorf("%s, then %s: the lag is %d, want %d", removal, step.command, got, step.lag)
+				}
+			}
+		}
+		c.want(":1", "xdel", "s", "9")
+		c.want("-ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", "xsetid", "s", "8")
+	})
+}
+
+// Idle is the time since a consumer's last attempt, and inactive is the time since its last success.
+func TestPollingConsumerIsNotIdle(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		for _, poll := range []string{
+			"xreadgroup group g c streams s >", "xreadgroup group g c block 10 streams s >", "xreadgroup group g c streams s 5",
+			"xclaim s g c 0 5", "xautoclaim s g c 0 5",
+		} {
+			check := func(idle, inactive int64) {
+				t.Helper()
+				got := c.ask("xinfo", "consumers", "s", "g")
+				if numberAfter(t, got, "idle")/100 != idle/100 || (numberAfter(t, got, "inactive")+1)/100 != inactive/100 {
+					t.Errorf("%s: got %s, want about %d and %d", poll, got, idle, inactive)
+				}
+			}
+			c.say("del s\r\nxgroup create s g $ mkstream\r\n" + poll + "\r\n")
+			if got := numberAfter(t, c.ask("xinfo", "consumers", "s", "g"), "inactive"); got != -1 {
+				t.Errorf("%s: a new consumer is inactive for %d ms", poll, got)
+			}
+			c.say("xadd s 1 f v\r\nxreadgroup group g c streams s >\r\n")
+			time.Sleep(3 * time.Second)
+			check(3000, 3000)
+			c.say(poll + "\r\n")
+			check(0, 3000)
+			c.say("watch s\r\n" + poll + "\r\n")
+			c.exec("xlen s", "*1 :1") // the second poll has written nothing
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/tools/doors/differ"
+	"github.com/chordkv/chord/tools/doors/servers"
 )
 
 var (
@@ -19,8 +20,9 @@ func TestSameRepliesAsRedis(t *testing.T) {
 	same(t, endpoint{"tcp", sharedRing(t)[0].Resp}, want, differ.RESP(2), differ.RESP(3))
 }
 
-func TestSameStreamRepliesAsRedis(t *testing.T) {
-	want := redisServer(t)
+// The reference is Valkey, because Debian's Redis is 7.0, and later releases have changed streams.
+func TestSameStreamRepliesAsValkey(t *testing.T) {
+	want := yardstick(t, "valkey-server", servers.Valkey)
 	same(t, endpoint{"tcp", sharedRing(t)[0].Resp}, want, differ.Streams(2), differ.Streams(3))
 }
 

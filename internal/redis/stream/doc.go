@@ -4,7 +4,7 @@
 // byte of a record's key says what the record holds. In key order:
 //
 //	a | group                         last delivered ID, entries read
-//	b | [group] | consumer            time at which the consumer was last seen
+//	b | [group] | consumer            when the consumer was last seen and, if that differs, last active
 //	c | [group] | ID                  a pending entry: delivery time, delivery count, consumer
 //	d | [group] | [consumer] | ID     nothing; this is the index of pending entries by consumer
 //	e | ID                            a full node, by the last ID that was added to it: its number of entries

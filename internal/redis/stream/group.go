@@ -75,11 +75,12 @@ func (g *Group) Destroy() {
 func (g *Group) Advance(read Entries) {
 	p := g.Position
 	for i := range read.Len() {
-		if p.LastDelivered = read.ID(i); p.EntriesRead != UnknownCount && !g.s.hasGapFrom(p.LastDelivered) {
+		if g.s.countsFrom(p) {
 			p.EntriesRead++
-		} else if g.s.Added > 0 {
-			p.EntriesRead = g.s.addedUpTo(p.LastDelivered)
+		} else {
+			p.EntriesRead = g.s.addedUpTo(read.ID(i))
 		}
+		p.LastDelivered = read.ID(i)
 	}
 	g.Move(p)
 }
@@ -87,18 +88,21 @@ func (g *Group) Advance(read Entries) {
 // Lag returns how many entries the group has yet to read. It reports false if deletions make that unknown.
 func (g *Group) Lag() (int64, bool) {
 	s, read := g.s, g.EntriesRead
-	if s.Added == 0 {
+	switch {
+	case s.Added == 0, s.Length == 0:
 		return 0, true
-	}
-	if read == UnknownCount || s.hasGapFrom(g.LastDelivered) {
+	case g.LastDelivered.Less(s.First) && s.MaxDeleted.Less(s.First):
+		return int64(s.Length), true
+	case !s.countsFrom(g.Position):
 		read = s.addedUpTo(g.LastDelivered)
 	}
 	return s.Added - read, read != UnknownCount
 }
 
-// hasGapFrom reports whether an entry with at least that ID may have been deleted from the middle of the stream.
-func (s *Stream) hasGapFrom(id ID) bool {
-	return s.Length > 0 && !s.MaxDeleted.IsZero() && !s.MaxDeleted.Less(s.First) && !s.MaxDeleted.Less(id)
+// countsFrom reports whether a position's count is known, and no entry after it may have been trimmed or deleted.
+func (s *Stream) countsFrom(p Position) bool {
+	deletedAhead := !s.MaxDeleted.IsZero() && !s.MaxDeleted.Less(p.LastDelivered)
+	return p.EntriesRead != UnknownCount && !p.LastDelivered.Less(s.First) && !deletedAhead
 }
 
 // addedUpTo returns how many entries were ever added with IDs up to id, or UnknownCount. The counters determine that
@@ -119,7 +123,29 @@ func (s *Stream) addedUpTo(id ID) int64 {
 // Consumer is a member of a group.
 type Consumer struct {
 	Name []byte
-	Seen int64 // when it last read or claimed, in Unix milliseconds
+	// Seen is when it last tried to read or claim, and Active is when it last got a pending entry, or NeverActive. Both
+	// are Unix milliseconds.
+	Seen, Active int64
+}
+
+// NeverActive is the value of [Consumer.Active] until a consumer gets its first pending entry.
+const NeverActive = -1
+
+// encode omits Active if it equals Seen. Earlier releases read and write only the first number.
+func (c Consumer) encode() []byte {
+	if c.Active == c.Seen {
+		return appendNumbers(nil, c.Seen)
+	}
+	return appendNumbers(nil, c.Seen, c.Active)
+}
+
+func decodeConsumer(name, value []byte) Consumer {
+	d := decoder{rest: value}
+	c := Consumer{Name: name, Seen: d.number()}
+	if c.Active = c.Seen; len(d.rest) > 0 {
+		c.Active = d.number()
+	}
+	return c
 }
 
 func consumerKey(group, name []byte) []byte { return append(prefix(consumerKind, group), name...) }
@@ -127,16 +153,14 @@ func consumerKey(group, name []byte) []byte { return append(prefix(consumerKind,
 // Consumer returns the consumer with that name.
 func (g *Group) Consumer(name []byte) (Consumer, bool) {
 	value, ok := g.s.c.Record(consumerKey(g.Name, name))
-	d := decoder{rest: value}
-	return Consumer{name, d.number()}, ok
+	return decodeConsumer(name, value), ok
 }
 
 // Consumers returns the group's consumers, sorted by name.
 func (g *Group) Consumers() (consumers []Consumer) {
 	start := prefix(consumerKind, g.Name)
 	for record := range slices.Chunk(g.s.c.Slice(g.s.section(start)), 2) {
-		d := decoder{rest: record[1]}
-		consumers = append(consumers, Consumer{record[0][min(len(start), len(record[0])):], d.number()})
+		consumers = append(consumers, decodeConsumer(record[0][min(len(start), len(record[0])):], record[1]))
 	}
 	return consumers
 }
@@ -146,10 +170,10 @@ func (g *Group) ConsumerCount() int { return g.s.count(prefix(consumerKind, g.Na
 
 // SetConsumer adds or updates a consumer, and reports whether that is a change.
 func (g *Group) SetConsumer(c Consumer) bool {
-	if old, ok := g.Consumer(c.Name); ok && old.Seen == c.Seen {
+	if old, ok := g.Consumer(c.Name); ok && old.Seen == c.Seen && old.Active == c.Active {
 		return false
 	}
-	g.s.c.SetRecord(consumerKey(g.Name, c.Name), appendNumbers(nil, c.Seen))
+	g.s.c.SetRecord(consumerKey(g.Name, c.Name), c.encode())
 	return true
 }
 

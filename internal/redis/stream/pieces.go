@@ -84,7 +84,7 @@ func (p *Pieces) Snapshot() (*Snapshot, error) {
 		for _, pending := range group.Pending {
 			if !known[string(pending.Consumer)] {
 				known[string(pending.Consumer)] = true
-				group.Consumers = append(group.Consumers, Consumer{pending.Consumer, pending.Delivered})
+				group.Consumers = append(group.Consumers, Consumer{pending.Consumer, pending.Delivered, pending.Delivered})
 			}
 		}
 		all.Groups = append(all.Groups, group)

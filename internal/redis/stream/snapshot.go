@@ -130,7 +130,7 @@ func (g *GroupSnapshot) encode(add func(key, value []byte)) error {
 	known := make(map[string]bool, len(g.Consumers))
 	for _, c := range g.Consumers {
 		known[string(c.Name)] = true
-		add(consumerKey(g.Name, c.Name), appendNumbers(nil, c.Seen))
+		add(consumerKey(g.Name, c.Name), c.encode())
 	}
 	start := prefix(pendingKind, g.Name)
 	for i := range g.Pending {

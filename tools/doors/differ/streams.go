@@ -152,7 +152,10 @@ func streamWords(r *rand.Rand, keys []string) (words []string) {
 
 var (
 	// varying matches the fields of XINFO that depend on the clock or on the shape of Redis's radix tree.
-	varying = regexp.MustCompile(`(\r\n(?:idle|seen-time|radix-tree-nodes)\r\n):\d+`)
+	varying = regexp.MustCompile(`(\r\n(?:idle|inactive|seen-time|active-time|radix-tree-nodes)\r\n):\d+`)
+	// lag matches the counters of a group. Chord computes them as Redis 8 does, whereas Valkey 9 still counts trimmed
+	// entries. The tests of rpc/resp check them.
+	lag = regexp.MustCompile(`(\r\nentries-read\r\n)\S+\r\n\$3\r\nlag\r\n\S+`)
 	// pendingTime matches the time of a pending entry, which precedes its delivery count.
 	pendingTime = regexp.MustCompile(`(\*[34]\r\n\$\d+\r\n\d+-\d+\r\n(?:\$\d+\r\n[a-z]*\r\n)?):(\d+)`)
 )
@@ -162,7 +165,7 @@ func withoutTimes(c Command, reply string) string {
 	if name := c.name(); name != "XINFO" && name != "XPENDING" {
 		return reply
 	}
-	return pendingTime.ReplaceAllStringFunc(varying.ReplaceAllString(reply, "$1"), func(entry string) string {
+	return pendingTime.ReplaceAllStringFunc(varying.ReplaceAllString(lag.ReplaceAllString(reply, "$1"), "$1"), func(entry string) string {
 		parts := pendingTime.FindStringSubmatch(entry)
 		return fmt.Sprint(parts[1], max(len(parts[2]), 8), " digits")
 	})

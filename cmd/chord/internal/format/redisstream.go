@@ -37,6 +37,8 @@ type groupJSON struct {
 type consumerJSON struct {
 	Name jsontext.Value `json:"name"`
 	Seen int64          `json:"seen_time"`
+	// Active is omitted if it equals Seen.
+	Active *int64 `json:"active_time,omitzero"`
 }
 
 type pendingJSON struct {
@@ -102,7 +104,11 @@ func streamToJSON(s *stream.Snapshot, encode func([]byte) []byte) *exportedStrea
 			group.EntriesRead = &g.EntriesRead
 		}
 		for _, c := range g.Consumers {
-			group.Consumers = append(group.Consumers, consumerJSON{quote(c.Name), c.Seen})
+			consumer := consumerJSON{Name: quote(c.Name), Seen: c.Seen}
+			if c.Active != c.Seen {
+				consumer.Active = &c.Active
+			}
+			group.Consumers = append(group.Consumers, consumer)
 		}
 		for _, p := range g.Pending {
 			group.Pending = append(group.Pending, pendingJSON{jsonID(p.ID), quote(p.Consumer), p.Delivered, p.Deliveries})
@@ -149,7 +155,11 @@ func parseStream(v jsontext.Value, text func(name string, v jsontext.Value) ([]b
 			group.EntriesRead = *g.EntriesRead
 		}
 		for _, c := range g.Consumers {
-			group.Consumers = append(group.Consumers, stream.Consumer{Name: unquote("the name of a consumer", c.Name), Seen: c.Seen})
+			consumer := stream.Consumer{Name: unquote("the name of a consumer", c.Name), Seen: c.Seen, Active: c.Seen}
+			if c.Active != nil {
+				consumer.Active = *c.Active
+			}
+			group.Consumers = append(group.Consumers, consumer)
 		}
 		for _, p := range g.Pending {
 			consumer := unquote("the consumer of a pending entry", p.Consumer)

@@ -35,7 +35,7 @@ func (v *snapshotValue) checkStream(err error) {
 func convertGroup(g rdb.Group) stream.GroupSnapshot {
 	out := stream.GroupSnapshot{Name: g.Name, Position: stream.Position{LastDelivered: stream.ID(g.Last), EntriesRead: g.Read}}
 	for _, c := range g.Consumers {
-		out.Consumers = append(out.Consumers, stream.Consumer{Name: c.Name, Seen: c.Seen})
+		out.Consumers = append(out.Consumers, stream.Consumer{Name: c.Name, Seen: c.Seen, Active: c.Active})
 	}
 	released := false
 	for _, p := range g.Pending {
@@ -48,7 +48,7 @@ func convertGroup(g rdb.Group) stream.GroupSnapshot {
 		out.Pending = append(out.Pending, pending)
 	}
 	if released && !slices.ContainsFunc(g.Consumers, func(c rdb.Consumer) bool { return len(c.Name) == 0 }) {
-		out.Consumers = append(out.Consumers, stream.Consumer{})
+		out.Consumers = append(out.Consumers, stream.Consumer{Active: stream.NeverActive})
 	}
 	return out
 }
