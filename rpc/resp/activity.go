@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
@@ -115,6 +116,8 @@ func withoutSecrets(cmd *command, args [][]byte) (name string, shown [][]byte) {
 		return "AUTH", redacted
 	case cmd.Name == "hello" && len(args) > 2:
 		return "HELLO", redacted
+	case strings.HasPrefix(cmd.Name, "command|getkeys") && len(args) > 3: // the arguments may be those of AUTH
+		return "", append(args[:3:3], redacted...)
 	case cmd.Name == "config|set": // applications set requirepass and masterauth, although that fails
 		shown = append(shown, args...)
 		for i := 3; i < len(args); i += 2 {

@@ -26,10 +26,13 @@ type blockedCommand struct {
 	began   time.Time
 	arrived moment        // before the first attempt
 	busy    time.Duration // spent on attempts, as opposed to waiting
+
+	together bool       // it has several keys, and one program can use them all
+	servedBy *waitQueue // whose round has ended its wait
 }
 
 // wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
-func (s *session) wait(cmd *command, args [][]byte) {
+func (s *session) wait(ctx context.Context, cmd *command, args [][]byte) {
 	args = copied(args)
 	b, err := cmd.ParseBlocking(args[cmd.Keys.First:])
 	if err == nil {
@@ -44,6 +47,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		return
 	}
 	c := &blockedCommand{Blocking: b, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
+	c.together = len(b.Keys) > 1 && s.checkAtomic(ctx, b.Keys) == nil
 	s.schedule(cmd, c, func() ([]byte, error) { return s.await(c) })
 }
 
@@ -109,13 +113,13 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 		if next++; !needed {
 			continue
 		}
-		// The keys of a single-shard database can share a step. It sees them at one moment, and takes one round trip.
-		for ; s.singleShard() && next < len(names); next++ {
-			if other, needed := s.firstStep(c, names, next); needed && other.Kind != step.Kind {
+		// Keys with one owner can share a step. It sees them at one moment, and takes one round trip.
+		for ; c.together && next < len(names); next++ {
+			other, _ := s.firstStep(c, names, next)
+			if (other.Ticket == nil) != (step.Ticket == nil) {
 				break
-			} else if needed {
-				step.Keys = append(step.Keys, other.Keys...)
 			}
+			step.Keys = append(step.Keys, other.Keys...)
 		}
 		replies, err := s.attempt(names[i], []*blockedCommand{c}, []program.Step{step})
 		if err != nil {
@@ -133,7 +137,12 @@ func (s *session) firstStep(c *blockedCommand, names []string, i int) (step prog
 	queues := &s.door.waitQueues
 	insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
 	step = c.step(program.Attempt, c.Keys[i], ticket{server: queues.server, insists: insists})
-	if busy, rightType := queues.busy(names[i], c.Form); busy && !c.NoWait { // earlier clients go first
+	busy, rightType := queues.busy(names[i], c.Form)
+	switch {
+	case !busy || c.NoWait:
+	case len(c.Keys) > 1: // it must not skip a key with elements to spare; without a ticket, it yields to all claims
+		step.Ticket = nil
+	default: // earlier clients go first
 		step.Kind, step.Ticket = program.Check, nil
 		return step, !rightType
 	}
@@ -153,6 +162,8 @@ func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
 	if c.Timeout > 0 {
 		late = time.After(c.Timeout - time.Since(c.began))
 	}
+	s.client.set(func(d *details) { d.blocked = true })
+	defer s.client.set(func(d *details) { d.blocked = false })
 	w := queues.join(c, names)
 	defer queues.leave(w)
 	for {
@@ -184,34 +195,6 @@ func (c *blockedCommand) step(kind program.Kind, key []byte, t ticket) program.S
 	return step
 }
 
-// errRoundPanicked is the outcome of a round whose leader has panicked.
-var errRoundPanicked error = redis.ErrUnknown
-
-// lead makes the attempts of a round, in one program.
-func (s *session) lead(r *round) {
-	queues, kind := &s.door.waitQueues, program.Attempt
-	if r.announces {
-		kind = program.Check
-	}
-	var replies [][]byte
-	err := errRoundPanicked
-	defer func() { queues.finish(r, replies, err) }()
-	if r.queue.stream {
-		replies, err = s.leadStreams(r)
-		return
-	}
-	if r.announces && !s.door.atOwner() {
-		err = nil
-		return
-	}
-	commands, steps := make([]*blockedCommand, len(r.waiters)), make([]program.Step, len(r.waiters))
-	for i, w := range r.waiters {
-		key := []byte(r.queue.key[len(w.command.prefix):])
-		commands[i], steps[i] = w.command, w.command.step(kind, key, ticket{server: queues.server})
-	}
-	replies, err = s.attempt(r.queue.key, commands, steps)
-}
-
 const (
 	// popTimeout is how long a blocking pop waits for the outcome of an attempt. It is much longer than the timeout of
 	// other commands, because the client is prepared to wait and giving up could lose the element.
@@ -237,9 +220,9 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}}
 	for i, c := range commands {
 		g.mayWrite = g.mayWrite || steps[i].Kind != program.Check && (c.stream == nil || c.stream.Grouped)
-		if steps[i].Kind == program.Command { // a read of streams
-			for _, key := range steps[i].Keys[1:] {
-				g.keys = append(g.keys, append([]byte(c.prefix), key...))
+		for _, other := range steps[i].Keys {
+			if string(other) != key[len(c.prefix):] {
+				g.keys = append(g.keys, append([]byte(c.prefix), other...))
 			}
 		}
 		if c.Move != nil && g.mayWrite {
@@ -267,6 +250,9 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	for i, c := range commands {
 		if i == 0 || c != commands[i-1] { // a command may have several steps
 			c.busy += time.Since(began)
+		}
+		if c.Move != nil && g.err == nil && len(g.result.Replies[i]) > 0 {
+			s.door.waitQueues.noteMove(c)
 		}
 	}
 	return g.result.Replies, g.err

@@ -82,6 +82,7 @@ func TestWaitingInLine(t *testing.T) {
 		}
 		pusher.say("set a x\r\n") // no list: it waits on
 		synctest.Wait()
+		pusher.say("get a\r\ndel a\r\n")
 		pusher.say("rpush b last\r\n")
 		if got := <-replies[4]; got != "*2 $1 b $4 last" {
 			t.Errorf("got %s", got)

@@ -87,7 +87,7 @@ func TestChannels(t *testing.T) {
 		a.say("ping x", "*2 $4 pong $1 x")
 		a.say("subscribe", "-ERR wrong number of arguments for 'subscribe' command")
 
-		c.say("hello 3", "%7 $6 server $5 redis $7 version $5 7.4.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0")
+		c.say("hello 3", "%7 $6 server $5 redis $7 version $5 7.2.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0")
 		c.say("subscribe c1", ">3 $9 subscribe $2 c1 :1")
 		c.say("client reply off\r\nsubscribe c2\r\nunsubscribe c2\r\nping\r\nclient reply on", ">3 $9 subscribe $2 c2 :2 >3 $11 unsubscribe $2 c2 :1 +OK")
 		c.say("get k", "_")

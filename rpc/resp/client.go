@@ -25,14 +25,14 @@ var clientCommand = command{
 		{spec: spec{Name: "client|info", Arity: 2, Flags: redis.NoScript, Group: "connection", Since: "6.2.0"}, serve: clientInfo},
 		{
 			spec: spec{
-				Name: "client|list", Syntax: "[TYPE NORMAL] [ID id ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
+				Name: "client|list", Syntax: "[TYPE NORMAL | MASTER | REPLICA | PUBSUB] [ID id ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
 				Differs: "covers only the connections to the server that runs the command. In an encrypted ring, a client needs an operator token to see the connections of other users",
 			},
 			serve: clientList,
 		},
 		{
 			spec: spec{
-				Name: "client|kill", Syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL] [SKIPME yes | no]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
+				Name: "client|kill", Syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL | MASTER | REPLICA | PUBSUB] [SKIPME yes | no]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
 				Differs: "covers only the connections to the server that runs the command. In an encrypted ring, a client needs an operator token to see the connections of other users",
 			},
 			serve: clientKill,
@@ -108,11 +108,13 @@ func clientInfo(_ context.Context, s *session, _ [][]byte) { s.Verbatim(s.client
 
 func clientList(_ context.Context, s *session, args [][]byte) {
 	var ids []int64
+	wanted := func(c *client) bool { return ids == nil || slices.Contains(ids, c.id) }
 	switch rest := args[2:]; {
 	case len(rest) == 0:
 	case len(rest) == 2 && bytes.EqualFold(rest[0], []byte("type")):
-		if !bytes.EqualFold(rest[1], []byte("normal")) {
-			s.Fail(redis.Error("ERR Unknown client type '" + redis.Excerpt(rest[1], 128) + "'"))
+		var err error
+		if wanted, err = typeFilter(rest[1]); err != nil {
+			s.Fail(err)
 			return
 		}
 	case len(rest) > 1 && bytes.EqualFold(rest[0], []byte("id")):
@@ -130,11 +132,24 @@ func clientList(_ context.Context, s *session, args [][]byte) {
 	}
 	var lines strings.Builder
 	for _, c := range s.clients() {
-		if ids == nil || slices.Contains(ids, c.id) {
+		if wanted(c) {
 			lines.WriteString(c.line())
 		}
 	}
 	s.Verbatim(lines.String())
+}
+
+// typeFilter returns the filter for the TYPE option. No client is a master or a replica.
+func typeFilter(name []byte) (func(*client) bool, error) {
+	switch string(bytes.ToLower(name)) {
+	case "normal":
+		return func(c *client) bool { return !c.subscribed() }, nil
+	case "pubsub":
+		return (*client).subscribed, nil
+	case "master", "replica", "slave":
+		return func(*client) bool { return false }, nil
+	}
+	return nil, redis.Error("ERR Unknown client type '" + redis.Excerpt(name, 128) + "'")
 }
 
 func clientReply(_ context.Context, s *session, args [][]byte) {
@@ -231,9 +246,11 @@ func killFilter(s *session, args [][]byte) (func(*client) bool, error) {
 				return nil, redis.Error("ERR No such user '" + redis.Excerpt(args[1], 128) + "'")
 			}
 		case "TYPE":
-			if !strings.EqualFold(value, "normal") {
-				return nil, redis.Error("ERR Unknown client type '" + redis.Excerpt(args[1], 128) + "'")
+			ofType, err := typeFilter(args[1])
+			if err != nil {
+				return nil, err
 			}
+			wanted = append(wanted, ofType)
 		case "SKIPME":
 			if !strings.EqualFold(value, "yes") && !strings.EqualFold(value, "no") {
 				return nil, redis.ErrSyntax

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chordkv/chord/rpc/channels"
 )
 
 // clients are the connections that are open.
@@ -26,6 +28,8 @@ type client struct {
 	active atomic.Int64 // when it last sent something, in milliseconds since 1970
 	cmd    atomic.Pointer[command]
 
+	inMulti atomic.Int32 // 1 more than the number of queued commands, or 0 outside MULTI
+
 	standalone bool // it is on the stand-alone port
 
 	mu sync.Mutex
@@ -36,8 +40,10 @@ type client struct {
 type details struct {
 	name, driver, version string
 	who                   string // has logged in
-	db                    int    // as the client knows it
-	protocol              int
+	db                    uint8  // as the client knows it
+	protocol              uint8
+	blocked               bool
+	topics                [channels.Shard + 1]int32 // the number of subscriptions, by kind
 }
 
 // user returns the name in the client's token, or the default user.
@@ -108,15 +114,58 @@ func (c *client) get() details {
 	return c.details
 }
 
-// line describes a client as CLIENT LIST does.
+// line describes a client as CLIENT LIST does. The sizes of buffers are 0, but client libraries need the fields.
 func (c *client) line() string {
 	d, now, name := c.get(), time.Now(), "NULL"
 	if cmd := c.cmd.Load(); cmd != nil {
 		name = cmd.Name
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "id=%d addr=%v laddr=%v name=%s", c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), d.name)
-	fmt.Fprintf(&b, " age=%d idle=%d flags=N db=%d", int(now.Sub(c.since).Seconds()), max(now.UnixMilli()-c.active.Load(), 0)/1000, d.db)
-	fmt.Fprintf(&b, " cmd=%s user=%s lib-name=%s lib-ver=%s resp=%d\n", name, d.user(), d.driver, d.version, d.protocol)
+	fmt.Fprintf(&b, "id=%d addr=%v laddr=%v fd=-1 name=%s", c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), d.name)
+	fmt.Fprintf(&b, " age=%d idle=%d", int(now.Sub(c.since).Seconds()), max(now.UnixMilli()-c.active.Load(), 0)/1000)
+	fmt.Fprintf(&b, " flags=%s db=%d", c.flags(), d.db)
+	fmt.Fprintf(&b, " sub=%d psub=%d ssub=%d", d.topics[channels.Channel], d.topics[channels.Pattern], d.topics[channels.Shard])
+	fmt.Fprintf(&b, " multi=%d", c.inMulti.Load()-1)
+	b.WriteString(" qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r")
+	fmt.Fprintf(&b, " cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n", name, d.user(), d.protocol, d.driver, d.version)
 	return b.String()
+}
+
+// flags returns the letters that describe a client's state.
+func (c *client) flags() (letters string) {
+	if c.subscribed() {
+		letters += "P"
+	}
+	if c.inMulti.Load() > 0 {
+		letters += "x"
+	}
+	if c.get().blocked {
+		letters += "b"
+	}
+	return cmp.Or(letters, "N")
+}
+
+func (c *client) subscribed() bool {
+	topics := c.get().topics
+	return slices.Max(topics[:]) > 0
+}
+
+// showSubscriptions lets other connections see how many subscriptions the session has.
+func (s *session) showSubscriptions() {
+	s.client.set(func(d *details) {
+		for kind, names := range s.subscriber.topics {
+			d.topics[kind] = int32(len(names))
+		}
+	})
+}
+
+// showTransaction lets other connections see how many commands the session has queued.
+func (s *session) showTransaction() {
+	var n int32
+	if s.tx.open {
+		n = int32(len(s.tx.queue)) + 1
+	}
+	if s.client.inMulti.Load() != n {
+		s.client.inMulti.Store(n)
+	}
 }

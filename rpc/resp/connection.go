@@ -130,7 +130,7 @@ func (s *session) selectDB(ctx context.Context, db int) {
 		}
 	}
 	s.db = db
-	s.client.set(func(c *details) { c.db = s.shownDB() })
+	s.client.set(func(c *details) { c.db = uint8(s.shownDB()) })
 	s.OK()
 }
 
@@ -215,7 +215,7 @@ func hello(_ context.Context, s *session, args [][]byte) {
 	s.RESP3 = protocol == 3
 	s.subscriber.v3.Store(s.RESP3)
 	s.client.set(func(c *details) {
-		c.protocol = int(protocol)
+		c.protocol = uint8(protocol)
 		if name != nil {
 			c.name = string(name)
 		}

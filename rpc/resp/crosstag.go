@@ -34,7 +34,7 @@ func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
 		s.Fail(err)
 		return
 	}
-	source, err := s.copyValue(ctx, args, func(key []byte, put node.Op) error {
+	source, err := s.copyValue(ctx, args, func(_ *node.Result, key []byte, put node.Op) error {
 		if put.Key = key; !replace {
 			put.If = node.IfAbsent
 		}
@@ -48,9 +48,11 @@ func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
 	s.Bool(source.Found && err == nil)
 }
 
-// copyValue reads the source of COPY or RENAME and, if it exists, calls store with the destination and a put of the
-// same value. It returns the source as it was read.
-func (s *session) copyValue(ctx context.Context, args [][]byte, store func(key []byte, put node.Op) error) (found node.Result, err error) {
+type storeCopy func(source *node.Result, key []byte, put node.Op) error
+
+// copyValue reads the source of COPY or RENAME and, if it exists, calls store with the source, the destination and
+// a put of the same value. It returns the source as it was read.
+func (s *session) copyValue(ctx context.Context, args [][]byte, store storeCopy) (found node.Result, err error) {
 	for _, key := range args[1:3] {
 		if err := s.checkKey(key); err != nil {
 			return found, err
@@ -73,7 +75,7 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, store func(key [
 		}
 		put, err := to.Write()
 		if err == nil {
-			err = store(key, *put)
+			err = store(&found, key, *put)
 		}
 		if err == nil {
 			s.door.commit(ctx, to)

@@ -154,6 +154,7 @@ func mayWorkSeparately(err error) bool {
 // prepare sets up a program for its first attempt.
 func (x *dispatch) prepare(g *group) {
 	g.local, g.program.Rights, g.program.ReplyLimit = !x.atOwner, x.rights, quota.Allowance
+	g.program.Yields = x.atOwner
 	g.program.StreamNodeEntries = int(x.s.door.streamNodeEntries.Load())
 	if !g.mayWrite { // door.Keys charges such a reply when it arrives, and drops it if necessary, as it does for a get
 		g.program.ReplyLimit = x.oneValue()
@@ -236,6 +237,8 @@ func (x *dispatch) retry(g *group) {
 			g.forbidWrites()
 		case errors.Is(err, node.ErrUnknown):
 			return
+		case errors.Is(err, program.ErrReserved):
+			x.yield(g)
 		case errors.Is(err, program.ErrNoSource) && !g.withSources:
 			g.withSources = true
 		case errors.Is(err, node.ErrInvalid) && !g.local && !x.s.singleShard():

@@ -12,7 +12,7 @@
 //     runner of its own Door (runner.go).
 //   - While some server cannot run programs, the receiving server runs them with [door.Keys.CompareAndSet].
 //   - Blocking commands wait on the receiving server, and only their attempts are programs (blocking.go,
-//     waitqueues.go, turns.go).
+//     waitqueues.go, rounds.go). They are served before later commands (precedence.go, turns.go).
 //
 // The supported commands are listed at https://github.com/chordkv/chord/blob/main/docs/redis.md#commands. That list is
 // generated from the table in command.go.

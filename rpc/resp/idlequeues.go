@@ -17,7 +17,7 @@ const (
 	maxIdleQueues = 256
 )
 
-// moment is a logical time. It advances whenever a watch reports a change, or the last client leaves a queue.
+// moment is a logical time. It advances whenever a key may have changed, or the last client leaves a queue.
 type moment uint64
 
 // now returns the current moment. A client calls it before its first attempt, so that join can tell whether the
@@ -43,7 +43,7 @@ func (l *waitQueues) park(q *waitQueue) {
 		l.close(l.idle[0])
 	}
 	l.touch(q) // a client that has found the queue busy has made no attempt
-	l.idle, q.idleChanges = append(l.idle, q), 0
+	l.idle, q.idleChanges, q.tried = append(l.idle, q), 0, l.clock
 	var expiry *time.Timer
 	expiry = time.AfterFunc(idleTimeout, func() {
 		l.mu.Lock()

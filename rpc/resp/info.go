@@ -23,7 +23,7 @@ import (
 var infoCommand = command{
 	spec: spec{
 		Name: "info", Syntax: "[section ...]", Arity: -1, Group: "server", Since: "1.0.0",
-		Differs: "returns only the fields that monitoring tools and client libraries read. Key counts above 1,000 are estimates",
+		Differs: "returns only the fields that monitoring tools and client libraries read. Key counts above 1,000 are estimates, and `used_memory_peak` is the highest value that `INFO` has reported",
 	},
 	serve: info,
 }
@@ -132,10 +132,24 @@ func infoMemory(_ context.Context, s *session) [][2]any {
 	used, limit, policy, _ := s.eviction()
 	human := func(n int64) string { return fmt.Sprintf("%.2fM", float64(n)/(1<<20)) }
 	lines := [][2]any{{"used_memory", used}, {"used_memory_human", human(used)}}
+	peak := s.door.notePeak(s.db, used)
+	lines = append(lines, [2]any{"used_memory_peak", peak}, [2]any{"used_memory_peak_human", human(peak)})
 	if resident := residentBytes(); resident > 0 {
 		lines = append(lines, [2]any{"used_memory_rss", resident}, [2]any{"used_memory_rss_human", human(resident)})
 	}
 	return append(lines, [2]any{"maxmemory", limit}, [2]any{"maxmemory_human", human(limit)}, [2]any{"maxmemory_policy", policy})
+}
+
+// notePeak returns the highest used_memory that INFO has reported in a database, including used.
+func (d *Door) notePeak(db int, used int64) int64 {
+	for peak := &d.stats.memoryPeaks[db]; ; {
+		old := peak.Load()
+		highest := max(old, used)
+		stored := peak.CompareAndSwap(old, highest)
+		if stored {
+			return highest
+		}
+	}
 }
 
 func infoStats(_ context.Context, s *session) [][2]any {

@@ -46,3 +46,42 @@ func TestErrorPrefixesAreBounded(t *testing.T) {
 		t.Errorf("%d errors with %d prefixes", total, len(lines))
 	}
 }
+
+func TestFieldsThatToolsExpect(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c := d.talk(t)
+		has := func(reply string, parts ...string) {
+			t.Helper()
+			for _, part := range parts {
+				if !strings.Contains(reply, part) {
+					t.Errorf("%s lacks %s", reply, part)
+				}
+			}
+		}
+		has(c.ask("info"), "redis_version:7.2.", "used_memory_peak:", "used_memory_peak_human:")
+		has(c.ask("client", "info"), " flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 ", " obl=0 oll=0 omem=0 tot-mem=0 ")
+		d.talk(t).say("multi\r\nping\r\nping\r\n")
+		blocked := d.talk(t).waits("blpop q 0")
+		has(c.ask("client", "list", "type", "normal"), "flags=x db=0 sub=0 psub=0 ssub=0 multi=2 ", "flags=b ")
+		c.ask("rpush", "q", "x")
+		<-blocked
+		c.want("$0", "client", "list", "type", "replica")
+
+		c.say("config set slowlog-log-slower-than 0\r\ncommand getkeys auth secret\r\n")
+		if log := c.ask("slowlog", "get"); strings.Contains(log, "secret") || !strings.Contains(log, "getkeys") {
+			t.Errorf("the slow log is %s", log)
+		}
+	})
+}
+
+func TestClientsOfTypePubSub(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		enter := open(t, doortest.New(t), Config{})
+		subscriber, c := enter(), enter()
+		c.say("client kill type pubsub", ":0")
+		subscriber.say("psubscribe c*", "*3 $10 psubscribe $2 c* :1")
+		c.say("client kill type normal", ":0")
+		c.say("client kill type pubsub", ":1")
+	})
+}

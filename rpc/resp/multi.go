@@ -192,7 +192,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = false, nil, nil
 	if outcome.replaceReply(&s.Reply, from) { // the client does not learn that a SELECT or READONLY has succeeded
 		s.db, s.level = db, level
-		s.client.set(func(c *details) { c.db = s.shownDB() })
+		s.client.set(func(c *details) { c.db = uint8(s.shownDB()) })
 	}
 }
 

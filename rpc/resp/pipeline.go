@@ -33,6 +33,8 @@ type pipeline struct {
 	hits, misses int64        // of reads
 	failed       door.Failure // why the current command failed, for metrics
 
+	feeding feeding // lasts for a whole run; see precedence.go
+
 	// These fields save allocations.
 	v          redis.Value // of the current read
 	planned    plan

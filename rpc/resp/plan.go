@@ -28,6 +28,7 @@ type group struct {
 	mayWrite bool
 
 	local       bool // the program must run on this server, by compare-and-set
+	yields      int  // how often it has waited for blocked clients
 	withSources bool // the owner does not have all of the scripts
 
 	result program.Result

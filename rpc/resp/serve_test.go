@@ -126,7 +126,7 @@ func TestReplies(t *testing.T) {
 		},
 		{
 			{"hello 4", "-NOPROTO unsupported protocol version"},
-			{"hello 3 setname me", "%7 $6 server $5 redis $7 version $5 7.4.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0"},
+			{"hello 3 setname me", "%7 $6 server $5 redis $7 version $5 7.2.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0"},
 			{"get k", "_"},
 			{"client getname", "$2 me"},
 			{"config set appendonly maybe", "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - can't set immutable config"},

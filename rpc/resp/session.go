@@ -82,6 +82,8 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		}
 	}
 	s.pipeline.flush(s.visitor.Context(ctx), s)
+	s.endFeeding()
+	s.showTransaction()
 	pipelines.Put(s.pipeline) // but not after a panic
 	s.pipeline = nil
 	s.parser.Release()
@@ -140,6 +142,9 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	} else if err == nil && s.pipeline.exec == nil {
 		err = admitKeys(ctx, keyCount(cmd, args))
 	}
+	if err == nil && !put {
+		s.yield(ctx, cmd, args)
+	}
 	before := len(s.pipeline.calls)
 	switch {
 	case err != nil:
@@ -150,7 +155,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.pipeline.addReply(queuedReply, nil)
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
-		s.wait(cmd, args)
+		s.wait(ctx, cmd, args)
 		s.pipeline.label(before, cmd, args)
 	case cmd.ParseStreamRead != nil && !s.pipeline.atomic && s.readStreams(ctx, cmd, args), s.addAtomic(ctx, cmd, args):
 		s.client.cmd.Store(cmd)

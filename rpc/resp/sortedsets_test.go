@@ -113,7 +113,7 @@ func TestSortedSetsJoin(t *testing.T) {
 			{"zunion 1 k", "+QUEUED"},
 			{"zcard k", "+QUEUED"},
 			{"exec", "*3 $2 11 *3 $1 b $1 c $1 a :3"},
-			{"hello 3", "%7 $6 server $5 redis $7 version $5 7.4.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0"},
+			{"hello 3", "%7 $6 server $5 redis $7 version $5 7.2.0 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0"},
 			{"zdiff 2 k plain withscores", "*1 *2 $1 a ,11"},
 		}...)
 	})

@@ -19,6 +19,8 @@ type stats struct {
 	mu     sync.Mutex
 	errors map[string]*int64 // error replies by their prefix
 	before totals            // at the last CONFIG RESETSTAT
+
+	memoryPeaks [door.AllDatabases]atomic.Int64 // see notePeak
 }
 
 // totals are counters that are kept elsewhere and cannot be reset.

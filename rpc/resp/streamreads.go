@@ -73,7 +73,33 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	if len(found) > 0 {
 		return mergeStreams(found, c.resp3), nil
 	}
-	return s.block(c, names)
+	reply, err := s.block(c, names)
+	if err != nil || len(names) == 1 || !hasEntries(reply) {
+		return reply, err
+	}
+	return s.addOtherStreams(c, names, width, reply), nil
+}
+
+// addOtherStreams completes the reply of the stream that has woken a client with the new entries of its other streams.
+// One program can read width streams. A stream that cannot be read is left out, because the reply must not be lost.
+func (s *session) addOtherStreams(c *blockedCommand, names []string, width int, reply []byte) []byte {
+	woken := c.index(c.servedBy)
+	replies := make([][]byte, len(names))
+	for from := 0; from < len(names); from += width {
+		var steps []program.Step
+		var places []int
+		for i := from; i < from+width; i++ {
+			if i != woken {
+				steps, places = append(steps, c.streamStep(program.Attempt, i, i+1)), append(places, i)
+			}
+		}
+		got, _ := s.attempt(names[from], slices.Repeat([]*blockedCommand{c}, len(steps)), steps)
+		for n := range got {
+			replies[places[n]] = got[n]
+		}
+	}
+	replies[woken] = reply
+	return mergeStreams(slices.DeleteFunc(replies, func(reply []byte) bool { return !hasEntries(reply) }), c.resp3)
 }
 
 // firstRead reads the streams with indexes in [from, to), and replaces each "$" with the stream's last ID. One program
@@ -126,21 +152,20 @@ func mergeStreams(replies [][]byte, resp3 bool) []byte {
 	return w.Out
 }
 
-// leadStreams makes the attempts of a round whose clients read a stream.
-func (s *session) leadStreams(r *round) ([][]byte, error) {
+// leadStreams makes the attempts of a round whose clients read a stream, and sets the replies of those that it serves.
+func (s *session) leadStreams(r *round, replies [][]byte) error {
 	commands, steps := make([]*blockedCommand, len(r.waiters)), make([]program.Step, len(r.waiters))
 	for i, w := range r.waiters {
-		c := w.command
-		at := slices.IndexFunc(c.Keys, func(key []byte) bool { return string(key) == r.queue.key[len(c.prefix):] })
-		commands[i], steps[i] = c, c.streamStep(program.Attempt, at, at+1)
+		at := w.command.index(r.queue)
+		commands[i], steps[i] = w.command, w.command.streamStep(program.Attempt, at, at+1)
 	}
-	replies, err := s.attempt(r.queue.key, commands, steps)
-	for i, reply := range replies {
-		if bytes.HasPrefix(reply, []byte("+")) { // see hasEntries
-			replies[i] = nil
+	got, err := s.attempt(r.queue.key, commands, steps)
+	for i, reply := range got {
+		if !bytes.HasPrefix(reply, []byte("+")) { // see hasEntries
+			replies[i] = reply
 		}
 	}
-	return replies, err
+	return err
 }
 
 // The clients of a stream wait for different things: an ID, or an entry for their group. One that finds nothing says

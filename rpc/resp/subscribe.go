@@ -245,11 +245,13 @@ func (s *session) dropSubscriptions() {
 			s.dropSubscription(channels.Kind(kind), name)
 		}
 	}
+	s.showSubscriptions()
 }
 
 // confirm sends the confirmation of a subscribe or unsubscribe. It counts shard channels separately from other
 // subscriptions.
 func (s *session) confirm(command string, kind channels.Kind, name *string) {
+	s.showSubscriptions()
 	s.tell(func(w *redis.Reply) {
 		w.Push(3)
 		w.Text(command)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,8 @@ import (
 type turns struct {
 	mu    sync.Mutex
 	byKey map[string]*claims
+
+	claimed atomic.Int32 // len(byKey)
 }
 
 const (
@@ -24,6 +27,9 @@ const (
 	claimGrace = 50 * time.Millisecond
 	// shortTimeout is the timeout below which a client may not outlast claimGrace and the pauses between its rounds.
 	shortTimeout = 10 * claimGrace
+	// A program that has met a reserved element is sent again after yieldPause, and stops yielding after maxYields.
+	yieldPause = 2 * time.Millisecond
+	maxYields  = 2 * int(claimGrace/yieldPause)
 	// Bounds on the memory of claims.
 	maxClaimedKeys  = 4 * maxWaitQueues
 	maxClaimsPerKey = 64
@@ -47,8 +53,8 @@ type claim struct {
 type ticket struct {
 	server          uint64
 	waited, timeout time.Duration
-	// insists lets the client take an element in spite of older claims. Those may be from clients that have left, so a
-	// client that cannot wait for claimGrace would otherwise report that a key is empty when it is not.
+	// insists makes the attempt wait for older claims (see reserved) instead of finding the key empty. Those claims may
+	// be from clients that have left, and this client would time out or pop from a key that it ranks lower.
 	insists bool
 }
 
@@ -93,9 +99,52 @@ func (t *turns) allow(key, ticket []byte, elements int, now time.Time) bool {
 	}
 	allowed := c.allow(mine, elements, now)
 	if len(c.list) == 0 {
-		delete(t.byKey, string(key))
+		t.drop(string(key))
 	}
 	return allowed
+}
+
+// reserved implements program.Config.Reserved. A command without a ticket yields to all claims. A client that insists
+// yields to the older claims of other servers. Any other client has a claim of its own, and waits for its turn.
+func (t *turns) reserved(key, ticket []byte, now time.Time) bool {
+	mine, blocks := claimOf(ticket, now)
+	if t.claimed.Load() == 0 || blocks && !mine.insists {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.byKey[string(key)]
+	if c == nil {
+		return false
+	}
+	abandoned := c.abandoned(now)
+	c.list = slices.DeleteFunc(c.list, func(other claim) bool { return c.void(other, now) })
+	if len(c.list) == 0 {
+		t.drop(string(key))
+	}
+	reserved := slices.ContainsFunc(c.list, func(other claim) bool {
+		return !blocks || other.server != mine.server && other.since.Before(mine.since)
+	})
+	if reserved && (c.kept.IsZero() || abandoned) {
+		c.kept = now
+	}
+	return reserved
+}
+
+// drop forgets the claims of a key. The caller holds the lock.
+func (t *turns) drop(key string) {
+	delete(t.byKey, key)
+	t.claimed.Store(int32(len(t.byKey)))
+}
+
+// abandoned reports whether elements have been kept for too long.
+func (c *claims) abandoned(now time.Time) bool {
+	return !c.kept.IsZero() && now.Sub(c.kept) >= claimGrace
+}
+
+// void reports whether the client of a claim has timed out, or has failed to fetch its element.
+func (c *claims) void(other claim, now time.Time) bool {
+	return !other.until.IsZero() && now.After(other.until) || c.abandoned(now) && !other.renewed.After(c.kept)
 }
 
 // add starts the claims of a key. The caller holds the lock.
@@ -111,12 +160,13 @@ func (t *turns) add(key string) *claims {
 	}
 	c := new(claims)
 	t.byKey[key] = c
+	t.claimed.Store(int32(len(t.byKey)))
 	return c
 }
 
 // allow reports whether the client may take one of the elements. Otherwise it records the client's claim.
 func (c *claims) allow(mine claim, elements int, now time.Time) bool {
-	abandoned := !c.kept.IsZero() && now.Sub(c.kept) >= claimGrace
+	abandoned := c.abandoned(now)
 	older, first := 0, mine
 	c.list = slices.DeleteFunc(c.list, func(other claim) bool {
 		switch {
@@ -125,7 +175,7 @@ func (c *claims) allow(mine claim, elements int, now time.Time) bool {
 				first = other // an earlier client of the same round
 			}
 			return true
-		case !other.until.IsZero() && now.After(other.until), abandoned && !other.renewed.After(c.kept):
+		case c.void(other, now):
 			return true
 		case other.since.Before(mine.since):
 			older++
@@ -145,4 +195,14 @@ func (c *claims) allow(mine claim, elements int, now time.Time) bool {
 		c.list = append(c.list, first)
 	}
 	return false
+}
+
+// yield waits before a program that has met a reserved element is sent again.
+func (x *dispatch) yield(g *group) {
+	g.yields++
+	deadline, limited := x.ctx.Deadline()
+	if g.yields >= maxYields || limited && time.Until(deadline) < 2*claimGrace {
+		g.program.Yields = false
+	}
+	time.Sleep(yieldPause)
 }

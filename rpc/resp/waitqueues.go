@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -39,6 +38,10 @@ type waitQueues struct {
 	idle  []*waitQueue // those of byKey that have no clients, oldest first; see idlequeues.go
 	clock moment
 	wait  int // clients
+
+	// See precedence.go.
+	awaited awaitedKeys
+	sources map[string]map[string]int32 // the number of blocked moves, by destination and source
 }
 
 // queueName identifies a queue. The readers of a stream have a queue of their own; see streamreads.go.
@@ -58,6 +61,12 @@ type waitQueue struct {
 	known, found bool
 	form         node.Form
 	touched      moment
+
+	// See precedence.go.
+	written  moment        // when a command of this server last wrote the key
+	wanted   moment        // a command waits until tried reaches it
+	tried    moment        // the start of the last round that left no client with something to get
+	progress chan struct{} // closed when a round ends or a client leaves; may be nil
 
 	// While the queue has no clients.
 	expiry      *time.Timer
@@ -82,15 +91,6 @@ type waiter struct {
 	finished bool
 	reply    []byte
 	err      error
-}
-
-// round is one attempt for each of the first clients of a queue.
-type round struct {
-	queue   *waitQueue
-	waiters []*waiter
-	// announces is set if the key does not exist. The round then only tells the owner how long the first client has
-	// waited, because the owner could otherwise give every element to a nearer server before this one sees it.
-	announces bool
 }
 
 func (w *waiter) signal() {
@@ -119,7 +119,7 @@ func (q *waitQueue) first() *waiter {
 
 // schedule makes a round due.
 func (q *waitQueue) schedule() {
-	q.due = q.known
+	q.due = q.known || q.urgent()
 	if w := q.first(); w != nil && q.due {
 		w.signal()
 	}
@@ -149,6 +149,7 @@ func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait++
+	l.register(c, 1)
 	for _, key := range keys {
 		name := queueName{key, c.stream != nil}
 		q := l.byKey[name]
@@ -188,6 +189,7 @@ func (l *waitQueues) leave(w *waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait--
+	l.register(w.command, -1)
 	l.remove(w)
 }
 
@@ -218,6 +220,7 @@ func (l *waitQueues) remove(w *waiter) {
 	w.finished = true
 	w.signal()
 	for _, q := range w.queues {
+		q.advance()
 		wasFirst := q.first() == w
 		q.clients = slices.DeleteFunc(q.clients, func(other *waiter) bool { return other == w })
 		q.untried = slices.DeleteFunc(q.untried, func(other *waiter) bool { return other == w })
@@ -228,82 +231,6 @@ func (l *waitQueues) remove(w *waiter) {
 		}
 	}
 	w.queues = nil
-}
-
-// next reports whether the client is finished. Otherwise it returns a round that the client must lead, or nil.
-func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if w.finished || w.inRound {
-		return nil, w.finished
-	}
-	for _, q := range w.queues { // in the client's order of preference, but announcements last
-		if q.due && !q.running && q.first() == w && (r == nil || r.announces && q.found) {
-			r = &round{queue: q, announces: !q.found && !q.stream}
-		}
-	}
-	if r == nil {
-		return nil, false
-	}
-	q := r.queue
-	q.due, q.changed, q.running = false, false, true
-	if q.stream {
-		r.waiters = q.takeUntried()
-		return r, false
-	}
-	for _, other := range q.clients {
-		if other.command.Form != w.command.Form {
-			continue
-		}
-		if other.inRound || len(r.waiters) == q.size || len(r.waiters) > 0 && r.announces {
-			break
-		}
-		other.inRound, r.waiters = true, append(r.waiters, other)
-	}
-	return r, false
-}
-
-// finish hands out the outcome of a round.
-func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	q, served := r.queue, 0
-	unknown := errors.Is(err, node.ErrUnknown) || errors.Is(err, redis.ErrUnknown)
-	for i, w := range r.waiters {
-		w.inRound = false
-		switch {
-		case r.announces:
-		case err == nil && len(replies[i]) > 0:
-			w.reply, w.err, w.leaving = replies[i], nil, true
-			served++
-		case unknown, err != nil && len(r.waiters) == 1:
-			w.err, w.leaving = err, true
-		}
-		if w.leaving {
-			l.remove(w)
-		} else {
-			w.signal() // another of its keys may be due
-		}
-	}
-	q.running = false
-	switch {
-	case r.announces:
-	case q.stream && err == nil:
-		q.size, q.due = maxRound, true
-	case q.stream:
-		q.retry(r.waiters)
-		fallthrough
-	case err != nil: // the cause may be one of the clients, such as a move to a full store
-		q.size, q.due = 1, true
-	case served == len(r.waiters):
-		q.size = min(max(2*served, minRound), maxRound)
-	default: // the remaining clients have found nothing, and the owner knows how long they have waited
-		q.size, q.due = min(max(2*served, minRound), maxRound), q.changed
-		l.scheduleLater(q)
-	}
-	if q.due {
-		q.schedule()
-	}
 }
 
 // scheduleLater makes a round due after a pause, if the key still has elements by then. The caller holds the lock.

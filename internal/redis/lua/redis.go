@@ -10,12 +10,12 @@ import (
 )
 
 // Version is the version of Redis that scripts and clients are told.
-const Version = "7.4.0"
+const Version = "7.2.0"
 
 var redisValues = map[string]lua.LValue{
 	"LOG_DEBUG": lua.LNumber(0), "LOG_VERBOSE": lua.LNumber(1), "LOG_NOTICE": lua.LNumber(2), "LOG_WARNING": lua.LNumber(3),
 	"REPL_NONE": lua.LNumber(0), "REPL_AOF": lua.LNumber(1), "REPL_SLAVE": lua.LNumber(2), "REPL_REPLICA": lua.LNumber(2), "REPL_ALL": lua.LNumber(3),
-	"REDIS_VERSION": lua.LString(Version), "REDIS_VERSION_NUM": lua.LNumber(7<<16 | 4<<8),
+	"REDIS_VERSION": lua.LString(Version), "REDIS_VERSION_NUM": lua.LNumber(7<<16 | 2<<8),
 }
 
 var redisLib = map[string]lua.LGFunction{

@@ -90,12 +90,22 @@ func (b *batch) value(name []byte) (*redis.Value, error) {
 	if b.script.running && b.script.anchor == nil {
 		b.script.anchor = e.key[len(x.step.Prefix):]
 	}
+	if !e.used && b.reserved(e) {
+		return nil, ErrReserved
+	}
 	if !e.used {
 		e.used, e.mark, x.used = true, e.value.Mark(), append(x.used, e)
 	}
 	e.value.SetStreamNodeEntries(x.StreamNodeEntries)
 	x.operands = append(x.operands, &e.value)
 	return &e.value, nil
+}
+
+// reserved reports whether the program must let blocked clients go first; see [Program.Yields].
+func (b *batch) reserved(e *entry) bool {
+	x, form := &b.current, e.value.Form()
+	pops := x.Yields && !x.adds && x.step.Kind != Check && e.value.Exists() && (form == node.List || form == node.SortedSet)
+	return pops && b.cfg.Reserved != nil && b.cfg.Reserved(e.key, x.step.Ticket, b.now)
 }
 
 // values is value for several keys. The result is valid until the command ends.
@@ -158,7 +168,9 @@ func (b *batch) part(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
 	if err != nil {
 		return err
 	}
+	b.current.adds = cmd.Flags&redis.DenyOOM != 0
 	v, err := b.value(args[0])
+	b.current.adds = false
 	if err != nil {
 		return err
 	}

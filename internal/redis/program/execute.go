@@ -25,6 +25,7 @@ type execution struct {
 	index    int            // of step
 	used     []*entry       // by the program
 	operands []*redis.Value // of the current command
+	adds     bool           // the current command only adds to its key
 	key      []byte         // scratch space for a key with its prefix
 
 	hits, misses int

@@ -23,6 +23,9 @@ type Program struct {
 	ReadLimit int
 	// StreamNodeEntries is the stream-node-max-entries of the server that sends the program. 0 means the default.
 	StreamNodeEntries int
+	// Yields makes the program fail with [ErrReserved] if it uses elements that [Config.Reserved] keeps for blocked
+	// clients. Commands that only add elements never fail that way.
+	Yields bool
 	// Watch lists the keys that must not have changed. If one has, the program fails with [ErrChanged].
 	Watch []Watch
 	Steps []Step
@@ -86,7 +89,8 @@ const (
 	flagRESP3 = 0x10 << iota
 	flagReadOnly
 	flagSource
-	kindMask = flagRESP3 - 1
+	flagYields // of the program; earlier releases ignore it
+	kindMask   = flagRESP3 - 1
 )
 
 // Encode returns the program as the value of a [node.OpProgram]. The result does not alias the program.
@@ -106,6 +110,7 @@ func (p *Program) Encode() []byte {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		b = append(b, byte(s.Kind)|flag(s.RESP3, flagRESP3)|flag(s.ReadOnly, flagReadOnly)|flag(s.Source != nil, flagSource))
+		b[len(b)-1] |= flag(p.Yields, flagYields)
 		b = appendList(appendList(appendBytes(appendBytes(b, s.Prefix), s.Name), s.Keys), s.Args)
 		if s.Kind == Script {
 			b = binary.AppendUvarint(b, uint64(s.Seed))
@@ -155,6 +160,7 @@ func (p *Program) decode(b []byte) error {
 	}
 	for n := d.count(); n > 0 && !d.failed; n-- {
 		first := d.byte()
+		p.Yields = first&flagYields != 0
 		s := Step{Kind: Kind(first & kindMask), RESP3: first&flagRESP3 != 0, ReadOnly: first&flagReadOnly != 0}
 		s.Prefix, s.Name, s.Keys, s.Args = string(d.bytes()), string(d.bytes()), d.list(), d.list()
 		if s.Kind == Script {

@@ -36,6 +36,7 @@ var (
 	ErrReplyTooLarge = errors.New("the replies exceed the size limit")
 	ErrTooSlow       = errors.New("the commands took too long")
 	ErrInvalidKey    = errors.New("the owner has rejected a key")
+	ErrReserved      = errors.New("the elements are reserved for blocked clients")
 	ErrPanic         = errors.New("internal error while executing the command")
 )
 
@@ -53,6 +54,7 @@ var failures = []error{
 	ErrMalformed, ErrChanged, ErrNoSource, ErrDenied, ErrReplyTooLarge, ErrTooSlow, ErrPanic,
 	collection.ErrTooMuch, quota.ErrTooLarge, quota.ErrExhausted, node.ErrCorrupt, node.ErrApart, node.ErrStoreFull,
 	ErrInvalidKey,
+	ErrReserved,
 }
 
 // failure is one of failures, with a more specific text.

@@ -44,6 +44,9 @@ type Config struct {
 	// prefix, and elements is its length, or 0 for a Check. If Turn returns false, the key is treated as empty. Turn
 	// may be called again for the same step, and for steps that are never committed. It may be nil.
 	Turn func(key, ticket []byte, elements int, now time.Time) bool
+	// Reserved reports whether blocked clients must get the elements of a list or sorted set first; see
+	// [Program.Yields]. The ticket is that of the step, and may be empty. Reserved may be nil.
+	Reserved func(key, ticket []byte, now time.Time) bool
 	// List passes the stored keys of a key range to visit, in ring order, until visit returns false. It must include
 	// every key whose write was acknowledged, may include others, and must not wait for the current batch. If it is nil,
 	// programs cannot list keys.

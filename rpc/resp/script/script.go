@@ -2,8 +2,8 @@ package script
 
 import "github.com/chordkv/chord/internal/redis/lua"
 
-// Version is the Redis version that is reported to scripts and clients.
-const Version = lua.Version
+// Version keeps its released value for the programs that use it. Scripts and clients are told version 7.2.0.
+const Version = "7.4.0"
 
 // Call holds the inputs of one run of a script: its keys, its arguments, and the function that executes its commands.
 type Call = lua.Call

@@ -1,0 +1,114 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// Renaming a key that other clients keep changing neither loses nor duplicates their writes.
+func TestRenameOfBusyKey(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 2)
+		for _, kind := range [][2]string{{"incr @", "incrby @ 0"}, {"rpush @ x", "llen @"}} {
+			for _, pause := range []time.Duration{0, 6 * roundTrip} {
+				key, c := fmt.Sprint(kind[0][:4], pause), doors[0].talk(t)
+				var stop atomic.Bool
+				var writes atomic.Int64
+				var writers sync.WaitGroup
+				for _, d := range doors {
+					w := d.talk(t)
+					writers.Go(func() {
+						for ; !stop.Load(); time.Sleep(pause + roundTrip/10) {
+							w.say(on(kind[0], key))
+							writes.Add(1)
+						}
+					})
+				}
+				count := func(key string) int64 {
+					n, _ := strconv.ParseInt(c.say(on(kind[1], key))[1:], 10, 64)
+					return n
+				}
+				var total int64
+				for i := range 3 {
+					time.Sleep(10 * roundTrip)
+					to := fmt.Sprint(key, ":", i)
+					reply := c.sendWithin(100*roundTrip, "rename "+key+" "+to)
+					n := count(to)
+					if total += n; (n > 0) != (reply == "+OK\r\n") || strings.HasPrefix(reply, "-UNKNOWN") {
+						t.Errorf("%s has %d writes after %q", to, n, reply)
+					}
+				}
+				stop.Store(true)
+				writers.Wait()
+				if total += count(key); total != writes.Load() {
+					t.Errorf("%s: the keys have %d of %d writes", key, total, writes.Load())
+				}
+			}
+		}
+	})
+}
+
+// cutOff is a ring that becomes unavailable at one write, until the test sets over.
+type cutOff struct {
+	door.Ring
+	kind        node.Kind
+	applies     bool // that write takes effect
+	began, over atomic.Bool
+}
+
+func (r *cutOff) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if r.over.Load() || !r.began.Load() && op.Kind != r.kind {
+		return r.Ring.Do(ctx, op)
+	}
+	if first := !r.began.Swap(true); first && r.applies {
+		_, _ = r.Ring.Do(ctx, op) // the response is lost
+	}
+	<-ctx.Done()
+	if op.Reads() {
+		return node.Result{}, ctx.Err()
+	}
+	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
+}
+
+// After an unknown outcome, the value ends up under exactly one name.
+func TestUnknownRenameSettles(t *testing.T) {
+	for _, test := range []struct {
+		kind            node.Kind
+		applies         bool
+		meanwhile, want string
+	}{
+		{node.OpPut, false, "ping", "*2 $3 new $3 old"},
+		{node.OpPut, true, "ping", "*2 $3 new $3 old"},
+		{node.OpPut, true, "set to own", "*2 $3 new $3 own"},
+		{node.OpDelete, false, "ping", "*2 $-1 $3 new"},
+		{node.OpDelete, false, "append from er", "*2 $5 newer $3 old"},
+		{node.OpDelete, true, "set from next", "*2 $4 next $3 new"},
+	} {
+		inBubble(t, func(t *testing.T) {
+			p := doortest.New(t)
+			r := &cutOff{Ring: p, kind: test.kind, applies: test.applies}
+			c, other := newDoor(t, p, Config{Keys: door.NewKeys(r)}).talk(t), newDoor(t, p, Config{}).talk(t)
+			other.ask("mset", "from", "new", "to", "old")
+			if got := c.sendWithin(time.Second, "rename from to"); !strings.HasPrefix(got, "-UNKNOWN") {
+				t.Errorf("%+v: got %s", test, got)
+			}
+			other.say(test.meanwhile + "\r\n")
+			time.Sleep(undoPause + time.Second)
+			r.over.Store(true)
+			time.Sleep(undoTimeout + undoPause)
+			if got := other.say("mget from to\r\n"); got != test.want {
+				t.Errorf("%+v: got %s", test, got)
+			}
+		})
+	}
+}
