@@ -60,6 +60,9 @@ func stringArg(L *lua.LState, n int) string {
 }
 
 func numberArg(L *lua.LState, n int) float64 {
+	if s, ok := L.Get(n).(lua.LString); ok {
+		of(L).work(L, len(s)/16)
+	}
 	f, ok := number(L.Get(n))
 	if !ok {
 		badType(L, n, "number")

@@ -9,6 +9,9 @@ import (
 
 var baseValues = map[string]lua.LValue{"_VERSION": lua.LString("Lua 5.1")}
 
+// errorCopies is how often a message is copied while it is raised.
+const errorCopies = 2
+
 var baseLib = map[string]lua.LGFunction{
 	"assert": func(L *lua.LState) int {
 		if lua.LVIsFalse(anyArg(L, 1)) {
@@ -16,6 +19,7 @@ var baseLib = map[string]lua.LGFunction{
 			if L.Get(2) != lua.LNil {
 				message = stringArg(L, 2)
 			}
+			of(L).take(L, errorCopies*len(message))
 			fail(L, "%s", message)
 		}
 		return L.GetTop()
@@ -24,6 +28,7 @@ var baseLib = map[string]lua.LGFunction{
 	"error": func(L *lua.LState) int {
 		level := intOr(L, 2, 1)
 		message, ok := L.Get(1).(lua.LString)
+		of(L).take(L, errorCopies*len(message))
 		if ok && level > 0 {
 			message = lua.LString(where(L, level)) + message
 		}
@@ -141,7 +146,7 @@ func next(L *lua.LState) int {
 	if t == L.Env {
 		t = of(L).machine.globals
 	}
-	key, value := t.Next(L.Get(2))
+	key, value := after(L, t, L.Get(2))
 	L.Push(key)
 	if key == lua.LNil {
 		return 1
@@ -150,47 +155,21 @@ func next(L *lua.LState) int {
 	return 2
 }
 
-// protected calls the function that lies below its arguments, and returns true and its results, or false and the error.
-// It does so on a thread of its own: after an error, the interpreter gives the functions of a thread their own copies
-// of the variables around them, also of those whose function goes on.
-func protected(L *lua.LState, args int, handler lua.LValue) int {
-	r := of(L)
-	if r.nested == maxNested {
-		fail(L, "stack overflow")
-	}
-	r.nested++
-	defer func() { r.nested-- }()
+// slotsPerStep is how many empty slots of a table's array count as one step.
+const slotsPerStep = 16
 
-	r.take(L, threadBytes)
-	options := L.Options
-	L.Options.CallStackSize = maxFrames / 10
-	L.RemoveContext() // or the thread gets one that does not count
-	thread, _ := L.NewThread()
-	L.Options = options
-	L.SetContext(r)
-	thread.SetContext(r)
-
-	L.XMoveTo(thread, args+1)
-	err := thread.PCall(args, lua.MultRet, nil)
-	if err == nil {
-		L.Push(lua.LTrue)
-		n := thread.GetTop()
-		thread.XMoveTo(L, n)
-		return n + 1
+// after is t.Next, and counts the empty slots between two integer keys as steps. It cannot see those at the end of the
+// array, so only the deadline limits them.
+func after(L *lua.LState, t *lua.LTable, previous lua.LValue) (key, value lua.LValue) {
+	key, value = t.Next(previous)
+	from, _ := previous.(lua.LNumber)
+	to, _ := key.(lua.LNumber)
+	skipped := 0
+	if from >= 0 && to > from && to < lua.LNumber(lua.MaxArrayIndex) && t.RawGetInt(int(to)) != lua.LNil {
+		skipped = int(to - from)
 	}
-	L.Push(lua.LFalse)
-	value := r.caught(err)
-	if text, ok := failure(value); ok { // what redis.call raises
-		value = lua.LString(text)
-	}
-	if handler != nil {
-		L.Push(handler)
-		L.Push(value)
-		L.Call(1, 1)
-	} else {
-		L.Push(value)
-	}
-	return 2
+	of(L).work(L, skipped/slotsPerStep)
+	return key, value
 }
 
 func toString(L *lua.LState, v lua.LValue) string {

@@ -1,5 +1,5 @@
-// Package lua runs Lua scripts as Redis does, within limits on steps and memory. It knows nothing about the ring: a
-// script reaches the store through one callback.
+// Package lua runs Lua scripts as Redis does, within limits on steps, memory and time. It knows nothing about the
+// ring: a script reaches the store through one callback.
 //
 // The interpreter is gopher-lua, which can count steps but cannot limit memory. Each script is therefore rewritten
 // before it is compiled, so that concatenations, tables, table writes and closures go through functions that count

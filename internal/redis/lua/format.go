@@ -93,7 +93,10 @@ func (s spec) print(L *lua.LState, arg int) string {
 	case 'e', 'E', 'f', 'g', 'G':
 		return s.float(numberArg(L, arg))
 	case 'q':
-		return quoted(stringArg(L, arg))
+		text := stringArg(L, arg)
+		of(L).take(L, 8*len(text)) // two copies, in which a byte can become four
+		defer of(L).free(8 * len(text))
+		return quoted(text)
 	case 's':
 		text := stringArg(L, arg)
 		if s.precision >= 0 && s.precision < len(text) {
@@ -136,7 +139,10 @@ func (s spec) float(f float64) string {
 
 // pad fills a text up to the width, with spaces and by its bytes.
 func (s spec) pad(text string) string {
-	fill := strings.Repeat(" ", max(s.width-len(text), 0))
+	if len(text) >= s.width {
+		return text
+	}
+	fill := strings.Repeat(" ", s.width-len(text))
 	if strings.Contains(s.flags, "-") {
 		return text + fill
 	}

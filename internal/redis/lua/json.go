@@ -85,7 +85,7 @@ func (e *encoder) value(v lua.LValue, depth int) {
 // items returns how many items a table has if it is an array: all keys are positive integers, most of them there.
 func (e *encoder) items(t *lua.LTable) int {
 	highest, n := 0, 0
-	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
+	for key, _ := after(e.L, t, lua.LNil); key != lua.LNil; key, _ = after(e.L, t, key) {
 		i, ok := key.(lua.LNumber)
 		if !ok || i < 1 || i != lua.LNumber(int(i)) {
 			return 0
@@ -113,7 +113,7 @@ func (e *encoder) array(t *lua.LTable, n, depth int) {
 
 func (e *encoder) object(t *lua.LTable, depth int) {
 	separator := "{"
-	for key, v := t.Next(lua.LNil); key != lua.LNil; key, v = t.Next(key) {
+	for key, v := after(e.L, t, lua.LNil); key != lua.LNil; key, v = after(e.L, t, key) {
 		name, ok := str(key)
 		if !ok {
 			fail(e.L, "Cannot serialise %s: table key must be a number or string", key.Type())
@@ -136,6 +136,9 @@ func (e *encoder) text(s string) {
 	of(e.L).take(e.L, 2*len(s)+4)
 	e.out = append(e.out, '"')
 	for i := range len(s) {
+		if i%(64<<10) == 0 {
+			of(e.L).work(e.L, 1)
+		}
 		c := s[i]
 		if escape, ok := escapes[c]; ok {
 			e.add(escape)
@@ -216,10 +219,11 @@ func (d *decoder) next() {
 // number reads what C's strtod would, the longest that is a number.
 func (d *decoder) number() {
 	end := d.at
-	for end < len(d.text) && (strings.IndexByte("+-.", d.text[end]) >= 0 || class(d.text[end], 'w')) {
+	for end < min(len(d.text), d.at+400) && (strings.IndexByte("+-.", d.text[end]) >= 0 || class(d.text[end], 'w')) {
 		end++
 	}
-	for end = min(end, d.at+400); end > d.at; end-- {
+	for ; end > d.at; end-- {
+		of(d.L).work(d.L, 1)
 		if f, ok := parseNumber(d.text[d.at:end]); ok {
 			d.token, d.v, d.at = tokenNumber, lua.LNumber(f), end
 			return

@@ -16,6 +16,8 @@ const (
 	maxNested = 50      // pcalls, one in another, each with a tenth of the frames
 
 	maxResults = 8000 // values that a library function can return, as in Redis
+
+	maxError = 1 << 20 // bytes of the error that ends a script
 )
 
 // machine is an interpreter with our libraries. Scripts change nothing in it, so it is good for any number of them.
@@ -88,6 +90,7 @@ func readOnly(L *lua.LState) int {
 
 func noGlobal(L *lua.LState) int {
 	name, _ := str(L.Get(2))
+	of(L).take(L, errorCopies*len(name))
 	fail(L, "Script attempted to access nonexistent global variable '%s'", name)
 	return 0
 }
@@ -105,6 +108,7 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	r.machine = m
 	w := writer{L: L, out: out, resp: c.RESP}
 	L.Push(L.NewFunction(func(L *lua.LState) int {
+		defer trace(L)
 		m.globals.RawSetString("KEYS", list(L, c.Keys))
 		m.globals.RawSetString("ARGV", list(L, c.Args))
 		L.Push(L.NewFunctionFromProto(p.proto))
@@ -125,6 +129,7 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	default:
 		text = "ERR " + toString(L, v)
 	}
+	text = text[:min(len(text), maxError)]
 	if line := inScript.FindString(err.(*lua.ApiError).StackTrace); line != "" {
 		text = fmt.Sprintf("%s script: %s, on @%s.", text, p.Sum, line)
 	}
@@ -142,9 +147,10 @@ func (m *machine) reset() {
 var inScript = regexp.MustCompile(sourceName + ":[0-9]+")
 
 func list(L *lua.LState, items [][]byte) *lua.LTable {
+	of(L).take(L, itemBytes*len(items))
 	t := L.CreateTable(len(items), 0)
 	for i, item := range items {
-		of(L).take(L, itemBytes+len(item))
+		of(L).take(L, len(item))
 		t.RawSetInt(i+1, lua.LString(item))
 	}
 	return t

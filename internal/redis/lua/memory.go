@@ -13,7 +13,6 @@ const (
 	fieldBytes    = 200 // with its key, in three maps and lists
 	functionBytes = 100
 	capturedBytes = 64 // a variable of a function outside
-	threadBytes   = 16 << 10
 )
 
 // concat joins strings and numbers. It goes from right to left, which metamethods can tell.
@@ -104,8 +103,7 @@ func grow(L *lua.LState, t *lua.LTable, key, value lua.LValue) bool {
 	if value == lua.LNil {
 		return false
 	}
-	// The interpreter keeps what is under a positive integer in a list, with all that are missing before it.
-	if n, ok := key.(lua.LNumber); ok && n >= 1 && n < lua.LNumber(lua.MaxArrayIndex) && n == lua.LNumber(int(n)) {
+	if n, _ := key.(lua.LNumber); arrayIndex(float64(n)) > 0 {
 		r.take(L, itemBytes*max(1, int(n)-t.MaxN()))
 	} else {
 		r.take(L, fieldBytes)
@@ -116,6 +114,22 @@ func grow(L *lua.LState, t *lua.LTable, key, value lua.LValue) bool {
 // reserve counts the memory of a table that is about to be built, given its numbers of items and fields.
 func reserve(L *lua.LState) int {
 	of(L).take(L, tableBytes+itemBytes*int(L.Get(1).(lua.LNumber))+fieldBytes*int(L.Get(2).(lua.LNumber)))
+	return 0
+}
+
+// index counts the memory that a computed key of a table constructor may need, and returns the key.
+func index(L *lua.LState) int {
+	n, _ := L.Get(1).(lua.LNumber)
+	of(L).take(L, itemBytes*arrayIndex(float64(n)))
+	return 1
+}
+
+// arrayIndex returns the position of a key in a table's array, or 0 if the key is stored in a map. The array has a slot
+// for every lower position.
+func arrayIndex(key float64) int {
+	if key >= 1 && key < float64(lua.MaxArrayIndex) && key == float64(int(key)) {
+		return int(key)
+	}
 	return 0
 }
 

@@ -127,7 +127,7 @@ func (p *packer) number(f float64) {
 // table encodes a table as an array if its keys are exactly 1 to n, and as a map otherwise.
 func (p *packer) table(t *lua.LTable, depth int) {
 	n, highest, isArray := 0, 0, true
-	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
+	for key, _ := after(p.L, t, lua.LNil); key != lua.LNil; key, _ = after(p.L, t, key) {
 		i, _ := key.(lua.LNumber)
 		isArray = isArray && i >= 1 && i == lua.LNumber(whole(float64(i)))
 		n, highest = n+1, max(highest, whole(float64(i)))
@@ -141,7 +141,7 @@ func (p *packer) table(t *lua.LTable, depth int) {
 		return
 	}
 	p.length(mpFixMap, mpMap16, n)
-	for key, v := t.Next(lua.LNil); key != lua.LNil; key, v = t.Next(key) {
+	for key, v := after(p.L, t, lua.LNil); key != lua.LNil; key, v = after(p.L, t, key) {
 		p.value(key, depth)
 		p.value(v, depth)
 	}

@@ -244,6 +244,7 @@ func (m *matcher) single(s, p, end int) bool {
 // in reports whether a character is in the set from p to end, brackets included.
 func (m *matcher) in(c byte, p, end int) bool {
 	set := m.pattern[p+1 : end-1]
+	of(m.L).work(m.L, len(set)/16)
 	found := true
 	if strings.HasPrefix(set, "^") {
 		set, found = set[1:], false

@@ -35,6 +35,7 @@ var redisLib = map[string]lua.LGFunction{
 		case !ok || L.GetTop() != 1:
 			L.Push(failed(L, "wrong number or type of arguments"))
 		case !strings.Contains(code, " "):
+			of(L).take(L, len(code))
 			L.Push(failed(L, code))
 		default:
 			L.Push(fields(L, "err", lua.LString(code)))
@@ -56,7 +57,9 @@ var redisLib = map[string]lua.LGFunction{
 		}
 		s, _ := str(L.Get(1))
 		of(L).work(L, len(s)/64)
+		of(L).take(L, len(s))
 		L.Push(lua.LString(sum([]byte(s))))
+		of(L).free(len(s))
 		return 1
 	},
 	"log": func(L *lua.LState) int { // the arguments are checked; there is no log for clients
@@ -114,12 +117,17 @@ func failure(v lua.LValue) (text string, ok bool) {
 // raise ends a function as redis.call does.
 func raise(L *lua.LState, text string) { L.Error(failed(L, text), 0) }
 
-// command has a command carried out, and returns its reply.
+// argumentBytes is the memory of a command's argument besides a string's bytes: its slice, and the text of a number.
+const argumentBytes = 48
+
+// command executes a command, and returns its reply.
 func command(L *lua.LState) lua.LValue {
 	if L.GetTop() == 0 {
 		return failed(L, "Please specify at least one argument for this redis lib call")
 	}
 	r := of(L)
+	r.credit()
+	r.take(L, argumentBytes*L.GetTop())
 	args, size := make([][]byte, L.GetTop()), 0
 	for i := range args {
 		switch v := L.Get(i + 1).(type) {
@@ -143,7 +151,7 @@ func command(L *lua.LState) lua.LValue {
 	r.reply = r.command(r.reply[:0], r.resp, args)
 	if r.stop != nil {
 		if err := r.stop(); err != nil {
-			r.steps, r.stopped = 0, err
+			r.halt(err)
 			fail(L, "%s", err.Error())
 		}
 	}

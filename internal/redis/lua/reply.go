@@ -225,7 +225,7 @@ func (w *writer) keyed(t *lua.LTable, kind byte) {
 	default:
 		w.count('*', n)
 	}
-	for key, v := t.Next(lua.LNil); key != lua.LNil; key, v = t.Next(key) {
+	for key, v := after(w.L, t, lua.LNil); key != lua.LNil; key, v = after(w.L, t, key) {
 		w.value(key)
 		if kind == '%' {
 			w.value(v)

@@ -21,6 +21,7 @@ type tooDeep struct{ line int }
 //	a .. b .. c           concat(a, b, c)
 //	t[k] = v              assign(t, k, v)
 //	{1, 2, x = 3}         {[""] = reserve(2, 1), 1, 2, x = 3}, which adds no field, because reserve returns nothing
+//	{[k] = v}             {[index(k)] = v}
 //	{1, f()}              extend({1}, 1, f())
 //	function() end        closure(function() end)
 //
@@ -42,7 +43,7 @@ var helpers = map[helper]*lua.LFunction{}
 func init() {
 	for name, f := range map[helper]lua.LGFunction{
 		"concat": concat, "assign": assign, "reserve": reserve, "extend": extend, "closure": closure, "limit": limit,
-		"all": all,
+		"all": all, "index": index,
 	} {
 		helpers[name] = &lua.LFunction{IsG: true, GFunction: f}
 	}
@@ -285,6 +286,16 @@ func (w *rewriter) expr(e ast.Expr) ast.Expr {
 	return e
 }
 
+// constantIndex is arrayIndex for a literal. The compiler reads a literal with a leading zero as octal if it can, which
+// yields a lower number.
+func constantIndex(key *ast.NumberExpr) int {
+	f, _ := parseNumber(key.Value)
+	if key.Value[0] == '0' && len(key.Value) > 1 && isDigit(key.Value[1]) {
+		f = min(f, float64(lua.MaxArrayIndex-1))
+	}
+	return arrayIndex(f)
+}
+
 // maxItems is the number of list items in a table constructor beyond which the compiler's instructions are wrong.
 const maxItems = 511 * 50
 
@@ -298,9 +309,14 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	reserved := &ast.Field{Key: at(line, &ast.StringExpr{})}
 	fields, items := []*ast.Field{reserved}, 0
 	var rest ast.Expr
+	highest := 0 // of the constant keys
 	for i, f := range e.Fields {
-		if f.Key != nil {
-			f.Key = w.expr(f.Key)
+		switch key := f.Key.(type) {
+		case nil, *ast.StringExpr:
+		case *ast.NumberExpr:
+			highest = max(highest, constantIndex(key))
+		default:
+			f.Key = invoke(line, "index", single(w.expr(key)))
 		}
 		f.Value = w.expr(f.Value)
 		if f.Key == nil && i == len(e.Fields)-1 && multiple(f.Value) {
@@ -319,7 +335,7 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	if items > maxItems {
 		panic(fmt.Sprintf("%s:%d: a table constructor has more than %d items", sourceName, line, maxItems))
 	}
-	reserved.Value = invoke(line, "reserve", count(line, items), count(line, len(fields)-1-items))
+	reserved.Value = invoke(line, "reserve", count(line, max(items, highest)), count(line, len(fields)-1-items))
 	e.Fields = fields
 	if rest != nil {
 		return invoke(line, "extend", e, count(line, items), rest)

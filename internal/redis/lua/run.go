@@ -3,14 +3,21 @@ package lua
 import (
 	"context"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
 )
 
-// What a run may take. Memory counts when it is taken and is never given back, so it is more than a script ever holds.
+// The limits of a run. Garbage counts as memory, so the count exceeds what a script ever holds.
 const (
-	maxSteps = 10_000_000 // instructions, or as much work in the libraries: some 0.3 s
+	maxSteps = 10_000_000 // instructions, or as much work in the libraries: about 0.3 s
 	maxBytes = 96 << 20
+
+	// Each of a script's first creditedCommands commands raises its limits, so that it can process many keys.
+	creditedCommands = 250_000
+	stepsPerCommand  = 500
+	bytesPerCommand  = 2 << 10
 )
 
 var (
@@ -24,20 +31,28 @@ type run struct {
 	context.Context // the caller's
 
 	steps, bytes int   // that are left
-	limit        int   // the steps that the run started with
-	stopped      error // why nothing goes on: whatever pcall catches, the next step fails too
+	limit        int   // the steps that the run has been given so far
+	commands     int   // that it has called
+	stopped      error // why the run must end; whatever pcall catches, the next step fails too
 
 	reserve  func(bytes int) error // see Call.Reserve
 	reserved int                   // bytes that reserve has granted and that are not taken yet
+	taken    int
+
+	timeLeft func() time.Duration // see Call.TimeLeft
+	timed    bool                 // checkDeadline has been called
+	timer    *time.Timer
+	due      atomic.Bool // set by the timer
 
 	machine *machine
 	command Command
-	stop    func() error // see Call.Stop
-	resp    int          // the version of the protocol in which commands answer
-	random  uint64       // the state of math.random
-	reply   []byte       // of the last command
-	nested  int          // pcalls, one in another
-	unsound bool         // the machine is not to be used again
+	stop    func() error  // see Call.Stop
+	resp    int           // the version of the protocol in which commands answer
+	random  uint64        // the state of math.random
+	reply   []byte        // of the last command
+	nested  int           // pcalls, one in another
+	threads []*lua.LState // for pcall, by nesting level
+	unsound bool          // the machine is not to be used again
 }
 
 // of returns the run that a function is called in.
@@ -48,7 +63,7 @@ var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c
 // Done counts a step.
 func (r *run) Done() <-chan struct{} {
 	r.steps--
-	if r.steps > 0 && r.steps%1024 != 0 {
+	if r.steps > 0 && r.steps%1024 != 0 && !r.due.Load() {
 		return nil
 	}
 	if r.Err() == nil {
@@ -57,43 +72,90 @@ func (r *run) Done() <-chan struct{} {
 	return closed
 }
 
-// Err says why the run is to end.
+// Err returns why the run must end, or nil.
 func (r *run) Err() error {
+	if r.due.Swap(false) || !r.timed && r.limit-r.steps > untimedSteps {
+		r.checkDeadline()
+	}
 	switch {
 	case r.stopped != nil:
 	case r.steps <= 0:
 		r.stopped = errSteps
 	case r.Context.Err() != nil:
-		r.stopped = errTime
+		r.halt(errTime)
 	}
 	return r.stopped
 }
 
-// work counts what a function does as steps.
+// halt makes every further step fail.
+func (r *run) halt(why error) {
+	if r.steps = 0; r.stopped == nil {
+		r.stopped = why
+	}
+}
+
+// Steps do not bound time, because one instruction can compare long strings or pass a million empty slots of a table.
+// A timer therefore interrupts the run. Most scripts end within these limits, where all steps are short, and need none.
+const (
+	untimedSteps = 1024
+	untimedBytes = 16 << 10 // of memory, or of source
+)
+
+// checkDeadline stops the run if its time is up, and otherwise sets the timer. The timer only causes another check,
+// because the caller's clock need not be the real one.
+func (r *run) checkDeadline() {
+	if r.timed = true; r.timeLeft == nil {
+		return
+	}
+	left := r.timeLeft()
+	switch {
+	case left <= 0:
+		r.halt(errTime)
+	case left == Forever:
+	case r.timer == nil:
+		r.timer = time.AfterFunc(left, func() { r.due.Store(true) })
+	default:
+		r.timer.Reset(left)
+	}
+}
+
+// work counts what a function does as steps. Every loop of a library function must call work or take, which raise an
+// error once the deadline has passed.
 func (r *run) work(L *lua.LState, steps int) {
 	before := r.steps
-	if steps < 0 || steps > before { // less than none: too many to count
+	if steps < 0 || steps > before { // a negative number has overflowed
 		steps = before
 	}
 	r.steps -= steps
-	if r.steps <= 0 || r.steps/1024 != before/1024 {
+	if r.steps <= 0 || r.steps/1024 != before/1024 || r.due.Load() {
 		if err := r.Err(); err != nil {
 			fail(L, "%s", err.Error())
 		}
 	}
 }
 
-// take counts memory that is about to be taken.
-func (r *run) take(L *lua.LState, bytes int) {
-	if bytes < 0 || bytes > r.bytes || !r.draw(bytes) {
-		r.steps, r.stopped = 0, errMemory
-		fail(L, "%s", errMemory.Error())
-	}
-	r.bytes -= bytes
-	if bytes > 1024 {
-		r.work(L, bytes/1024)
+// credit raises the limits for a command that the script calls.
+func (r *run) credit() {
+	if r.commands++; r.commands <= creditedCommands && r.stopped == nil {
+		r.steps, r.limit, r.bytes = r.steps+stepsPerCommand, r.limit+stepsPerCommand, r.bytes+bytesPerCommand
 	}
 }
+
+// take counts memory that is about to be allocated.
+func (r *run) take(L *lua.LState, bytes int) {
+	if bytes < 0 || bytes > r.bytes || !r.draw(bytes) {
+		r.halt(errMemory)
+		fail(L, "%s", errMemory.Error())
+	}
+	r.bytes, r.taken = r.bytes-bytes, r.taken+bytes
+	if !r.timed && r.taken > untimedBytes {
+		r.checkDeadline()
+	}
+	r.work(L, bytes/1024)
+}
+
+// free undoes a take of memory that certainly has become garbage.
+func (r *run) free(bytes int) { r.bytes, r.reserved = r.bytes+bytes, r.reserved+bytes }
 
 // reserveStep is how many bytes a run reserves in advance, so that few allocations need to ask.
 const reserveStep = 4 << 10

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // store is a Redis with ECHO, PING and a few replies of each sort, for scripts.
@@ -99,6 +100,15 @@ func TestBounds(t *testing.T) {
 		{"while true do loadstring('return 1') end", "too many steps"},
 		{"local t, f = {}, function() end for i = 1, 1e9 do t[i] = {i, f, x = i} end", "not enough memory"},
 		{"local t = {} t[6e7] = 1", "not enough memory"},
+		{"return #{[6e7] = 1}", "not enough memory"},
+		{"local i = 6e7 return #{[i] = 1}", "not enough memory"},
+		{"local t = {} t[1e5] = 1 while true do for _ in pairs(t) do end end", "too many steps"},
+		{"local t = {} t[1e5] = 1 while true do cmsgpack.pack(t) end", "too many steps"},
+		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = select(2, pcall(error, s)) end", "not enough memory"},
+		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = select(2, pcall(function() return _G[s] end)) end", "not enough memory"},
+		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = redis.error_reply(s) end", "not enough memory"},
+		{"return string.format('%q', string.rep('\\0', 1e6))", "not enough memory"},
+		{"local function f() return pcall(f) end return f()", "not enough memory"},
 		{"local t = {} t[6e7] = nil return #t", ":0"},
 		{"local t = {} table.insert(t, -1e15, 1)", "too many steps"},
 		{"local t = {} table.insert(t, 2^62, 1)", "not enough memory"},
@@ -126,8 +136,6 @@ func TestBounds(t *testing.T) {
 		{"return string.rep('a', 1e6):find(string.rep('a?', 1e4)..'b')", "pattern too complex"},
 		{"return string.rep('(', 1e6):match(string.rep('%b()', 1e3))", "too many steps"},
 		{"local function f() return 1 + f() end return f()", "stack overflow"},
-		{"local function f() return pcall(f) end return f()", ":1"},
-		{"local function f() local ok, e = pcall(f) if not ok then return e end return e end return f()", "stack overflow"},
 		{"local t = setmetatable({}, {}) getmetatable(t).__index = function(t, k) return t[k+1] end return t[1]", "stack overflow"},
 		{"local t = {} t[1] = t return t", "lua stack limit"},
 		{"local t = {} for i = 1, 1e5 do t[i] = i end while true do table.sort(t, function() return true end) end", "too many steps"},
@@ -143,6 +151,56 @@ func TestBounds(t *testing.T) {
 	} {
 		if got := eval(t, s, 2, c.source, nil, nil); !strings.Contains(got, c.want) {
 			t.Errorf("%.200s\n\tgot %.200q, want %s", c.source, got, c.want)
+		}
+	}
+}
+
+// The default limits leave room for scripts that process many keys, and for deep or repeated pcalls.
+func TestLimitsAreAboveOrdinaryUse(t *testing.T) {
+	for _, c := range []struct{ source, want string }{
+		{"local n = 0 for i = 1, 2e5 do if redis.call('ping', 'job:' .. i).ok then n = n + 1 end end return n", ":200000"},
+		{"local n = 0 for i = 1, 2e4 do if not pcall(cjson.decode, '?') then n = n + 1 end end return n", ":20000"},
+		{"local f = {} for i = 1, 2 do pcall(function() local n = i f[i] = function() return n end error() end) end return f[1]()", ":1"},
+		{"local function f() return pcall(f) end return f()", ":1"},
+		{"local function f() local ok, e = pcall(f) if not ok then return e end return e end return f()", "stack overflow"},
+	} {
+		if got := eval(t, New(), 2, c.source, nil, nil); !strings.Contains(got, c.want) {
+			t.Errorf("%s\n\tgot %.200q, want %s", c.source, got, c.want)
+		}
+	}
+}
+
+// A script ends at its deadline however it spends its time. Without a limit on steps, each of these would run for days.
+func TestDeadline(t *testing.T) {
+	s := New()
+	s.steps = 1 << 50
+	const (
+		holes = "local t = {} t[1e5] = 1 t[1e5] = nil "
+		long  = "local a = string.rep('1', 1e6) local b = a .. '1' "
+		many  = long + "local t = {} for i = 1, 7000 do t[i] = i % 2 == 0 and a or b end "
+	)
+	for _, source := range []string{
+		holes + "while true do local n = #t end",
+		holes + "while true do next(t) end",
+		holes + "while true do pcall(table.insert, t, 1) table.remove(t) t[1e5] = 1 t[1e5] = nil end",
+		holes + "local all = {} for i = 1, 1e4 do all[i] = t end while true do cjson.encode(all) end",
+		holes + "local all = {} for i = 1, 1e4 do all[i] = t end while true do cmsgpack.pack(all) end",
+		long + "while a < b do end",
+		long + "while true do local n = a + b end",
+		long + "local t = {x = 1} while true do local v = t[a] end",
+		long + "a:find('[' .. string.rep('a', 1e5) .. '1]*x')",
+		many + "while true do table.sort(t) end",
+		many + "while true do math.max(unpack(t)) end",
+		"while true do pcall(function() while true do end end) end",
+	} {
+		p, err := s.Load([]byte(source))
+		if err != nil {
+			t.Fatal(err)
+		}
+		deadline := time.Now().Add(10 * time.Millisecond)
+		out, ended := s.Run(context.Background(), nil, p, Call{TimeLeft: func() time.Duration { return time.Until(deadline) }})
+		if ended || !strings.Contains(string(out), errTime.Error()) {
+			t.Errorf("%s\n\tgot %.200q", source, out)
 		}
 	}
 }

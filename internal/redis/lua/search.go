@@ -140,6 +140,9 @@ func (m *matcher) expand(template string, from, to int) string {
 	if !strings.Contains(template, "%") {
 		return template
 	}
+	r := of(m.L)
+	size := 2 * len(template) // the text grows by doubling
+	r.take(m.L, size)
 	var b strings.Builder
 	for i := 0; i < len(template); i++ {
 		c := template[i]
@@ -152,19 +155,18 @@ func (m *matcher) expand(template string, from, to int) string {
 		} else {
 			c = 0 // that is where the template ends in C
 		}
-		switch {
-		case c == '0':
-			b.WriteString(m.text[from:to])
-		case isDigit(c):
-			s, _ := str(m.value(int(c-'1'), from, to))
-			b.WriteString(s)
-		default:
+		if !isDigit(c) {
 			b.WriteByte(c)
+			continue
 		}
-		of(m.L).take(m.L, 0)
-		if b.Len() > of(m.L).bytes {
-			of(m.L).take(m.L, b.Len())
+		captured := m.text[from:to]
+		if c != '0' {
+			captured, _ = str(m.value(int(c-'1'), from, to))
 		}
+		r.take(m.L, 2*len(captured))
+		size += 2 * len(captured)
+		b.WriteString(captured)
 	}
+	r.free(size) // the caller pays for its copy
 	return b.String()
 }

@@ -78,12 +78,13 @@ func joined(L *lua.LState) int {
 		if !ok {
 			fail(L, "invalid value (%s) at index %d in table for 'concat'", t.RawGet(lua.LNumber(i)).Type(), i)
 		}
-		if i < to {
-			s += separator
+		if i == to {
+			separator = ""
 		}
 		r.work(L, 1)
-		r.take(L, 2*len(s)) // the text grows by doubling
+		r.take(L, 2*(len(s)+len(separator))) // the text grows by doubling
 		b.WriteString(s)
+		b.WriteString(separator)
 	}
 	L.Push(lua.LString(b.String()))
 	return 1
@@ -96,13 +97,16 @@ func sorted(L *lua.LState) int {
 	if L.Get(2) != lua.LNil {
 		before = funcArg(L, 2)
 	}
-	items := make([]lua.LValue, t.Len())
-	of(L).take(L, 16*len(items))
-	of(L).work(L, len(items)*bits.Len(uint(len(items))))
+	r, n := of(L), t.Len()
+	r.take(L, 16*n)
+	defer r.free(16 * n)
+	items := make([]lua.LValue, n)
+	r.work(L, len(items)*bits.Len(uint(len(items))))
 	for i := range items {
 		items[i] = t.RawGetInt(i + 1)
 	}
 	sort.Slice(items, func(i, j int) bool {
+		r.work(L, 0) // a comparison of long strings takes longer than the step that was counted for it
 		if before == nil {
 			return L.LessThan(items[i], items[j])
 		}

@@ -73,7 +73,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 		return b.outcome(w, err)
 	}
 	if sc.call.Command == nil {
-		sc.call = lua.Call{Command: b.call, Reserve: b.reserve, Stop: func() error { return sc.err }}
+		sc.call = lua.Call{Command: b.call, Reserve: b.reserve, Stop: func() error { return sc.err }, TimeLeft: b.timeLeft}
 	}
 	sc.call.Keys, sc.call.Args, sc.call.Seed, sc.call.RESP = s.Keys, s.Args, s.Seed, 2
 	if s.RESP3 {
@@ -100,7 +100,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 		return sc.err
 	case ended:
 		return nil
-	case b.ctx.Err() != nil:
+	case b.ctx.Err() != nil, b.timeLeft() <= 0:
 		return ErrTooSlow
 	}
 	if !b.stopped.concerns(position) {
@@ -108,6 +108,21 @@ func (b *batch) runScript(w *redis.Reply) error {
 	}
 	b.stopped.replies[x.index] = slices.Clone(w.Out[from:])
 	return errScriptStopped
+}
+
+// maxReplyMargin is the most time that a script leaves for its reply, so that the client learns that nothing was applied.
+const maxReplyMargin = 250 * time.Millisecond
+
+// timeLeft implements [lua.Call.TimeLeft].
+func (b *batch) timeLeft() time.Duration {
+	x, left := &b.current, lua.Forever
+	if x.Timeout > 0 {
+		left = x.Timeout - min(x.Timeout/8, maxReplyMargin) - b.tag.Now().Sub(x.began)
+	}
+	if deadline, ok := b.ctx.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
+	return left
 }
 
 // checkDeclared checks the keys that a script declares. They are read only if the script uses them.
