@@ -79,7 +79,8 @@ func (v *Value) growToBit(at int64) error {
 		return errBitTooFar
 	}
 	if size := int(at/8 + 1); size > len(v.bytes) {
-		v.extend(size)
+		_, err := v.extend(size)
+		return err
 	}
 	return nil
 }
@@ -87,8 +88,11 @@ func (v *Value) growToBit(at int64) error {
 // putBit writes a bit that the string includes. As in Redis, writing the bit's current value is not a modification, so
 // it does not abort the transactions that watch the key.
 func (v *Value) putBit(at int64, bit byte) {
-	if bitAt(v.bytes, at) != bit {
-		v.extend(0)[at/8] ^= 0x80 >> (at % 8)
+	if bitAt(v.bytes, at) == bit {
+		return
+	}
+	if b, err := v.extend(0); err == nil { // otherwise Value.Err fails the command
+		b[at/8] ^= 0x80 >> (at % 8)
 	}
 }
 

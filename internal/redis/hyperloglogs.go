@@ -44,6 +44,13 @@ func (v *Value) putSketch(s *hyperloglog.Sketch) error {
 	if len(s.Bytes()) > v.backing.Sizes.Most {
 		return ErrStringTooLong
 	}
+	growth := len(s.Bytes())
+	if v.written { // the previous sketch becomes garbage
+		growth -= len(v.bytes)
+	}
+	if err := v.charge(max(growth, 0)); err != nil {
+		return MemoryError(err)
+	}
 	v.edit(s.Bytes())
 	return nil
 }

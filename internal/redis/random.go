@@ -15,7 +15,7 @@ import (
 const maxSample = 4 << 20
 
 // sample returns count distinct elements at random or, if count is negative, -count elements that may repeat.
-func sample(c *collection.Collection, count int64) (items, error) {
+func (w *Reply) sample(c *collection.Collection, count int64) (items, error) {
 	n := c.Len()
 	switch {
 	case n == 0 || count == 0:
@@ -26,11 +26,17 @@ func sample(c *collection.Collection, count int64) (items, error) {
 		return c.Pick(draw(c.Random(), int(count), n)), nil
 	}
 	random := c.Random()
-	again := make([]int, 0, min(-count, maxSample/24))
+	if -count > maxSample/24 {
+		return nil, ErrReplyTooLarge
+	}
+	work := int(-count) * ItemBytes
+	if err := w.Memory.Take(work); err != nil {
+		w.Abort(err)
+		return nil, nil
+	}
+	defer w.Memory.Return(work) // the caller writes the reply at once
+	again := make([]int, 0, -count)
 	for ; count < 0; count++ {
-		if len(again) == cap(again) {
-			return nil, ErrReplyTooLarge
-		}
 		again = append(again, random.IntN(n))
 	}
 	some, size := c.Pick(again), 0
@@ -73,7 +79,7 @@ func parseSample(arg []byte) (int64, error) {
 // anyName returns a change that replies with the name of one random element.
 func anyName(form node.Form) Change {
 	return readCollection(form, func(c *collection.Collection, w *Reply) {
-		some, _ := sample(c, 1)
+		some, _ := w.sample(c, 1)
 		w.any(some)
 	})
 }
@@ -94,7 +100,7 @@ func randomFields(args [][]byte) (Change, error) {
 		return nil, Error("ERR value is out of range")
 	}
 	return readCollection(node.Hash, func(hash *collection.Collection, w *Reply) {
-		some, err := sample(hash, count)
+		some, err := w.sample(hash, count)
 		switch {
 		case err != nil:
 			w.Fail(err)
@@ -119,7 +125,7 @@ func randomMembers(args [][]byte) (Change, error) {
 	case 2:
 		count, err := parseSample(args[1])
 		return readCollection(node.Set, func(set *collection.Collection, w *Reply) {
-			some, err := sample(set, count)
+			some, err := w.sample(set, count)
 			if err != nil {
 				w.Fail(err)
 				return
@@ -145,7 +151,7 @@ func popMembers(args [][]byte) (Change, error) {
 		return nil, ErrSyntax
 	}
 	return editCollection(node.Set, func(set *collection.Collection, w *Reply) bool {
-		popped, _ := sample(set, count)
+		popped, _ := w.sample(set, count)
 		say(w, popped)
 		return len(popped) > 0 && set.Remove(popped...) > 0
 	}), nil

@@ -34,8 +34,9 @@ func scanItems(form node.Form) func([][]byte) (Change, error) {
 				width = 2
 			}
 			var found items
+			like := Matcher{Pattern: pattern}
 			for i := 0; i < len(list); i += width {
-				if pattern != nil && !Match(pattern, list[i]) {
+				if !like.Match(list[i]) {
 					continue
 				}
 				found = append(found, list[i])
@@ -44,6 +45,10 @@ func scanItems(form node.Form) func([][]byte) (Change, error) {
 				} else if width == 2 && !bare {
 					found = append(found, list[i+1])
 				}
+			}
+			if err := like.Err(); err != nil {
+				w.Fail(err)
+				return
 			}
 			w.Array(2)
 			w.Text(strconv.FormatUint(next, 10))

@@ -59,7 +59,7 @@ func randomScored(args [][]byte) (Change, error) {
 		return nil, Error("ERR value is out of range")
 	}
 	return readCollection(node.SortedSet, func(set *collection.Collection, w *Reply) {
-		some, err := sample(set, count)
+		some, err := w.sample(set, count)
 		if err != nil {
 			w.Fail(err)
 			return

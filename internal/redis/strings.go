@@ -172,8 +172,10 @@ func appendTo(args [][]byte) (Change, error) {
 			w.Fail(err)
 			return
 		}
-		end := len(v.bytes)
-		copy(v.extend(end + len(more))[end:], more)
+		if err := v.writeAt(len(v.bytes), more); err != nil {
+			w.Fail(err)
+			return
+		}
 		w.Integer(int64(v.size))
 	}, nil
 }

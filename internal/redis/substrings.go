@@ -35,6 +35,15 @@ func part(b []byte, from, to int64) []byte {
 	return b[from : to+1]
 }
 
+// writeAt copies part into the string at an offset, and pads the string if necessary.
+func (v *Value) writeAt(offset int, part []byte) error {
+	b, err := v.extend(offset + len(part))
+	if err == nil {
+		copy(b[offset:], part)
+	}
+	return err
+}
+
 func setRange(args [][]byte) (Change, error) {
 	at, ok := ParseInt(args[1])
 	switch {
@@ -54,7 +63,10 @@ func setRange(args [][]byte) (Change, error) {
 			w.Fail(ErrStringTooLong)
 			return
 		default:
-			copy(v.extend(int(at) + len(b))[at:], b)
+			if err := v.writeAt(int(at), b); err != nil {
+				w.Fail(err)
+				return
+			}
 		}
 		w.Integer(int64(v.size))
 	}, nil

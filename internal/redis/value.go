@@ -119,15 +119,23 @@ func (v *Value) edit(b []byte) {
 }
 
 // extend pads the string with zeros to at least size bytes, and returns it for the caller to modify. Only the first
-// call copies the string, so that a long series of APPEND or SETBIT commands takes linear time.
-func (v *Value) extend(size int) []byte {
-	b := v.bytes
-	if !v.private {
-		b = append(make([]byte, 0, max(len(b), size)), b...)
+// call copies the string, so that a long series of APPEND or SETBIT commands takes linear time. If the memory is
+// refused, extend invalidates the value and returns the error.
+func (v *Value) extend(size int) ([]byte, error) {
+	b, size := v.bytes, max(len(v.bytes), size)
+	if !v.private || size > cap(b) {
+		capacity, replaced := size, 0
+		if v.private {
+			capacity, replaced = size+size/4, cap(b)
+		}
+		if err := v.charge(capacity - replaced); err != nil {
+			return nil, MemoryError(err)
+		}
+		b = append(make([]byte, 0, capacity), b...)
 	}
-	v.edit(append(b, make([]byte, max(size-len(b), 0))...))
+	v.edit(b[:size]) // the spare capacity has never been written
 	v.private = true
-	return v.bytes
+	return v.bytes, nil
 }
 
 // remove deletes the value. A value that is created afterwards does not inherit its expiry. A missing value stays
@@ -184,6 +192,9 @@ func (v *Value) Write() (*node.Op, error) {
 	}
 	op := &node.Op{Kind: node.OpTouch}
 	if v.written {
+		if err := v.charge(len(v.bytes)); err != nil { // COPY can make any number of values share their bytes
+			return nil, err
+		}
 		value := bytes.Clone(v.bytes)
 		if v.elements != nil {
 			var err error

@@ -2,6 +2,8 @@ package collection
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"slices"
 	"sort"
 )
@@ -25,6 +27,8 @@ type page struct {
 	items   [][]byte // of a leaf
 	below   []ref    // of the others, at least one
 	changed bool     // since it was read
+
+	long *hashedName // see tree.compare
 
 	sum               uint32 // checksum of the bytes that the page was read from
 	generation, epoch uint64 // of the children's checksums; see checksum.go
@@ -91,7 +95,33 @@ func (t *tree) find(key []byte) int {
 
 // findIn is find within a leaf.
 func (t *tree) findIn(leaf *page, key []byte) int {
-	return sort.Search(t.count(leaf), func(i int) bool { return t.order.compare(t.element(leaf, i), key) >= 0 })
+	return sort.Search(t.count(leaf), func(i int) bool { return t.compare(leaf, i, key) >= 0 })
+}
+
+// longName is the size from which the hash of a name is cached. Such a name fills a page, so a leaf has few of them.
+const longName = 4 << 10
+
+// hashedName is a name with its hash.
+type hashedName struct {
+	name []byte
+	hash uint64
+}
+
+// compare compares an element of a leaf with a key. One command can search a leaf a million times, and must not hash a
+// long name each time.
+func (t *tree) compare(leaf *page, i int, key []byte) int {
+	element := t.element(leaf, i)
+	name := element[0]
+	if t.order != byHash || len(name) < longName {
+		return t.order.compare(element, key)
+	}
+	if known := leaf.long; known == nil || len(known.name) != len(name) || &known.name[0] != &name[0] {
+		leaf.long = &hashedName{name, t.order.number(element)}
+	}
+	if c := cmp.Compare(leaf.long.hash, binary.BigEndian.Uint64(key)); c != 0 {
+		return c
+	}
+	return bytes.Compare(name, key[8:])
 }
 
 // element returns the items of an element of a leaf.

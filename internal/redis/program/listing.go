@@ -88,7 +88,7 @@ func (b *batch) list(w *redis.Reply, name string, args [][]byte) error {
 	}
 	var all selection
 	if name == "keys" {
-		all.pattern = append([]byte{}, args[1]...)
+		all.like = &redis.Matcher{Pattern: append([]byte{}, args[1]...)}
 	}
 	names, _, err := b.page(0, 0, all)
 	switch {
@@ -110,7 +110,7 @@ func (b *batch) scan(w *redis.Reply, args [][]byte) error {
 	var names [][]byte
 	var next uint64
 	if err == nil && cursor < 1<<cursorBits {
-		names, next, err = b.page(cursor, max(count, minPage), selection{pattern, form})
+		names, next, err = b.page(cursor, max(count, minPage), selection{&redis.Matcher{Pattern: pattern}, form})
 	}
 	if err != nil {
 		return err
@@ -141,11 +141,11 @@ func (b *batch) randomKey(w *redis.Reply) error {
 
 // selection holds the options MATCH and TYPE. Its zero value selects all keys.
 type selection struct {
-	pattern []byte
-	form    string
+	like *redis.Matcher
+	form string
 }
 
-func (s selection) hasName(name []byte) bool { return s.pattern == nil || redis.Match(s.pattern, name) }
+func (s selection) hasName(name []byte) bool { return s.like == nil || s.like.Match(name) }
 
 func (s selection) hasType(form node.Form) bool {
 	return s.form == "" || s.form == redis.TypeName(form)
@@ -183,7 +183,10 @@ func (b *batch) page(cursor uint64, count int, wanted selection) (names [][]byte
 			names = append(names, name)
 		}
 	}
-	return names, next, nil
+	if wanted.like != nil {
+		err = wanted.like.Err()
+	}
+	return names, next, err
 }
 
 // candidates lists the stored keys for page. It returns a read for each one that has a selected name and is not in the

@@ -2,11 +2,14 @@ package request
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 // Limits on requests. Where Redis has the same limit, the value is that of Redis.
@@ -15,6 +18,13 @@ const (
 	maxCommand = 60 << 20       // bytes of a command: less than door.Server reads before it cuts a connection
 	maxArgs    = maxCommand / 6 // arguments of a command: as many as fit, for an empty one is "$0\r\n\r\n"
 	maxDropped = 64 << 20       // bytes of a value that is too large, but read past to keep the connection
+)
+
+const (
+	// argBytes is the memory that an argument needs besides its bytes, for the slices that refer to it while the
+	// command is parsed, planned and executed. It can be 16 times the size of the argument in the request.
+	argBytes = 96
+	freeArgs = 1024 // arguments that are not charged
 )
 
 // protocolError closes the connection, because the start of the next command cannot be found.
@@ -46,7 +56,11 @@ type span struct{ from, to int32 }
 
 // Next parses one command from the start of in and sets Args, which is empty for an empty command. It returns 0 if the
 // command is incomplete.
-func (p *Parser) Next(in []byte) (taken int, err error) {
+func (p *Parser) Next(in []byte) (taken int, err error) { return p.NextFor(context.Background(), in) }
+
+// NextFor is like Next, and charges a command with many arguments to the quota of ctx. If the memory is refused, it
+// skips the command and returns the error of package quota.
+func (p *Parser) NextFor(ctx context.Context, in []byte) (taken int, err error) {
 	p.Args, p.Need, p.Skip = p.Args[:0], 0, 0
 	if p.at == 0 && !p.dropped {
 		if len(in) == 0 {
@@ -66,11 +80,11 @@ func (p *Parser) Next(in []byte) (taken int, err error) {
 		}
 		p.missing, p.at, p.spans = int(count), end, p.spans[:0]
 	}
-	return p.bulks(in)
+	return p.bulks(ctx, in)
 }
 
 // bulks reads the arguments that are missing.
-func (p *Parser) bulks(in []byte) (taken int, err error) {
+func (p *Parser) bulks(ctx context.Context, in []byte) (taken int, err error) {
 	for p.missing > 0 {
 		if p.at == len(in) {
 			return 0, nil
@@ -105,6 +119,12 @@ func (p *Parser) bulks(in []byte) (taken int, err error) {
 	if p.dropped {
 		p.dropped = false
 		return taken, ErrTooLarge
+	}
+	if len(p.spans) > freeArgs {
+		if err := quota.Acquire(ctx, len(p.spans)*argBytes); err != nil {
+			return taken, err
+		}
+		p.Args = slices.Grow(p.Args, len(p.spans))
 	}
 	for _, s := range p.spans {
 		p.Args = append(p.Args, in[s.from:s.to:s.to])
