@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,16 +54,26 @@ func (p *pipeline) track(s *session, commands activity.Ops, took time.Duration, 
 			batch.Stored(p.ops[i].Key)
 		}
 	}
-	if batch.Slow() {
-		c := p.likelySlowest()
-		s.describe(&batch, c.cmd, c.args, now)
+	slow, logged := batch.Slow(), s.door.slowlog.wants(took)
+	if !slow && !logged {
+		return
 	}
-	if s.door.slowlog.wants(took) {
-		from := s.origin()
+	var buf [maxSuspects]*call
+	suspects, from := p.suspects(buf[:0]), s.origin()
+	if slow && len(suspects) > 0 {
+		s.describe(&batch, suspects[0].cmd, suspects[0].args, now)
+	}
+	switch log := &s.door.slowlog; {
+	case !logged:
+	case log.slowerThan.Load() == 0: // the user has asked for every command
 		for i := range p.calls {
-			if c := &p.calls[i]; c.cmd != nil && !s.door.slowlog.add(from, c.cmd, c.args, took, now) {
-				break
+			if c := &p.calls[i]; c.cmd != nil {
+				log.add(from, c.cmd, c.args, took, now)
 			}
+		}
+	default:
+		for _, c := range slices.Backward(suspects) { // SLOWLOG GET lists the latest entry first
+			log.add(from, c.cmd, c.args, took, now)
 		}
 	}
 }
@@ -72,18 +83,51 @@ func (c *command) countsAsWrite() bool {
 	return c.Flags&redis.Write != 0 || c.Flags&(redis.MovableKeys|redis.ReadOnly) == redis.MovableKeys
 }
 
-// likelySlowest returns the first command that is not of constant cost, or else the first command.
-func (p *pipeline) likelySlowest() (first *call) {
+// maxSuspects is how many commands of one pipeline are logged as slow, so that they cannot fill the log.
+const maxSuspects = 8
+
+// suspects appends the commands that most likely made the pipeline slow to an empty list, the likeliest first. It takes
+// one call of each command or script, and a command of constant cost only if there is no other.
+func (p *pipeline) suspects(list []*call) []*call {
 	for i := range p.calls {
-		switch c := &p.calls[i]; {
-		case c.cmd == nil:
-		case c.cmd.Flags&redis.Fast == 0 && c.cmd.ParseOp == nil:
-			return c
-		case first == nil:
-			first = c
+		c := &p.calls[i]
+		if c.cmd == nil || len(list) > 0 && c.cost() == 0 {
+			continue
 		}
+		replaced := slices.IndexFunc(list, c.resembles)
+		if replaced < 0 && len(list) > 0 && (len(list) == maxSuspects || list[0].cost() == 0) {
+			replaced = len(list) - 1
+		}
+		switch {
+		case replaced < 0:
+			list = append(list, c)
+		case c.cost() > list[replaced].cost():
+			list[replaced] = c
+		default:
+			continue
+		}
+		slices.SortStableFunc(list, func(a, b *call) int { return b.cost() - a.cost() })
 	}
-	return first
+	return list
+}
+
+func (c *call) isScript() bool { return c.cmd.Group == "scripting" && len(c.args) > 1 }
+
+// cost ranks a call by how slow it can be. It is 0 if the command takes constant time.
+func (c *call) cost() int {
+	const few, script = 32, 1 << 30
+	switch {
+	case c.isScript():
+		return script + len(c.args)
+	case len(c.args) > few, c.cmd.Flags&redis.Fast == 0 && c.cmd.ParseOp == nil:
+		return 1 + len(c.args)
+	}
+	return 0
+}
+
+// resembles reports whether two calls run the same command or the same script.
+func (c *call) resembles(other *call) bool {
+	return c.cmd == other.cmd && (!c.isScript() || other.isScript() && bytes.Equal(c.args[1], other.args[1]))
 }
 
 // label attributes a call to a command, if the command has added one to a pipeline that had that many calls before.

@@ -203,6 +203,10 @@ func nameCommands(_ context.Context, s *session, args [][]byte) {
 		what := bytes.ToLower(args[4])
 		switch string(bytes.ToLower(args[3])) {
 		case "pattern":
+			if len(what) > maxPatterns {
+				s.Fail(redis.ErrPatternCost)
+				return
+			}
 			wanted = func(c *command) bool { return redis.Match(what, []byte(c.Name)) }
 		case "aclcat":
 			wanted = func(c *command) bool { return slices.Contains(c.categories(), "@"+string(what)) }

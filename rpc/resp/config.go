@@ -31,7 +31,13 @@ var configCommand = command{
 			},
 			serve: configSet,
 		},
-		{spec: spec{Name: "config|resetstat", Arity: 2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0"}, serve: configReset},
+		{
+			spec: spec{
+				Name: "config|resetstat", Arity: 2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
+				Differs: "in an encrypted ring, it requires an operator token",
+			},
+			serve: configReset,
+		},
 	},
 }
 
@@ -72,7 +78,14 @@ func (s *session) parameters() [][2]string {
 	}, more, d.slowlog.parameters())
 }
 
+// maxPatterns limits the bytes of the patterns in CONFIG GET and COMMAND LIST.
+const maxPatterns = 16 << 10
+
 func configGet(_ context.Context, s *session, args [][]byte) {
+	if size := totalLen(args[2:]); size > maxPatterns {
+		s.Fail(redis.ErrPatternCost)
+		return
+	}
 	var found [][2]string
 	for _, p := range s.parameters() {
 		for _, pattern := range args[2:] {
@@ -138,7 +151,7 @@ func (s *session) numericSetting(name string, value []byte) (set func(), err err
 	case slowerThanParameter:
 		least, most, set = -1, math.MaxInt64, func() { log.slowerThan.Store(n) }
 	case maxLenParameter:
-		least, most, set = 0, maxMaxLen, func() { log.setMaxLen(int(n)) }
+		least, most, set = 0, s.slowlogCapacity(), func() { log.setMaxLen(int(n)) }
 	case nodeEntriesParameter:
 		least, most, set = 1, stream.MaxNodeEntries, func() { s.door.streamNodeEntries.Store(n) }
 	default:
@@ -167,6 +180,10 @@ func (s *session) parameter(name string) (value string, known bool) {
 }
 
 func configReset(_ context.Context, s *session, _ [][]byte) {
+	if !s.visitor.Operates() {
+		s.Fail(redis.Error("NOPERM the statistics are shared by all clients, so resetting them requires an operator token"))
+		return
+	}
 	s.door.resetStats()
 	s.OK()
 }

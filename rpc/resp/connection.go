@@ -237,8 +237,14 @@ func hello(_ context.Context, s *session, args [][]byte) {
 	s.Array(0)
 }
 
-// checkName refuses names that would break a line of CLIENT LIST.
+// maxClientName limits the names of a client and its library, which the connection and the slow log keep.
+const maxClientName = 1024
+
+// checkName refuses names that are too long, or that would break a line of CLIENT LIST.
 func checkName(what string, name []byte) error {
+	if len(name) > maxClientName {
+		return redis.Error("ERR " + what + " cannot be longer than 1,024 bytes.")
+	}
 	if strings.IndexFunc(string(name), func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
 		return redis.Error("ERR " + what + " cannot contain spaces, newlines or special characters.")
 	}

@@ -10,12 +10,18 @@ func (s *session) evictsAnyKey() bool {
 }
 
 // eviction returns what INFO reports as used_memory, maxmemory, maxmemory_policy and evicted_keys. If the selected
-// database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns.
+// database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns. A client
+// that may not count the keys which these figures cover gets only the policy.
 func (s *session) eviction() (used, limit int64, policy string, evicted int64) {
 	b, bounded := s.door.keys.Bound(s.db)
-	if !bounded {
+	switch {
+	case !bounded && s.visitor.ReadsAll():
 		used, limit = s.door.memory()
 		return used, limit, "noeviction", 0
+	case !bounded:
+		return 0, 0, "noeviction", 0
+	case !s.visitor.Lists(s.db):
+		return 0, 0, b.Policy, 0
 	}
 	if b.Share > 0 {
 		used = int64(float64(b.Used) / float64(b.Share) * float64(b.Bytes))

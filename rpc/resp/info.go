@@ -49,6 +49,9 @@ var sections = []section{
 	{"CPU", func(context.Context, *session) [][2]any { return cpuLines() }},
 	{"Commandstats", func(_ context.Context, s *session) [][2]any { return s.door.commandLines() }},
 	{"Errorstats", func(_ context.Context, s *session) [][2]any {
+		if !s.visitor.ReadsAll() { // the scripts of other clients choose their own error codes
+			return nil
+		}
 		lines, _ := s.door.stats.errorLines()
 		return lines
 	}},

@@ -65,7 +65,7 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	for _, a := range args {
 		size += len(a) + 32 // with the slice that holds it
 	}
-	if t.size+size > maxQueued || d.queued.Load()+int64(size) > int64(min(maxAllQueued, s.Memory.PoolSize()/4)) {
+	if t.size+size > maxQueued || !s.mayQueue(size) {
 		return redis.Error("ERR the commands queued since MULTI exceed the size limit")
 	}
 	d.queued.Add(int64(size))
@@ -74,8 +74,25 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	return nil
 }
 
+// mayQueue reports whether the transactions of all clients together may grow by so many bytes.
+func (s *session) mayQueue(size int) bool {
+	return s.door.queued.Load()+int64(size) <= int64(min(maxAllQueued, s.Memory.PoolSize()/4))
+}
+
+// watchedBytes is the memory of a watched key besides its name. Watched keys count against maxAllQueued.
+const watchedBytes = 128
+
+// unwatch drops the watched keys.
+func (t *transaction) unwatch(d *Door) {
+	for _, w := range t.watch {
+		d.queued.Add(-int64(len(w.key) + watchedBytes))
+	}
+	t.watch = nil
+}
+
 // end drops the queued commands and the watched keys.
 func (t *transaction) end(d *Door) {
+	t.unwatch(d)
 	d.queued.Add(-int64(t.size))
 	*t = transaction{}
 }
@@ -135,10 +152,15 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		s.OK()
 		return
 	}
+	if !s.mayQueue(totalLen(all[before:]) + len(gets)*watchedBytes) {
+		s.Fail(redis.Error("ERR the watched keys exceed this server's memory for transactions"))
+		return
+	}
 	// Keys that could be read stay watched even if others fail, because a client may ignore the error.
 	var failure error
 	for i, a := range s.door.keys.DoAll(ctx, gets) {
 		if failure = cmp.Or(failure, a.Err); a.Err == nil {
+			s.door.queued.Add(int64(len(gets[i].Key) + watchedBytes))
 			s.tx.watch = append(s.tx.watch, &watched{key: gets[i].Key, found: a.Result.Found, version: a.Result.Version})
 		}
 	}
@@ -150,7 +172,7 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 }
 
 func unwatch(_ context.Context, s *session, _ [][]byte) {
-	s.tx.watch = nil
+	s.tx.unwatch(s.door)
 	s.OK()
 }
 
@@ -162,7 +184,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	defer s.client.cmd.Store(s.client.cmd.Load()) // CLIENT LIST should show EXEC, not the last queued command
 	switch {
 	case !tx.open:
-		s.tx.watch = tx.watch
+		s.tx.watch, tx.watch = tx.watch, nil
 		s.Fail(redis.Error("ERR EXEC without MULTI"))
 		return
 	case tx.broken:

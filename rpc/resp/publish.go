@@ -147,6 +147,10 @@ func topicNames(kind channels.Kind) func(context.Context, *session, [][]byte) {
 		if len(args) == 3 {
 			like = args[2]
 		}
+		if len(like) > maxChannel {
+			s.Fail(redis.ErrPatternCost)
+			return
+		}
 		names, err := s.topics(kind, like)
 		if err != nil {
 			s.Fail(failureOf(err))

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -167,9 +168,9 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 	var names [][]byte
 	next := uint64(0)
 	if cursor < 1<<cursorBits {
-		names, next, err = s.page(ctx, cursor, count, func(key []byte) bool {
-			return pattern == nil || redis.Match(pattern, key[len(s.prefix()):])
-		}, form)
+		like := redis.Matcher{Pattern: pattern}
+		names, next, err = s.page(ctx, cursor, count, func(key []byte) bool { return like.Match(key[len(s.prefix()):]) }, form)
+		err = cmp.Or(err, like.Err())
 	}
 	if err != nil {
 		s.Fail(failureOf(err))
@@ -219,8 +220,9 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 }
 
 func allNames(ctx context.Context, s *session, args [][]byte) {
-	names, err := s.names(ctx, func(name []byte) bool { return redis.Match(args[1], name) })
-	if err != nil {
+	like := redis.Matcher{Pattern: append([]byte{}, args[1]...)}
+	names, err := s.names(ctx, like.Match)
+	if err = cmp.Or(err, like.Err()); err != nil {
 		s.Fail(failureOf(err))
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 var scriptCommands = []command{
@@ -57,13 +58,16 @@ var scriptCommands = []command{
 				serve: scriptsExist,
 			},
 			{
-				spec:  spec{Name: "script|flush", Syntax: "[ASYNC | SYNC]", Arity: -2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0"},
+				spec: spec{
+					Name: "script|flush", Syntax: "[ASYNC | SYNC]", Arity: -2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
+					Differs: "in an encrypted ring, it requires write access to all keys",
+				},
 				serve: flushScripts,
 			},
 			{
 				spec: spec{
 					Name: "script|kill", Arity: 2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "has no effect, because Chord stops every script automatically after about 0.3 s",
+					Differs: "has no effect, because Chord stops every script automatically at its limit on steps or at the command's timeout",
 				},
 				serve: killScript,
 			},
@@ -71,10 +75,29 @@ var scriptCommands = []command{
 	},
 }
 
-func loadScript(_ context.Context, s *session, args [][]byte) {
-	p, err := s.door.scripts.Load(args[2])
+// compile returns a script from the cache, or compiles and caches it; see lua.Scripts.LoadIf. An error is the reply.
+func (s *session) compile(ctx context.Context, source []byte, pinned bool) (*lua.Program, error) {
+	reserved := 0
+	p, err := s.door.scripts.LoadIf(source, pinned, func(bytes int) error {
+		if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
+			return errSlow
+		}
+		err := quota.Acquire(ctx, bytes)
+		if err == nil {
+			reserved = bytes
+		}
+		return err
+	})
+	if quota.From(ctx).Return(reserved); err != nil {
+		return nil, failureOf(err)
+	}
+	return p, nil
+}
+
+func loadScript(ctx context.Context, s *session, args [][]byte) {
+	p, err := s.compile(ctx, args[2], true)
 	if err != nil {
-		s.Fail(redis.Error("ERR " + err.Error()))
+		s.Fail(err)
 		return
 	}
 	s.Text(p.Sum)
@@ -92,6 +115,10 @@ func flushScripts(_ context.Context, s *session, args [][]byte) {
 		s.Fail(redis.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option"))
 		return
 	}
+	if rights := s.visitor.Rights(); rights != nil && !rights.WritesAll() {
+		s.Fail(redis.Error("NOPERM the script cache is shared by all clients, so flushing it requires write access to all keys"))
+		return
+	}
 	s.door.scripts.Flush()
 	s.OK()
 }
@@ -101,13 +128,7 @@ func killScript(_ context.Context, s *session, _ [][]byte) {
 }
 
 func eval(ctx context.Context, s *session, args [][]byte) {
-	s.run(ctx, args, func(source []byte) (*lua.Program, error) {
-		p, err := s.door.scripts.LoadOnce(source)
-		if err != nil {
-			err = redis.Error("ERR " + err.Error())
-		}
-		return p, err
-	})
+	s.run(ctx, args, func(source []byte) (*lua.Program, error) { return s.compile(ctx, source, false) })
 }
 
 func evalSum(ctx context.Context, s *session, args [][]byte) {

@@ -60,11 +60,11 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		s.slots = s.door.slots()
 	}
 	for taken < len(in) && s.takesMore(r) {
-		n, err := s.parser.Next(in[taken:])
+		n, err := s.parser.NextFor(ctx, in[taken:])
 		taken, r.Skip = taken+n, s.parser.Skip
 		if err != nil {
-			s.pipeline.addError(redis.Error("ERR " + err.Error()))
-			s.closes = !errors.Is(err, request.ErrTooLarge)
+			s.pipeline.addError(failureOf(err))
+			s.closes, s.tx.broken = !errors.Is(err, request.ErrTooLarge) && !quota.Refused(err), s.tx.open
 			continue
 		}
 		if n == 0 {
@@ -191,7 +191,13 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 // serve runs a command that bypasses the pipeline, and returns the offset of its reply.
 func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from int) {
 	from, began := len(s.Out), time.Now()
-	cmd.serve(ctx, s, args)
+	if s.pipeline.exec != nil { // Reply.Text charges nothing, and the replies of a transaction add up
+		s.tryReserve(ctx, 0)
+		s.Reserve(0)
+	}
+	if s.Err() == nil {
+		cmd.serve(ctx, s, args)
+	}
 	s.Finish(from)
 	s.finish(cmd, args, time.Since(began), 0, s.Out[from:])
 	return from

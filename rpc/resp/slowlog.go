@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 var slowlogCommand = command{
@@ -17,11 +18,17 @@ var slowlogCommand = command{
 		{
 			spec: spec{
 				Name: "slowlog|get", Syntax: "[count]", Arity: -2, Flags: redis.Admin, Group: "server", Since: "2.2.12",
-				Differs: "each server logs the commands of its own clients. A duration includes replication, and pipelined commands are timed together. In an encrypted ring, it requires an operator token",
+				Differs: "each server logs the commands of its own clients. A duration includes replication, and the commands of a pipeline or transaction are timed together, so only those that may be slow are logged. In an encrypted ring, it requires an operator token",
 			},
 			serve: slowlogGet,
 		},
-		{spec: spec{Name: "slowlog|len", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12"}, serve: slowlogLen},
+		{
+			spec: spec{
+				Name: "slowlog|len", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12",
+				Differs: "in an encrypted ring, it requires an operator token",
+			},
+			serve: slowlogLen,
+		},
 		{
 			spec: spec{
 				Name: "slowlog|reset", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12",
@@ -39,8 +46,10 @@ const (
 
 	defaultSlowerThan = 10_000
 	defaultMaxLen     = 128
-	// maxMaxLen bounds the memory of the log, whose entries have up to 5 kB.
-	maxMaxLen = 10_000
+	// The highest permitted value of slowlog-max-len is between these two; see slowlogCapacity.
+	minMaxLen, maxMaxLen = 1000, 10_000
+	// entryBytes is the most memory that an entry needs for its abbreviated arguments and the client's name.
+	entryBytes = 7 << 10
 	// maxLoggedPerSecond keeps the log from slowing down an overloaded server, on which every command is slow.
 	maxLoggedPerSecond = 1000
 )
@@ -64,6 +73,17 @@ type slowlog struct {
 func (l *slowlog) init() {
 	l.slowerThan.Store(defaultSlowerThan)
 	l.maxLen = defaultMaxLen
+}
+
+// slowlogCapacity returns how many entries fit into a quarter of the budget for reads.
+func (s *session) slowlogCapacity() int64 {
+	return int64(min(max(s.Memory.PoolSize()/4/entryBytes, minMaxLen), maxMaxLen))
+}
+
+func (l *slowlog) len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.entries)
 }
 
 func (l *slowlog) wants(took time.Duration) bool {
@@ -130,7 +150,7 @@ func (l *slowlog) parameters() [][2]string {
 	return [][2]string{{slowerThanParameter, strconv.FormatInt(l.slowerThan.Load(), 10)}, {maxLenParameter, strconv.Itoa(l.maxLen)}}
 }
 
-func slowlogGet(_ context.Context, s *session, args [][]byte) {
+func slowlogGet(ctx context.Context, s *session, args [][]byte) {
 	count, valid := int64(10), true
 	if len(args) > 2 {
 		count, valid = redis.ParseInt(args[2])
@@ -147,6 +167,11 @@ func slowlogGet(_ context.Context, s *session, args [][]byte) {
 		return
 	case count == -1 || count > maxMaxLen:
 		count = maxMaxLen
+	}
+	count = min(count, int64(s.door.slowlog.len()))
+	if err := quota.Acquire(ctx, 2*entryBytes*int(count)); err != nil { // for the copy and the reply
+		s.Fail(failureOf(err))
+		return
 	}
 	entries, firstID := s.door.slowlog.latest(int(count))
 	s.Array(len(entries))
@@ -167,10 +192,11 @@ func slowlogGet(_ context.Context, s *session, args [][]byte) {
 }
 
 func slowlogLen(_ context.Context, s *session, _ [][]byte) {
-	log := &s.door.slowlog
-	log.mu.Lock()
-	defer log.mu.Unlock()
-	s.Integer(int64(len(log.entries)))
+	if !s.visitor.Operates() {
+		s.Fail(errNotOperator)
+		return
+	}
+	s.Integer(int64(s.door.slowlog.len()))
 }
 
 func slowlogReset(_ context.Context, s *session, _ [][]byte) {

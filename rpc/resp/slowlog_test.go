@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -148,5 +149,29 @@ func TestTrackingDoesNotAllocate(t *testing.T) {
 	}
 	if allocs := testing.AllocsPerRun(1000, track); allocs != 0 {
 		t.Errorf("%v allocations per command", allocs)
+	}
+}
+
+// The commands of a pipeline or transaction are timed together. The fast ones must not push a slow one out of the log.
+func TestSlowlogKeepsSlowCommandOfBatch(t *testing.T) {
+	d := New(Config{Keys: door.NewKeys(nil), MaxValue: 1024})
+	s := d.talk(t).s
+	repeat := func(line string) []string { return slices.Repeat([]string{line}, 200) }
+	for _, c := range []struct{ batch, want []string }{
+		{slices.Concat([]string{"eval slow 0"}, repeat("get k")), []string{"[eval slow 0]"}},
+		{slices.Concat(repeat("set k v"), []string{"hgetall h"}, repeat("get k")), []string{"[hgetall h]"}},
+		{slices.Concat(repeat("lrange l 0 0"), []string{"eval a 0"}, repeat("eval b 0")), []string{"[lrange l 0 0]", "[eval b 0]", "[eval a 0]"}},
+		{repeat("get k"), []string{"[get k]"}},
+	} {
+		var p pipeline
+		for _, line := range c.batch {
+			args := bytes.Fields([]byte(line))
+			p.calls = append(p.calls, call{cmd: d.commands.find(args[0]), args: args})
+		}
+		d.talk(t).ask("slowlog", "reset")
+		p.track(s, activity.Ops{}, time.Second, time.Now())
+		if got := slices.DeleteFunc(d.logged(), func(line string) bool { return line == "[slowlog reset]" }); !slices.Equal(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
 	}
 }

@@ -1,0 +1,171 @@
+package resp
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// allocatedBy returns how many bytes the process allocates while f runs, including garbage.
+func allocatedBy(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+// repeatInScript runs its arguments as a command ARGV[1] times, with a different new key each time. A script can pass
+// one long string any number of times, which no client can do without sending it.
+const repeatInScript = `
+local times, big, new = table.remove(ARGV, 1), string.rep('a', 60000), {}
+for i, arg in ipairs(ARGV) do
+  if arg == 'BIG' then ARGV[i] = big elseif arg == '{t}n' then new[#new+1] = i end
+end
+for n = 1, times do
+  for _, i in ipairs(new) do ARGV[i] = '{t}n' .. n end
+  redis.pcall(unpack(ARGV))
+end`
+
+// walksAllKeys lists the commands without a pattern whose work depends on the number of keys.
+var walksAllKeys = []string{"dbsize", "flushall", "flushdb", "info", "randomkey", "cluster|countkeysinslot", "cluster|getkeysinslot"}
+
+// The limits of the server in TestEveryCommandStaysWithinLimits.
+const (
+	limitedValue   = 256 << 10
+	limitedBudget  = 2 << 20
+	limitedTimeout = 4 * time.Second
+	// maxAllocated is a multiple of the budget, because garbage counts too, and a command that waits for memory runs
+	// several times. Without the budget, 300 copies of one value would exceed it.
+	maxAllocated = 28 * limitedBudget
+)
+
+// expensiveRequests returns the requests that run a sample alone, repeatedly in a transaction, and repeatedly in a script.
+func expensiveRequests(s sample, sha string) [3]func() string {
+	words := func(big, newKey string) func(string) string {
+		return strings.NewReplacer(
+			"$n", newKey, "$", "{t}", "BIG", big, "SHA", sha, "MAX", strconv.Itoa(math.MaxInt64), "LASTBYTE", strconv.Itoa(limitedValue-1),
+			"LASTBIT", strconv.Itoa(8*limitedValue-1), "GLOB", "*["+strings.Repeat("a", 1000)+"]b",
+		).Replace
+	}
+	repetitions := 300
+	if slices.Contains(s.words, "GLOB") || slices.Contains(walksAllKeys, s.name) {
+		repetitions = 2 // the deadline would end them, but virtual time does not pass while a command computes
+	}
+	return [3]func() string{
+		func() string { return bulks(s.expand(10_000, words(longString, "{t}n"))...) },
+		func() string {
+			var queue []string
+			args := s.expand(2, words(longString[:1000], "{t}n@"))
+			for n := range repetitions {
+				queue = append(queue, strings.ReplaceAll(strings.Join(args, " "), "@", strconv.Itoa(n)+":")+"\r\n")
+			}
+			return inMulti(queue...)
+		},
+		func() string {
+			script := []string{"eval", repeatInScript, "1", "{t}", strconv.Itoa(repetitions)}
+			return bulks(append(script, s.expand(20, words("BIG", "{t}n"))...)...)
+		},
+	}
+}
+
+var longString = strings.Repeat("a", 60_000)
+
+// Every command, with its most expensive arguments, stays within the memory budget and ends by its deadline. It may be
+// refused, but afterward the server has all its memory back. The quick tier runs only some of the commands.
+func TestEveryCommandStaysWithinLimits(t *testing.T) {
+	for i, s := range allSamples(t, New(Config{Keys: door.NewKeys(nil), MaxValue: limitedValue})) {
+		if testtier.Full() || i%20 == 0 || s.name == "setbit" {
+			t.Run(s.name, func(t *testing.T) { inBubble(t, func(t *testing.T) { checkLimits(t, s) }) })
+		}
+	}
+}
+
+func checkLimits(t *testing.T, s sample) {
+	p, memory := doortest.New(t), door.NewMemoryWithReads(4<<20, limitedBudget)
+	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: limitedValue, AllowFlush: true})
+	p.Core.SetRunner(d.Runner(memory), nil)
+	exchange := serveOnce(t, door.Config{Open: d.Session, Timeout: limitedTimeout, Memory: memory, ErrorPrefix: "-ERR "})
+	c := d.talk(t)
+	sha := strings.Fields(c.ask("script", "load", "return redis.call('get', KEYS[1]):rep(100)"))[1]
+	for _, build := range expensiveRequests(s, sha) {
+		for _, kind := range keyTypes {
+			long := longString
+			if kind == 's' {
+				long = strings.Repeat("a", limitedValue)
+			}
+			if slices.Contains(s.words, "$"+string(kind)) {
+				fillKey(c, kind, "{t}"+string(kind), 500, long)
+			}
+		}
+		request, reply, began := build(), "", time.Now()
+		allocated := allocatedBy(func() { reply = exchange(request) })
+		if took := time.Since(began); allocated > maxAllocated || took > limitedTimeout {
+			t.Errorf("%.60q: allocated %d MiB, took %v, and replied %.100q", request, allocated>>20, took, reply)
+		}
+		if strings.Contains(reply, "wrong number of arg") || strings.Contains(reply, "syntax error") {
+			t.Errorf("%.60q: the sample is invalid: %.200q", request, reply)
+		}
+		synctest.Wait()
+		if reads, queued := memory.Reads().Used(), d.queued.Load(); reads != 0 || queued != 0 {
+			t.Fatalf("%.60q: %d and %d bytes are still held", request, reads, queued)
+		}
+	}
+}
+
+// A script that spends its time within few steps ends at the command's deadline, loses its writes and frees its key.
+// Virtual time does not pass while a script computes, so this test uses real time.
+func TestScriptEndsAtDeadline(t *testing.T) {
+	c := start(t).talk(t)
+	c.ask("set", "k", "old")
+	const spin = "local t = {} t[1e6] = 1 t[1e6] = nil while true do local n = #t end"
+	for _, request := range []string{`eval "redis.call('set', KEYS[1], 'new') ` + spin + `" 1 k`, `eval "` + spin + `" 0`} {
+		if got := c.sendWithin(100*time.Millisecond, request); !hasError(got) || strings.Contains(got, "too many steps") {
+			t.Errorf("%s: got %q", request, got)
+		}
+		c.want("$3 old", "eval", "return redis.call('get', KEYS[1])", "1", "k")
+	}
+}
+
+// Each limit that a client can exceed has an error that names it, and the connection stays usable.
+func TestRefusalsNameTheirCause(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		exchange := serveOnce(t, door.Config{Open: d.Session, Memory: door.NewMemoryWithReads(4<<20, 4<<20)})
+		c, long := d.talk(t), strings.Repeat("a", 100_000)
+		c.ask("sadd", "set", long)
+		c.ask("set", long[:1000], "v")
+		var watches string
+		for i := range 4 {
+			watches += bulks(sample{words: strings.Fields("watch ( $# )")}.expand(300, strings.NewReplacer("$", fmt.Sprint("{t}", i, long[:900])).Replace)...)
+		}
+		for _, c := range []struct{ request, want string }{
+			{bulks("client", "setname", long), "-ERR Client names cannot be longer than 1,024 bytes"},
+			{bulks("hello", "2", "setname", long), "-ERR Client names cannot be longer than 1,024 bytes"},
+			{bulks("client", "setinfo", "lib-ver", long), "-ERR lib-ver cannot be longer than 1,024 bytes"},
+			{bulks("sscan", "set", "0", "match", "*["+long[:1000]+"]b"), "-ERR matching the pattern takes too long"},
+			{bulks("keys", "*["+long+"]b"), "-ERR matching the pattern takes too long"},
+			{bulks("scan", "0", "match", "*["+long+"]b"), "-ERR matching the pattern takes too long"},
+			{"select 16\r\n" + bulks("set", long[:900], "v") + bulks("eval", "return redis.call('keys', ARGV[1])", "0", "*["+long+"]b"), "matching the pattern takes too long"},
+			{bulks(append([]string{"rpush", "list"}, make([]string, 50_000)...)...), "-ERR the command needs more memory"},
+			{bulks("script", "load", "return '"+long+"'"), "-ERR the command needs more memory"},
+			{watches, "-ERR the watched keys exceed"},
+			{"config set slowlog-max-len 10000\r\n", "argument must be between 0 and 1000 inclusive"},
+			{inMulti(bulks("set", "k", strings.Repeat(long, 11)), "set other v\r\n"), "-EXECABORT"},
+		} {
+			if got := exchange(c.request + "ping\r\n"); !strings.Contains(got, c.want) || !strings.HasSuffix(got, "+PONG\r\n+OK\r\n") {
+				t.Errorf("%.60q: got %.200q, want %s", c.request, got, c.want)
+			}
+		}
+	})
+}
