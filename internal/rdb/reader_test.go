@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // servers wrote the snapshots in testdata; see generate.sh there.
@@ -223,6 +225,20 @@ func TestLongStreamEntriesAreSkipped(t *testing.T) {
 		if got, err := describe(bufio.NewReader(bytes.NewReader(file)), fields); err != nil || got["0/s"] != want {
 			t.Errorf("flags %d: got %q, %v; want %q", flags, got, err, want)
 		}
+	}
+}
+
+// A small file cannot fill the memory with the compressed names of consumer groups.
+func TestGroupNamesAreBounded(t *testing.T) {
+	testtier.FullOnly(t)
+	const references, groups = 4000, 80
+	name := append([]byte{0, 'a'}, bytes.Repeat([]byte{0xe0, 0xff, 0}, references)...)
+	group := binary.BigEndian.AppendUint32([]byte{0xc3, 0x80}, uint32(len(name)))
+	group = slices.Concat(binary.BigEndian.AppendUint32(append(group, 0x80), 1+264*references), name, []byte{0, 0, 0, 0})
+	file := binary.BigEndian.AppendUint32([]byte("REDIS0004\x0f\x01s\x00\x00\x00\x00\x80"), groups)
+	file = slices.Concat(file, bytes.Repeat(group, groups), []byte{0xff})
+	if got, err := describe(bufio.NewReader(bytes.NewReader(file)), 2<<20); err != nil || got["0/s"] != "stream too long" {
+		t.Errorf("got %.100q, %v", got["0/s"], err)
 	}
 }
 

@@ -80,7 +80,8 @@ func (r *Reader) stream(revision int) {
 	if !r.tooLong && entries != s.Length || top.compare(s.Last) > 0 {
 		r.corrupt("the length or last ID of a stream does not match its entries")
 	}
-	r.repeat(func() { s.Groups = append(s.Groups, r.group(revision)) })
+	room := r.limit + maxPacked
+	r.repeat(func() { s.Groups = append(s.Groups, r.group(revision, &room)) })
 	if revision >= streamWithProducers {
 		s.Producers = r.skipProducers()
 	}
@@ -172,8 +173,16 @@ func (s *streamStrings) at(i int64) []byte {
 	return s.all[i]
 }
 
-func (r *Reader) group(revision int) Group {
-	g := Group{Name: r.element(), Last: r.id(), Read: -1}
+// name reads the name of a group or consumer, and deducts its size from room. A stream's names stay in memory together,
+// and each can be 88 times as long as its compressed form, so the stream is too long once they exceed the room.
+func (r *Reader) name(room *int) []byte {
+	b := r.string(min(r.limit, *room))
+	*room, r.tooLong = max(*room-len(b), 0), r.tooLong || b == nil
+	return b
+}
+
+func (r *Reader) group(revision int, room *int) Group {
+	g := Group{Name: r.name(room), Last: r.id(), Read: -1}
 	if revision >= streamWithCounters {
 		g.Read = int64(r.length())
 	}
@@ -185,7 +194,7 @@ func (r *Reader) group(revision int) Group {
 		g.Pending = append(g.Pending, p)
 	})
 	r.repeat(func() {
-		c := Consumer{Name: r.element(), Seen: r.integer(8)}
+		c := Consumer{Name: r.name(room), Seen: r.integer(8)}
 		if c.Active = c.Seen; revision >= streamWithActiveTime {
 			c.Active = r.integer(8)
 		}
