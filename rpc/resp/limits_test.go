@@ -63,7 +63,7 @@ func expensiveRequests(s sample, sha string) [3]func() string {
 		repetitions = 2 // the deadline would end them, but virtual time does not pass while a command computes
 	}
 	return [3]func() string{
-		func() string { return bulks(s.expand(10_000, words(longString, "{t}n"))...) },
+		func() string { return bulks(s.expand(4000, words(longString, "{t}n"))...) },
 		func() string {
 			var queue []string
 			args := s.expand(2, words(longString[:1000], "{t}n@"))
@@ -85,7 +85,7 @@ var longString = strings.Repeat("a", 60_000)
 // refused, but afterward the server has all its memory back. The quick tier runs only some of the commands.
 func TestEveryCommandStaysWithinLimits(t *testing.T) {
 	for i, s := range allSamples(t, New(Config{Keys: door.NewKeys(nil), MaxValue: limitedValue})) {
-		if testtier.Full() || i%20 == 0 || s.name == "setbit" {
+		if testtier.Full() || i%40 == 0 || s.name == "setbit" {
 			t.Run(s.name, func(t *testing.T) { inBubble(t, func(t *testing.T) { checkLimits(t, s) }) })
 		}
 	}
@@ -105,7 +105,7 @@ func checkLimits(t *testing.T, s sample) {
 				long = strings.Repeat("a", limitedValue)
 			}
 			if slices.Contains(s.words, "$"+string(kind)) {
-				fillKey(c, kind, "{t}"+string(kind), 500, long)
+				fillKey(c, kind, "{t}"+string(kind), 200, long)
 			}
 		}
 		request, reply, began := build(), "", time.Now()

@@ -30,7 +30,8 @@ func loadstring(L *lua.LState) int {
 	source := stringArg(L, 1)
 	r := of(L)
 	r.take(L, compiledBytes*len(source))
-	r.work(L, compiledSteps*len(source))
+	// The compiler cannot be interrupted, and it searches a function's constants linearly.
+	r.work(L, (compiledSteps+len(source)/1024)*len(source))
 	p, err := Compile([]byte(source))
 	if err != nil {
 		why := err.Error()
