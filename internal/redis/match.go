@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Limits on the bytes of its pattern that a Matcher examines. Ordinary patterns need one or two for each byte of a name.
+// Limits on the bytes of its pattern that a Matcher examines. Ordinary patterns need one or two per byte of a name.
 const (
 	matchWork        = 32 << 20
 	matchWorkPerName = 1 << 10

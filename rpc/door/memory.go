@@ -22,9 +22,9 @@ const defaultMemory = 256 << 20
 //   - The backlog of replies that clients have not read yet. A connection may fill half of the space that other
 //     connections are not using. Above that limit, the connection stops executing commands. A client that stops reading
 //     therefore blocks only itself.
-//   - Pipelines. A connection that has stopped executing commands keeps reading them, because most clients write a whole
-//     pipeline before they read. This budget is half as large as the budget for reads. When it is exhausted, a client
-//     that does not read its replies gets an error and is disconnected.
+//   - Pipelines. A connection that has stopped executing commands keeps reading them, because most clients write a
+//     whole pipeline before they read. This budget is half as large as the budget for reads. When it is exhausted, a
+//     client that does not read its replies gets an error and is disconnected.
 type Memory struct {
 	most   int64
 	unread atomic.Int64

@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// numberedLines returns a pipeline of about that size in which no two commands are equal. Each reply repeats its command.
+// numberedLines returns a pipeline of about that size in which no two commands are equal.
 func numberedLines(size int) []byte {
 	var b []byte
 	for i := 0; len(b) < size; i++ {

@@ -10,8 +10,8 @@ func (s *session) evictsAnyKey() bool {
 }
 
 // eviction returns what INFO reports as used_memory, maxmemory, maxmemory_policy and evicted_keys. If the selected
-// database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns. A client
-// that may not count the keys which these figures cover gets only the policy.
+// database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns.
+// A client that may not count the keys which these figures cover gets only the policy.
 func (s *session) eviction() (used, limit int64, policy string, evicted int64) {
 	b, bounded := s.door.keys.Bound(s.db)
 	switch {

@@ -50,7 +50,7 @@ const (
 	maxAllocated = 28 * limitedBudget
 )
 
-// expensiveRequests returns the requests that run a sample alone, repeatedly in a transaction, and repeatedly in a script.
+// expensiveRequests returns the requests that run a sample alone, and repeatedly in a transaction and a script.
 func expensiveRequests(s sample, sha string) [3]func() string {
 	words := func(big, newKey string) func(string) string {
 		return strings.NewReplacer(

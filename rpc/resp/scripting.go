@@ -75,10 +75,10 @@ var scriptCommands = []command{
 	},
 }
 
-// compile returns a script from the cache, or compiles and caches it; see lua.Scripts.LoadIf. An error is the reply.
+// compile returns a script from the cache, or compiles and caches it; see lua.LoadIf. An error is the reply.
 func (s *session) compile(ctx context.Context, source []byte, pinned bool) (*lua.Program, error) {
 	reserved := 0
-	p, err := s.door.scripts.LoadIf(source, pinned, func(bytes int) error {
+	p, err := lua.LoadIf(s.door.scripts, source, pinned, func(bytes int) error {
 		if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
 			return errSlow
 		}

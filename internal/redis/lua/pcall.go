@@ -61,7 +61,7 @@ func protected(L *lua.LState, args int, handler lua.LValue) int {
 	return 2
 }
 
-// thread returns the thread for the pcalls of one nesting level. They share it, so that a loop of pcalls needs no memory.
+// thread returns the thread for the pcalls of one nesting level. They share it, so a loop needs no memory.
 func (r *run) thread(L *lua.LState, level int) *lua.LState {
 	if level == len(r.threads) {
 		r.threads = append(r.threads, nil)

@@ -39,10 +39,7 @@ type run struct {
 	reserved int                   // bytes that reserve has granted and that are not taken yet
 	taken    int
 
-	timeLeft func() time.Duration // see Call.TimeLeft
-	timed    bool                 // checkDeadline has been called
-	timer    *time.Timer
-	due      atomic.Bool // set by the timer
+	timing
 
 	machine *machine
 	command Command
@@ -53,6 +50,14 @@ type run struct {
 	nested  int           // pcalls, one in another
 	threads []*lua.LState // for pcall, by nesting level
 	unsound bool          // the machine is not to be used again
+}
+
+// timing is the state of a run's deadline.
+type timing struct {
+	deadline Deadline
+	timed    bool // checkDeadline has been called
+	timer    *time.Timer
+	due      atomic.Bool // set by the timer
 }
 
 // of returns the run that a function is called in.
@@ -104,10 +109,8 @@ const (
 // checkDeadline stops the run if its time is up, and otherwise sets the timer. The timer only causes another check,
 // because the caller's clock need not be the real one.
 func (r *run) checkDeadline() {
-	if r.timed = true; r.timeLeft == nil {
-		return
-	}
-	left := r.timeLeft()
+	r.timed = true
+	left := r.deadline.TimeLeft()
 	switch {
 	case left <= 0:
 		r.halt(errTime)

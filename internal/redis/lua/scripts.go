@@ -53,15 +53,15 @@ func New() *Scripts {
 
 // Load compiles and caches a script for SCRIPT LOAD. The client may never send the source again, so a full cache evicts
 // such a script only after all scripts that LoadOnce has cached.
-func (s *Scripts) Load(source []byte) (*Program, error) { return s.LoadIf(source, true, nil) }
+func (s *Scripts) Load(source []byte) (*Program, error) { return LoadIf(s, source, true, nil) }
 
 // LoadOnce compiles and caches a script for EVAL. A full cache evicts the least recently used of these scripts first,
 // because their clients send the source again.
-func (s *Scripts) LoadOnce(source []byte) (*Program, error) { return s.LoadIf(source, false, nil) }
+func (s *Scripts) LoadOnce(source []byte) (*Program, error) { return LoadIf(s, source, false, nil) }
 
-// LoadIf is Load if pinned is set, and LoadOnce otherwise. Before it compiles a script, it passes the memory that this
-// needs to admit, which may be nil. If admit fails, LoadIf returns its error.
-func (s *Scripts) LoadIf(source []byte, pinned bool, admit func(bytes int) error) (*Program, error) {
+// LoadIf is s.Load if pinned is set, and s.LoadOnce otherwise. Before it compiles a script, it passes the memory that
+// this needs to admit, which may be nil, and returns admit's error. It is not a method, because Scripts is public API.
+func LoadIf(s *Scripts, source []byte, pinned bool, admit func(bytes int) error) (*Program, error) {
 	p := s.Find(sum(source))
 	if p != nil && !pinned {
 		return p, nil
@@ -129,6 +129,16 @@ func (s *Scripts) Flush() {
 // or modify args.
 type Command func(out []byte, resp int, args [][]byte) []byte
 
+// Deadline tells a script how long it may still run.
+type Deadline interface {
+	// TimeLeft returns the time until the script must end, or Forever.
+	TimeLeft() time.Duration
+}
+
+type noDeadline struct{}
+
+func (noDeadline) TimeLeft() time.Duration { return Forever }
+
 // Forever is the time that is left to a script without a deadline.
 const Forever = time.Duration(math.MaxInt64)
 
@@ -138,16 +148,20 @@ type Call struct {
 	Command    Command
 	Reserve    func(bytes int) error // if not nil, is asked before the script uses more memory; an error stops the script
 	Stop       func() error          // if not nil, is asked after each command; an error stops the script
-	TimeLeft   func() time.Duration  // if not nil, returns the time until the script must end, or Forever
 	RESP       int                   // the client's protocol version, 2 or 3
 	Seed       uint32                // seeds math.random; a retry must use the same seed
 }
 
 // Run executes a program and appends its reply, which may be an error, to out. It waits while all CPUs execute other
-// scripts. If the result ended is false, the program exceeded its step or memory limit, Call.Stop stopped it, its time
-// ran out, or ctx ended. The caller should then discard the effects of its commands.
+// scripts. If the result ended is false, the program exceeded its step or memory limit, Call.Stop stopped it, or ctx
+// ended, and the caller should discard the effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
-	if acquired := s.acquire(ctx, c.TimeLeft); !acquired {
+	return RunUntil(ctx, s, noDeadline{}, out, p, c)
+}
+
+// RunUntil is s.Run, but also stops the program at a deadline, however the program spends its time.
+func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p *Program, c Call) (reply []byte, ended bool) {
+	if acquired := s.acquire(ctx, deadline); !acquired {
 		return fmt.Appendf(out, "-ERR %v\r\n", errTime), false
 	}
 	defer func() { <-s.running }()
@@ -158,7 +172,7 @@ func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (repl
 	m := s.idle.Get().(*machine)
 	r := &run{
 		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
-		timeLeft: c.TimeLeft, resp: 2, random: seeded(c.Seed),
+		timing: timing{deadline: deadline}, resp: 2, random: seeded(c.Seed),
 	}
 	if len(p.Source) > untimedBytes {
 		r.checkDeadline()
@@ -175,17 +189,14 @@ func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (repl
 }
 
 // acquire waits for a CPU, and reports false if the script's time runs out first.
-func (s *Scripts) acquire(ctx context.Context, timeLeft func() time.Duration) bool {
+func (s *Scripts) acquire(ctx context.Context, deadline Deadline) bool {
 	select {
 	case s.running <- struct{}{}:
 		return true
 	default:
 	}
-	if timeLeft == nil {
-		timeLeft = func() time.Duration { return Forever }
-	}
 	// Bound: the deadline. The loop repeats only if the caller's clock is slower than the real one.
-	for left := timeLeft(); left > 0; left = timeLeft() {
+	for left := deadline.TimeLeft(); left > 0; left = deadline.TimeLeft() {
 		select {
 		case s.running <- struct{}{}:
 			return true

@@ -173,6 +173,11 @@ func TestLimitsAreAboveOrdinaryUse(t *testing.T) {
 	}
 }
 
+// until is a Deadline in real time.
+type until time.Time
+
+func (u until) TimeLeft() time.Duration { return time.Until(time.Time(u)) }
+
 // A script ends at its deadline however it spends its time. Without a limit on steps, each of these would run for days.
 func TestDeadline(t *testing.T) {
 	s := New()
@@ -200,8 +205,7 @@ func TestDeadline(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		deadline := time.Now().Add(10 * time.Millisecond)
-		out, ended := s.Run(context.Background(), nil, p, Call{TimeLeft: func() time.Duration { return time.Until(deadline) }})
+		out, ended := RunUntil(t.Context(), s, until(time.Now().Add(10*time.Millisecond)), nil, p, Call{})
 		if ended || !strings.Contains(string(out), errTime.Error()) {
 			t.Errorf("%s\n\tgot %.200q", source, out)
 		}

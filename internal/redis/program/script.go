@@ -73,7 +73,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 		return b.outcome(w, err)
 	}
 	if sc.call.Command == nil {
-		sc.call = lua.Call{Command: b.call, Reserve: b.reserve, Stop: func() error { return sc.err }, TimeLeft: b.timeLeft}
+		sc.call = lua.Call{Command: b.call, Reserve: b.reserve, Stop: func() error { return sc.err }}
 	}
 	sc.call.Keys, sc.call.Args, sc.call.Seed, sc.call.RESP = s.Keys, s.Args, s.Seed, 2
 	if s.RESP3 {
@@ -87,7 +87,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 
 	from, ended := len(w.Out), false
 	sc.running = true
-	w.Out, ended = b.cfg.Scripts.Run(b.ctx, w.Out, p, sc.call)
+	w.Out, ended = lua.RunUntil(b.ctx, b.cfg.Scripts, b, w.Out, p, sc.call)
 	sc.running = false
 	sc.reply.Free()
 	b.memory.Return(sc.reserved)
@@ -100,7 +100,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 		return sc.err
 	case ended:
 		return nil
-	case b.ctx.Err() != nil, b.timeLeft() <= 0:
+	case b.ctx.Err() != nil, b.TimeLeft() <= 0:
 		return ErrTooSlow
 	}
 	if !b.stopped.concerns(position) {
@@ -110,11 +110,11 @@ func (b *batch) runScript(w *redis.Reply) error {
 	return errScriptStopped
 }
 
-// maxReplyMargin is the most time that a script leaves for its reply, so that the client learns that nothing was applied.
+// maxReplyMargin is the most time that a script leaves for its reply, so that the client learns its outcome.
 const maxReplyMargin = 250 * time.Millisecond
 
-// timeLeft implements [lua.Call.TimeLeft].
-func (b *batch) timeLeft() time.Duration {
+// TimeLeft implements [lua.Deadline].
+func (b *batch) TimeLeft() time.Duration {
 	x, left := &b.current, lua.Forever
 	if x.Timeout > 0 {
 		left = x.Timeout - min(x.Timeout/8, maxReplyMargin) - b.tag.Now().Sub(x.began)
