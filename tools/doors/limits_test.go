@@ -70,16 +70,16 @@ func TestIdleConnections(t *testing.T) {
 	}
 }
 
-// TestClientThatNeverReads requests a one-megabyte value two million times without reading the replies.
+// TestClientThatNeverReads requests a one-megabyte value two million times without reading the replies. The server
+// stores the requests, but not their replies.
 func TestClientThatNeverReads(t *testing.T) {
 	c := alone(t)
 	must(t, goRedis(t, endpoint{"tcp", c.Resp}).Set(t.Context(), "large", strings.Repeat("x", 1<<20), 0).Err())
 	before := memory(t, c)
 	for address, question := range map[string]string{c.Resp: "GET large\r\n", c.Memcached: "get large\r\n"} {
 		conn := dial(t, address)
-		must(t, conn.SetWriteDeadline(time.Now().Add(3*time.Second)))
-		if _, err := io.WriteString(conn, strings.Repeat(question, 2_000_000)); err == nil {
-			t.Errorf("%s: the server keeps reading requests although the client reads no replies", address)
+		if _, err := io.WriteString(conn, strings.Repeat(question, 2_000_000)); err != nil {
+			t.Errorf("%s: the server has not accepted the pipeline: %v", address, err)
 		}
 	}
 	must(t, goRedis(t, endpoint{"tcp", c.Resp}).Get(t.Context(), "large").Err()) // other clients are still served
