@@ -135,7 +135,10 @@ func infoMemory(_ context.Context, s *session) [][2]any {
 	used, limit, policy, _ := s.eviction()
 	human := func(n int64) string { return fmt.Sprintf("%.2fM", float64(n)/(1<<20)) }
 	lines := [][2]any{{"used_memory", used}, {"used_memory_human", human(used)}}
-	peak := s.door.notePeak(s.db, used)
+	var peak int64
+	if s.seesMemory() {
+		peak = s.door.notePeak(s.db, used)
+	}
 	lines = append(lines, [2]any{"used_memory_peak", peak}, [2]any{"used_memory_peak_human", human(peak)})
 	if resident := residentBytes(); resident > 0 {
 		lines = append(lines, [2]any{"used_memory_rss", resident}, [2]any{"used_memory_rss_human", human(resident)})
