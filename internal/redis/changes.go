@@ -28,3 +28,6 @@ func (v *Value) Exists() bool { return v.found }
 
 // Form returns the data type of a key that exists.
 func (v *Value) Form() node.Form { return v.form }
+
+// Delete deletes the key, as DEL does.
+func (v *Value) Delete() { v.remove() }

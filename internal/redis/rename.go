@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"slices"
-
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -27,23 +25,26 @@ func (v *Value) moveFrom(from *Value) {
 // that none of the values holds any longer. The caller should pass the key and the stored bytes of each to
 // [collection.Free]. A collection that was only renamed is not an orphan, although its key has been deleted.
 func Orphans(values []*Value) (orphans []*Value) {
+	held := make(map[collection.ID]bool)
+	for _, v := range values {
+		if id, large := v.collectionID(); large {
+			held[id] = true
+		}
+	}
 	for _, v := range values {
 		id, large := collection.OfValue(v.stored.Value)
-		if !large || !v.stored.Found || v.stored.Form == node.Plain || v.stored.Manifest || v.holds(id) {
-			continue
-		}
-		if !slices.ContainsFunc(values, func(other *Value) bool { return other.holds(id) }) {
+		if large && v.stored.Found && v.stored.Form != node.Plain && !v.stored.Manifest && !held[id] {
 			orphans = append(orphans, v)
 		}
 	}
 	return orphans
 }
 
-// holds reports whether v is the large collection with that ID.
-func (v *Value) holds(id collection.ID) bool {
-	held, large := collection.OfValue(v.bytes)
+// collectionID returns the ID of the large collection that v holds. It reports false if v holds none.
+func (v *Value) collectionID() (id collection.ID, large bool) {
+	id, large = collection.OfValue(v.bytes)
 	if v.elements != nil {
-		held, large = v.elements.ID()
+		id, large = v.elements.ID()
 	}
-	return v.found && v.form != node.Plain && large && held == id
+	return id, large && v.found && v.form != node.Plain
 }

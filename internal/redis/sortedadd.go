@@ -51,6 +51,9 @@ func parseAddition(a addition, args [][]byte) (Change, error) {
 
 // option records word and reports true if it is an option.
 func (a *addition) option(word []byte) bool {
+	if len(word) < 2 || word[0] < 'A' { // most commands have no option, and a score needs no conversion
+		return false
+	}
 	switch string(bytes.ToUpper(word)) {
 	case "NX":
 		a.absent = true

@@ -18,7 +18,10 @@ func (t *tree) limit(p *page) int {
 
 // split returns the pages that replace a page, which is the page itself unless it is too large.
 func (t *tree) split(p *page, most int, first, last bool) []ref {
-	if p.size() <= most {
+	if p.atMost == 0 || p.atMost > most {
+		p.atMost = p.size()
+	}
+	if p.atMost <= most {
 		return nil
 	}
 	var sizes []int

@@ -27,6 +27,7 @@ type page struct {
 	items   [][]byte // of a leaf
 	below   []ref    // of the others, at least one
 	changed bool     // since it was read
+	atMost  int      // if not zero, an upper bound on size(), which saves most edits from measuring the page
 
 	long *hashedName // see tree.compare
 
@@ -229,8 +230,10 @@ func (t *tree) edit(way route, do func(leaf *page) (changed bool)) {
 // editBelow is edit for a page and those below. first and last say that none of its level is before or behind it.
 func (t *tree) editBelow(p *page, first, last bool, way route, do func(leaf *page) (changed bool)) {
 	if p.level == 0 {
+		before := t.size
 		if do(p) {
 			t.touch(p)
+			p.grew(t.size - before)
 		}
 		return
 	}
@@ -246,14 +249,24 @@ func (t *tree) editBelow(p *page, first, last bool, way route, do func(leaf *pag
 		return
 	}
 	t.touch(p) // it holds the child's checksum
+	counted := r.count
 	if r.count = t.count(child); r.count == 0 {
 		t.drop(r, child.level)
 		p.below = slices.Delete(p.below, i, i+1)
 		return
 	}
+	p.grew(numberSize(r.count) - numberSize(counted))
 	if pieces := t.split(child, t.limit(child), first, last); len(pieces) > 1 {
+		p.atMost = 0
 		pieces[0].id, pieces[0].least = r.id, r.least
 		p.below = slices.Replace(p.below, i, i+1, pieces...)
+	}
+}
+
+// grew records that the size of a page has changed by some bytes.
+func (p *page) grew(bytes int) {
+	if p.atMost != 0 {
+		p.atMost += bytes
 	}
 }
 

@@ -21,6 +21,9 @@ const (
 	maxBatchReplies = 256 << 10             // bytes
 )
 
+// smallResult is the size of a typical result, in bytes.
+const smallResult = 32
+
 // batch is one call of the runner.
 //
 // Programs modify the values in place, so a program that fails partway cannot be undone. The batch then drops all
@@ -31,9 +34,13 @@ type batch struct {
 	ctx     context.Context
 	tag     node.Tag
 	memory  *quota.Scope
-	account *quota.Account // if not nil, is settled after the commit
-	now     time.Time      // the time that all commands see
+	settles bool      // memory is the scope of reusable, whose account is settled after the commit
+	now     time.Time // the time that all commands see
 
+	clock time.Time // the latest reading of the tag's clock
+	work  int       // since that reading; see countWork
+
+	reusable
 	keys
 	waited  time.Duration // in calls of the tag
 	waiting bool          // a call of the tag is in progress
@@ -51,17 +58,40 @@ type span struct {
 	wrote bool
 }
 
+// newBatch returns a batch that is charged to the scope of ctx.
 func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
-	b := &batch{cfg: &r.cfg, ctx: ctx, tag: t, memory: quota.From(ctx), now: t.Now()}
-	b.out.Memory = b.memory
-	b.backing = redis.Backing{Ring: b.pages, Sizes: *r.cfg.Sizes, Memory: b.memory, Moves: r.cfg.Free != nil}
-	b.backing.Sizes.Runtime, b.backing.AllowStreams = t, r.cfg.AllowStreams
+	b := r.idle.Get().(*batch)
+	b.tag = t
+	b.readClock()
+	b.now = b.clock
+	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
+	b.backing.Sizes.Runtime = t
+	b.charge(ctx, quota.From(ctx))
 	return b
 }
 
+func (b *batch) charge(ctx context.Context, memory *quota.Scope) {
+	b.ctx, b.memory, b.out.Memory, b.backing.Memory = ctx, memory, memory, memory
+}
+
+// clockWork is how much work may pass before the clock is read again.
+const clockWork = 16
+
+// countWork records that a command, which may be nil, is about to run. A short command that takes constant time counts
+// as one unit, because reading the clock would be a large part of its cost. Any other command counts as clockWork.
+func (b *batch) countWork(cmd *redis.Command, args [][]byte) {
+	if cmd != nil && cmd.Flags&redis.Fast != 0 && len(args) <= 8 {
+		b.work++
+	} else {
+		b.work = clockWork
+	}
+}
+
+func (b *batch) readClock() { b.clock, b.work = b.tag.Now(), 0 }
+
 // newOwnerBatch returns a batch that the owner commits, and whose collections may therefore have logs.
-func (r *Runner) newOwnerBatch(ctx context.Context, t node.Tag) *batch {
-	b := r.newBatch(ctx, t)
+func (r *Runner) newOwnerBatch(t node.Tag) *batch {
+	b := r.newBatch(context.Background(), t)
 	if r.cfg.Logs != nil && r.cfg.Logs() {
 		b.backing.Cache = r.cache
 	}
@@ -80,7 +110,7 @@ func (b *batch) checkpoint(key []byte) (node.Batch, error) {
 		writes, err = b.writes()
 	}
 	if err == nil {
-		return node.Batch{Replies: make([]node.Reply, 1), Writes: writes, Done: b.done}, nil
+		return node.Batch{Replies: make([]node.Reply, 1), Writes: writes, Done: b.finished}, nil
 	}
 	b.discard()
 	if errors.Is(err, collection.ErrStale) {
@@ -98,7 +128,7 @@ func (b *batch) run(programs [][]byte) (node.Batch, error) {
 		if writing {
 			var writes []node.Op
 			if writes, err = b.writes(); err == nil {
-				return node.Batch{Replies: b.replies(failed), Writes: writes, Done: b.done}, nil
+				return node.Batch{Replies: b.replies(failed), Writes: writes, Done: b.finished}, nil
 			}
 		}
 		b.discard()
@@ -139,13 +169,18 @@ func concernsOnlyProgram(err error) bool {
 // If it returns an error, the program after those with a result has failed, and the values are unusable.
 func (b *batch) executeAll(programs [][]byte, mayEnd bool) error {
 	var began time.Time
+	if b.out.Out == nil {
+		b.out.Out = make([]byte, 0, min(len(programs), 64)*smallResult)
+	}
 	for i, encoded := range programs {
+		if i > 0 || !mayEnd {
+			b.readClock()
+		}
 		if i > 0 && mayEnd {
-			now := b.tag.Now()
 			if i == 1 {
-				began, b.waited = now, 0
+				began, b.waited = b.clock, 0
 			}
-			if elapsed := now.Sub(began); elapsed-b.waited > maxExecution || elapsed > maxElapsed || b.full() {
+			if elapsed := b.clock.Sub(began); elapsed-b.waited > maxExecution || elapsed > maxElapsed || b.full() {
 				break
 			}
 		}
@@ -184,20 +219,41 @@ func (b *batch) discard() {
 	b.memory.Release()
 }
 
-// done implements [node.Batch.Done].
+// restart prepares a discarded batch for another run after a wait. Its keys may have expired meanwhile.
+func (b *batch) restart() {
+	b.entries, b.byKey, b.stopped = nil, nil, stoppedScripts{}
+	b.readClock()
+	b.now = b.clock
+}
+
+// done acts on the outcome of the commit.
 func (b *batch) done(err error) {
-	if b.account != nil {
-		defer func() { b.account.Settle(0) }()
-	}
+	defer b.settle()
 	switch {
 	case err == nil:
 		b.commitValues()
 		for _, e := range b.entries {
-			e.value.Release()
+			if e.isLoaded() {
+				e.value.Release()
+			}
 		}
 	case !errors.Is(err, node.ErrUnknown): // otherwise the new pages may be in use, and a sweep must decide
 		b.discardValues()
 	}
+}
+
+// settle gives back the memory of the batch, unless its caller has provided the scope.
+func (b *batch) settle() {
+	if b.settles {
+		b.scope.Release()
+		b.scope.Account().Settle(0)
+	}
+}
+
+// end is the [node.Batch.Done] of a batch, which is not used afterward.
+func (b *batch) end(err error) {
+	b.done(err)
+	b.recycle()
 }
 
 // wait makes a call of the tag that may block. If the call panics, b.waiting stays set.
@@ -206,11 +262,18 @@ func (b *batch) wait(call func()) {
 		b.cfg.Scripts.Pause()
 		defer b.cfg.Scripts.Resume()
 	}
-	began := b.tag.Now()
+	timed := len(b.results) > 0 // the limits of a batch start after its first program
+	if timed && (b.work > 1 || b.script.running) {
+		b.readClock()
+	}
+	began := b.clock
 	b.waiting = true
 	call()
-	b.waiting = false
-	b.waited += b.tag.Now().Sub(began)
+	b.waiting, b.work = false, clockWork
+	if timed {
+		b.readClock()
+		b.waited += b.clock.Sub(began)
+	}
 }
 
 // recovered returns the failure for a panic. A panic of the tag is not the program's fault, and is passed on: the

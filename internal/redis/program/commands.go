@@ -50,13 +50,8 @@ func lookup(args [][]byte) *redis.Command {
 
 // outcome ends a command that has returned err. It returns the error that fails the program, if there is one.
 func (b *batch) outcome(w *redis.Reply, err error) error {
-	x := &b.current
-	operands := x.operands
-	x.operands = operands[:0]
-	for _, v := range operands {
-		if err := v.Err(); err != nil {
-			return err
-		}
+	if err := b.releaseOperands(); err != nil {
+		return err
 	}
 	if _, isReply := errors.AsType[redis.Error](err); isReply {
 		w.Fail(err)
@@ -67,17 +62,28 @@ func (b *batch) outcome(w *redis.Reply, err error) error {
 	return w.Err()
 }
 
+// releaseOperands ends the use of the values that value has returned. It returns the error that has invalidated one.
+func (b *batch) releaseOperands() error {
+	x := &b.current
+	operands := x.operands
+	x.operands = operands[:0]
+	for _, e := range operands {
+		if err := e.value.Err(); err != nil {
+			return err
+		}
+	}
+	if len(b.entries) > manyKeys {
+		for _, e := range operands {
+			b.shed(e)
+		}
+	}
+	return nil
+}
+
 // value returns the value of a key in the step's database.
 func (b *batch) value(name []byte) (*redis.Value, error) {
 	x := &b.current
-	if err := checkKey(x.step.Prefix, name); err != nil {
-		return nil, err
-	}
-	if !singleShard(x.step.Prefix) && !b.script.admits(name) {
-		return nil, redis.ErrCrossSlot
-	}
-	x.key = append(append(x.key[:0], x.step.Prefix...), name...)
-	if err := b.allowRead(x.key); err != nil {
+	if err := b.admit(name); err != nil {
 		return nil, err
 	}
 	e, err := b.entry(x.key)
@@ -94,10 +100,13 @@ func (b *batch) value(name []byte) (*redis.Value, error) {
 		return nil, ErrReserved
 	}
 	if !e.used {
-		e.used, e.mark, x.used = true, e.value.Mark(), append(x.used, e)
+		e.used, x.used = true, append(x.used, e)
+	}
+	if !e.marked {
+		e.marked, e.mark = true, e.value.Mark()
 	}
 	e.value.SetStreamNodeEntries(x.StreamNodeEntries)
-	x.operands = append(x.operands, &e.value)
+	x.operands = append(x.operands, e)
 	return &e.value, nil
 }
 
@@ -108,15 +117,31 @@ func (b *batch) reserved(e *entry) bool {
 	return pops && b.cfg.Reserved != nil && b.cfg.Reserved(e.key, x.step.Ticket, b.now)
 }
 
-// values is value for several keys. The result is valid until the command ends.
+// admit checks that the step may use a key, and leaves that key with its prefix in b.current.key.
+func (b *batch) admit(name []byte) error {
+	x := &b.current
+	if err := checkKey(x.step.Prefix, name); err != nil {
+		return err
+	}
+	if !singleShard(x.step.Prefix) && !b.script.admits(name) {
+		return redis.ErrCrossSlot
+	}
+	x.key = append(append(x.key[:0], x.step.Prefix...), name...)
+	return b.allowRead(x.key)
+}
+
+// values is value for several keys. The result is valid until the next call, or until the command ends.
 func (b *batch) values(names ...[]byte) ([]*redis.Value, error) {
-	from := len(b.current.operands)
+	x := &b.current
+	x.values = x.values[:0]
 	for _, name := range names {
-		if _, err := b.value(name); err != nil {
+		v, err := b.value(name)
+		if err != nil {
 			return nil, err
 		}
+		x.values = append(x.values, v)
 	}
-	return b.current.operands[from:], nil
+	return x.values, nil
 }
 
 // command runs a command whose number of arguments is valid.
@@ -195,16 +220,29 @@ func (b *batch) eachKey(w *redis.Reply, cmd *redis.Command, args [][]byte) (err 
 	if err != nil {
 		return err
 	}
-	values, err := b.values(names...)
-	if err != nil {
+	// All names are checked first, because a command that replies with an error must change nothing. The values are
+	// then used one at a time, so that those of deleted keys can be shed.
+	if _, err := b.value(names[0]); err != nil { // this fixes the hash tag of a script that has none yet
 		return err
+	}
+	for _, name := range names[1:] {
+		if err := b.admit(name); err != nil {
+			return err
+		}
 	}
 	all := cmd.Merger(w, len(changes))
 	for i, do := range changes {
+		v, err := b.value(names[i])
+		if err != nil {
+			return err
+		}
 		at := len(w.Out)
-		b.count(cmd, values[i])
-		do(values[i], w)
+		b.count(cmd, v)
+		do(v, w)
 		all.Add(w, at)
+		if err := b.releaseOperands(); err != nil {
+			return err
+		}
 	}
 	all.End(w)
 	return nil

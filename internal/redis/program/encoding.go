@@ -79,12 +79,26 @@ func (d *decoder) count() int {
 
 func (d *decoder) bytes() []byte { return d.take(d.number()) }
 
-func (d *decoder) list() [][]byte {
+// text reads a string. It allocates nothing if that equals likely.
+func (d *decoder) text(likely string) string {
+	if b := d.bytes(); string(b) != likely {
+		return string(b)
+	}
+	return likely
+}
+
+// list reads a list into the spare capacity of storage, which it replaces if that is too small.
+func (d *decoder) list(storage *[][]byte) [][]byte {
 	n := d.count()
 	if n == 0 {
 		return nil
 	}
-	list := make([][]byte, n)
+	s := *storage
+	if cap(s)-len(s) < n {
+		s = make([][]byte, 0, max(n, min(2*cap(s), maxReusedItems)))
+	}
+	list := s[len(s) : len(s)+n : len(s)+n]
+	*storage = s[:len(s)+n]
 	for i := range list {
 		list[i] = d.bytes()
 	}

@@ -24,8 +24,9 @@ type execution struct {
 	step     *Step
 	index    int            // of step
 	used     []*entry       // by the program
-	operands []*redis.Value // of the current command
 	adds     bool           // the current command only adds to its key
+	operands []*entry       // of the current command
+	values   []*redis.Value // of some operands
 	key      []byte         // scratch space for a key with its prefix
 
 	hits, misses int
@@ -85,13 +86,11 @@ func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 // *failure.
 func (b *batch) prepare(encoded []byte) error {
 	x := &b.current
-	*x = execution{Program: x.Program, scripts: x.scripts[:0], used: x.used[:0], operands: x.operands[:0], key: x.key}
-	if err := x.decode(encoded); err != nil {
+	*x = execution{Program: x.Program, scripts: x.scripts[:0], used: x.used[:0], operands: x.operands[:0], values: x.values, key: x.key}
+	if err := x.decode(encoded, &b.lists); err != nil {
 		return &failure{ErrMalformed, err.Error()}
 	}
-	if x.Timeout > 0 {
-		x.began = b.tag.Now()
-	}
+	x.began = b.clock
 	if b.stopped.concerns(len(b.results)) {
 		x.began = b.stopped.began
 	}
@@ -149,8 +148,9 @@ func (b *batch) allowRead(key []byte) error {
 func (b *batch) finish() (wrote bool, err error) {
 	x := &b.current
 	for _, e := range x.used {
-		e.used = false
-		if !e.value.Unmark(e.mark) {
+		changed := e.unmark()
+		e.used, e.changed = false, false
+		if !changed {
 			continue
 		}
 		if x.rights != nil {
@@ -166,7 +166,11 @@ func (b *batch) finish() (wrote bool, err error) {
 
 // checkTime fails once the program has run for too long.
 func (b *batch) checkTime() error {
-	if x := &b.current; b.ctx.Err() != nil || x.Timeout > 0 && b.tag.Now().Sub(x.began) > x.Timeout {
+	x := &b.current
+	if x.Timeout > 0 && b.work >= clockWork {
+		b.readClock()
+	}
+	if b.ctx.Err() != nil || x.Timeout > 0 && b.clock.Sub(x.began) > x.Timeout {
 		return ErrTooSlow
 	}
 	return nil
@@ -176,7 +180,9 @@ func (b *batch) checkTime() error {
 func (b *batch) step(w *redis.Reply) error {
 	s := b.current.step
 	if s.Kind == Script {
-		return b.runScript(w)
+		err := b.runScript(w)
+		b.work = clockWork
+		return err
 	}
 	if err := b.checkTime(); err != nil {
 		return err
@@ -189,9 +195,12 @@ func (b *batch) step(w *redis.Reply) error {
 		if cmd == nil || !cmd.AcceptsPart(len(s.Args)) {
 			return fmt.Errorf("%w: invalid part of %.32q", ErrMalformed, s.Name)
 		}
+		b.countWork(cmd, s.Args)
 		return b.outcome(w, b.part(w, cmd, s.Args))
 	}
-	switch cmd := lookup(s.Args); {
+	cmd := lookup(s.Args)
+	b.countWork(cmd, s.Args)
+	switch {
 	case cmd == nil:
 		if name := lower(s.Args[0], new([maxName]byte)); listsKeys(name) && s.Kind == Command {
 			return b.outcome(w, b.list(w, string(name), s.Args))

@@ -176,7 +176,7 @@ func (b *batch) page(cursor uint64, count int, wanted selection) (names [][]byte
 	}
 	for _, e := range b.entries {
 		name, inDatabase := bytes.CutPrefix(e.key, prefix)
-		if !e.loaded || !inDatabase || !e.value.Exists() || !wanted.hasType(e.value.Form()) || !wanted.hasName(name) {
+		if !e.isLoaded() || !inDatabase || !e.value.Exists() || !wanted.hasType(e.value.Form()) || !wanted.hasName(name) {
 			continue
 		}
 		if at := ShardCursor(ring.BySlot.Of(e.key)); at >= cursor && (next == 0 || at < next) {
@@ -215,7 +215,7 @@ func (b *batch) candidates(prefix []byte, cursor uint64, count int, wanted selec
 		}
 		if x.listed++; x.listed > maxListed {
 			refused = errListsTooMany
-		} else if e := b.find(key); wanted.hasName(name) && (e == nil || !e.loaded) {
+		} else if e := b.find(key); wanted.hasName(name) && (e == nil || !e.isLoaded() && !e.deleted) {
 			gets = append(gets, node.Op{Kind: node.OpGet, Key: key, Bare: true})
 			refused = b.memory.Take(len(key) + listedBytes)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -118,7 +119,7 @@ func TestLogsAgainstModel(t *testing.T) {
 			o, model := newOwner(t, Config{Logs: func() bool { return logs }}), newOwner(t, Config{})
 			o.sizes, model.sizes = collection.Sizes{Small: 256, Page: 128, Most: 4 << 10, Read: 1 << 20}, collection.SizesFor(1<<20)
 			logged, checkpoints := 0, 0
-			for round := range 600 {
+			for round := range testtier.Pick(200, 600) {
 				var programs []Program
 				for range 1 + r.IntN(6) {
 					programs = append(programs, lines(randomCommand(r, kind)))
@@ -174,7 +175,7 @@ func TestLogsAgainstModel(t *testing.T) {
 					t.Fatalf("round %d differs", round)
 				}
 			}
-			if logged < 150 || checkpoints < 10 {
+			if logged < 50 || checkpoints < 5 {
 				t.Errorf("only %d heads had a log, and there were %d checkpoints", logged, checkpoints)
 			}
 			o.batch(lines("del " + key + " {t}moved"))

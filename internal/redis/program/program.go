@@ -142,8 +142,8 @@ func (p *Program) size() int {
 	return n
 }
 
-// decode is the inverse of Encode. The program aliases b.
-func (p *Program) decode(b []byte) error {
+// decode is the inverse of Encode. The program aliases b, and its lists of keys and arguments are appended to lists.
+func (p *Program) decode(b []byte, lists *[][]byte) error {
 	d := decoder{rest: b}
 	if d.byte() != format {
 		return ErrMalformed
@@ -162,7 +162,11 @@ func (p *Program) decode(b []byte) error {
 		first := d.byte()
 		p.Yields = first&flagYields != 0
 		s := Step{Kind: Kind(first & kindMask), RESP3: first&flagRESP3 != 0, ReadOnly: first&flagReadOnly != 0}
-		s.Prefix, s.Name, s.Keys, s.Args = string(d.bytes()), string(d.bytes()), d.list(), d.list()
+		if len(p.Steps) < cap(p.Steps) { // the step of an earlier program usually has the same strings
+			earlier := &p.Steps[:len(p.Steps)+1][len(p.Steps)]
+			s.Prefix, s.Name = earlier.Prefix, earlier.Name
+		}
+		s.Prefix, s.Name, s.Keys, s.Args = d.text(s.Prefix), d.text(s.Name), d.list(lists), d.list(lists)
 		if s.Kind == Script {
 			s.Seed = uint32(d.number())
 		} else if s.Kind == Attempt || s.Kind == Check {

@@ -30,11 +30,11 @@ func TestEncoding(t *testing.T) {
 	want := sample()
 	encoded := want.Encode()
 	var got Program
-	if err := got.decode(encoded); err != nil || !reflect.DeepEqual(got, want) {
+	if err := got.decode(encoded, new([][]byte)); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
 	}
 	for n := range encoded {
-		if err := got.decode(encoded[:n]); !errors.Is(err, ErrMalformed) {
+		if err := got.decode(encoded[:n], new([][]byte)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("the first %d bytes: got %v", n, err)
 		}
 	}

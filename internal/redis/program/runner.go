@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -83,6 +84,7 @@ const (
 type Runner struct {
 	cfg   Config
 	cache *collection.Cache
+	idle  sync.Pool // of *batch
 }
 
 // maxCacheBytes limits the memory of the decoded collections that a runner keeps between batches.
@@ -97,7 +99,9 @@ func NewRunner(cfg Config) *Runner {
 	if cfg.Memory != nil {
 		cacheBytes = min(cacheBytes, cfg.Memory.Size()/4)
 	}
-	return &Runner{cfg: cfg, cache: collection.NewCache(cacheBytes)}
+	r := &Runner{cfg: cfg, cache: collection.NewCache(cacheBytes)}
+	r.idle.New = r.allocateBatch
+	return r
 }
 
 // maxMemoryWait limits how long a program, and so its tag, waits for memory.
@@ -108,36 +112,37 @@ const maxMemoryWait = 500 * time.Millisecond
 //
 // If the first program is a [redo.Checkpoint], the batch ends with it, and any failure is returned as an error.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
+	b := r.newOwnerBatch(t)
 	if key, ok := redo.CheckpointKey(programs[0]); ok {
 		// A checkpoint is not charged, because other operations wait for it. The limits of a log bound its memory.
-		return r.newOwnerBatch(context.Background(), t).checkpoint(key)
+		return b.checkpoint(key)
 	}
-	if r.cfg.Memory == nil {
-		return r.newOwnerBatch(context.Background(), t).run(programs)
+	if b.scope == nil {
+		return b.run(programs)
 	}
-	account, done := r.cfg.Memory.NewAccount(), node.Batch{}
+	b.settles = true
+	b.charge(b.scope, b.scope)
+	var done node.Batch
 	defer func() {
 		if done.Done == nil {
-			account.Settle(0)
+			b.settle()
 		}
 	}()
 	var patience context.Context
 	for {
-		scope := account.Attempt()
-		b := r.newOwnerBatch(scope, t)
-		b.account = account
 		var err error
 		if done, err = b.run(programs); !quota.Refused(err) {
 			return done, err
 		}
-		if scope.Release(); patience == nil {
+		if patience == nil {
 			var cancel context.CancelFunc
-			patience, cancel = context.WithTimeout(account.Context(), maxMemoryWait)
+			patience, cancel = context.WithTimeout(b.scope.Account().Context(), maxMemoryWait)
 			defer cancel()
 		}
 		if !quota.Await(patience, err) {
 			return node.Batch{Replies: []node.Reply{{Value: encodeFailure(err)}}}, nil
 		}
+		b.restart()
 	}
 }
 

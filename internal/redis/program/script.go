@@ -169,6 +169,7 @@ func (b *batch) call(out []byte, resp int, args [][]byte) (reply []byte) {
 		return out
 	}
 	w, cmd := &sc.reply, lookup(args)
+	b.countWork(cmd, args)
 	w.Out, w.RESP3 = out, resp == 3
 	var err error
 	switch {
