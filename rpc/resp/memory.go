@@ -54,6 +54,22 @@ func keyCount(cmd *command, args [][]byte) int {
 	return len(args) / max(cmd.Keys.Step, 1)
 }
 
+// wholeKeysPerStep is how many keys of a command that runs as one step need as much memory as a step of their own.
+const wholeKeysPerStep = 8
+
+// keyCharge returns for how many keys a command is charged. In a single-shard database, a write of several keys, such as
+// DEL, is one step; see addAtomic.
+func keyCharge(cmd *command, args [][]byte, singleShard bool) int {
+	n := keyCount(cmd, args)
+	if n <= wholeKeysPerStep || !singleShard || cmd.ParseKey == nil || cmd.Flags&redis.Write == 0 {
+		return n
+	}
+	if !severalKeys(cmd.KeysIn(args)) {
+		return n
+	}
+	return n / wholeKeysPerStep
+}
+
 // admitKeys waits for the memory that the operations on n keys need.
 func admitKeys(ctx context.Context, n int) error {
 	if err := door.AdmitKeys(ctx, n); err != nil {

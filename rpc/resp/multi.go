@@ -43,12 +43,13 @@ const (
 
 // transaction is the state of a connection between WATCH or MULTI and EXEC.
 type transaction struct {
-	open   bool
-	broken bool // a command was refused, so EXEC will be too
-	queue  [][][]byte
-	size   int
-	keys   int // an upper bound on the keys in queue
-	watch  []*watched
+	open    bool
+	broken  bool // a command was refused, so EXEC will be too
+	selects bool // a queued command may change the database
+	queue   [][][]byte
+	size    int
+	keys    int  // for how many keys EXEC is charged
+	watch   []*watched
 }
 
 // watched is the state of a key at the time of WATCH.
@@ -69,7 +70,8 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 		return redis.Error("ERR the commands queued since MULTI exceed the size limit")
 	}
 	d.queued.Add(int64(size))
-	t.size, t.keys = t.size+size, t.keys+keyCount(cmd, args)
+	t.selects = t.selects || cmd.Name == "select"
+	t.size, t.keys = t.size+size, t.keys+keyCharge(cmd, args, s.standalone || s.singleShard() && !t.selects)
 	t.queue = append(t.queue, copied(args))
 	return nil
 }

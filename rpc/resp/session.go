@@ -140,7 +140,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	if put {
 		err = s.tx.add(s, cmd, args)
 	} else if err == nil && s.pipeline.exec == nil {
-		err = admitKeys(ctx, keyCount(cmd, args))
+		err = admitKeys(ctx, keyCharge(cmd, args, s.singleShard()))
 	}
 	if err == nil && !put {
 		s.yield(ctx, cmd, args)

@@ -37,7 +37,7 @@ type Cache struct {
 // cached is what a Cache knows about a key.
 type cached struct {
 	key        string
-	collection *Collection // nil after a checkpoint
+	collection *Collection // nil if only the activity is known
 	activity   activity
 	used       int64
 	bytes      int
@@ -116,7 +116,11 @@ func (k *Cache) Keep(c *Collection, written bool, now int64) {
 	if written {
 		entry.activity = activity{writes: min(c.activity.recentWrites(now)+1, busyWrites), last: now}
 	}
-	if c.canCache() && c.log.stored == len(c.log.effects) && c.footprint() < k.limit/2 {
+	if written && c.log.checkpoint != nil && c.log.appends && c.canCache() {
+		c.rebase()
+	}
+	isStored := c.log.checkpoint == nil && c.log.stored == len(c.log.effects)
+	if isStored && c.canCache() && c.footprint() < k.limit/2 {
 		entry.collection, entry.bytes = c, entry.bytes+c.footprint()
 		c.attach(nil, Sizes{})
 	} else if entry.activity.recentWrites(now) == 0 {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
@@ -46,9 +47,11 @@ type changeLog struct {
 	appends bool
 
 	effects []byte // is only appended to, because the collection's items refer to it
-	head    []byte // that the collection was opened from, or that Value has returned last
+	head    []byte // the stored head, or the one with a log that Value has returned
 	stored  int    // how many bytes of effects head contains
 	base    []byte // of head, from the generation on
+
+	checkpoint []byte // the head without a log that Value has returned, if any
 }
 
 // splitHead returns the parts of a head. A head without a log has no effects, and a count of 0.
@@ -98,7 +101,8 @@ func (c *Collection) record(kind byte, from, to int, items [][]byte) [][]byte {
 		return items
 	}
 	size := 1 + numberSize(from) + numberSize(to) + numberSize(len(items)) + sizeOf(items)
-	if len(l.effects)+size > logPages*c.sizes.Page {
+	// The update that exceeds the limit is still recorded, so that the collection can stay cached after its checkpoint.
+	if len(l.effects)+size > 2*logPages*c.sizes.Page {
 		l.complete = false
 		return items
 	}
@@ -201,7 +205,7 @@ func (c *Collection) canCache() bool {
 // canLog reports whether the update may be stored as a log. Only a checkpoint frees space, so an update that has
 // removed much may not: a full store could otherwise not be drained.
 func (c *Collection) canLog() bool {
-	if !c.log.appends || !c.canCache() {
+	if !c.log.appends || !c.canCache() || len(c.log.effects) > logPages*c.sizes.Page {
 		return false
 	}
 	p := c.pages
@@ -246,4 +250,21 @@ func (c *Collection) trimBase() {
 	maps.Copy(p.versions, base.versions)
 	b := c.log.base
 	c.log.base = slices.Concat(b[:base.keptFrom], []byte{0}, b[base.keptTo:])
+}
+
+// rebase makes the checkpoint, which has been committed, the base of an empty log.
+func (c *Collection) rebase() {
+	p, head := c.pages, c.log.checkpoint
+	for _, level := range loaded(c.trees()) {
+		for _, child := range level {
+			child.page.changed = false
+		}
+	}
+	for _, t := range c.trees() {
+		t.root.changed, t.size = false, 0
+	}
+	clear(p.made)
+	p.older, p.anew, p.began, p.after, p.dirty = len(p.gone), nil, time.Time{}, followUp{}, 0
+	p.decoded = c.footprint() + len(head) // items still refer to the old head and log
+	c.log = changeLog{complete: true, head: head, base: head[headBytes:]}
 }

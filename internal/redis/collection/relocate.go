@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/chordkv/chord/node"
@@ -57,8 +58,23 @@ func loaded(trees []*tree) (levels [][]child) {
 
 // relocate writes all modified pages below the roots.
 func (p *pages) relocate(trees []*tree) {
-	all := slices.Concat(loaded(trees)...)
-	p.relocateAll(slices.DeleteFunc(all, func(c child) bool { return !c.page.changed }))
+	changed := slices.DeleteFunc(slices.Concat(loaded(trees)...), func(c child) bool { return !c.page.changed })
+	p.relocateAll(changed)
+	if p.busy && !p.shrinks && holdMost(changed, trees) {
+		// The next checkpoint will overwrite most of the old pages anyway. A sweep vacates the others.
+		p.after.commit = nil
+	}
+}
+
+// holdMost reports whether the leaves among some pages hold most elements of the trees.
+func holdMost(children []child, trees []*tree) bool {
+	elements := 0
+	for _, c := range children {
+		if c.page.level == 0 {
+			elements += c.count
+		}
+	}
+	return 2*elements > len(trees)*trees[0].len()
 }
 
 // relocateAll writes modified pages, among which children precede their parents. It writes them together, on the
@@ -140,7 +156,13 @@ func (p *pages) move(children []child, spares map[*page]node.Version) (unclaimed
 			unclaimed[c.page] = true
 		}
 	}
-	p.finishCreating(creations, answers[len(claiming):])
+	answers = answers[len(claiming):]
+	for i, op := range creations {
+		if answers[i].Err == nil {
+			p.versions[binary.BigEndian.Uint64(op.Key[len(op.Key)-8:])] = answers[i].Result.Version
+		}
+	}
+	p.finishCreating(creations, answers)
 	return unclaimed
 }
 
@@ -155,6 +177,7 @@ func (p *pages) claimed(id uint64, version node.Version) {
 		p.after.commit = append(p.after.commit, p.vacate(old, p.generation+1, oldVersion))
 	}
 	delete(p.kept, old)
+	p.versions[id] = version
 	p.after.abort = append(p.after.abort, p.vacate(id, p.generation, version))
 }
 

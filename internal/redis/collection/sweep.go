@@ -211,13 +211,15 @@ func (s Sweep) examineLive(set *PageSet, head node.Result, f *Findings) error {
 		other, paired := spareOf(page.id)
 		switch {
 		case paired && inUse[other] && page.empty:
+		case paired && inUse[other] && page.generation <= p.generation:
+			f.Shrinks = append(f.Shrinks, p.vacate(page.id, p.generation, page.version))
 		case page.generation <= p.generation, s.Abandoned(page.version):
 			f.obsolete(set, page)
 		default:
 			f.Undecided = true
 		}
 	}
-	f.Shrinks = p.shrinkStored()
+	f.Shrinks = append(f.Shrinks, p.shrinkStored()...)
 	return err
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // sweep frees the obsolete pages of all collections, and returns how many it has deleted.
-func (f *fakeRing) sweep(t *testing.T, ring, peek collection.Ring, abandoned bool) (deleted int) {
+func (f *fakeRing) sweep(t *testing.T, ring, peek collection.Ring, abandoned bool) (freed int) {
 	t.Helper()
 	sets := make(collection.PageSets)
 	for _, key := range slices.Sorted(maps.Keys(f.records)) {
@@ -25,9 +25,9 @@ func (f *fakeRing) sweep(t *testing.T, ring, peek collection.Ring, abandoned boo
 			t.Fatal(err)
 		}
 		ring(append(found.Shrinks, found.Deletes...))
-		deleted += len(found.Deletes)
+		freed += len(found.Deletes) + len(found.Shrinks)
 	}
-	return deleted
+	return freed
 }
 
 // bulk has pages so large, and heads so small, that an update of a few dozen fields has to relocate its pages.
@@ -134,10 +134,10 @@ func TestSweep(t *testing.T) {
 			once := s.bytes()
 			c.crash(s)
 			if early := s.sweep(t, s.do, s.do, false); early == 0 != c.uncertain {
-				t.Errorf("the sweep deleted %d recent pages", early)
+				t.Errorf("the sweep freed %d recent pages", early)
 			}
 			if late := s.sweep(t, s.do, s.do, true); late > 0 != c.uncertain {
-				t.Errorf("the sweep deleted %d abandoned pages", late)
+				t.Errorf("the sweep freed %d abandoned pages", late)
 			}
 			if got, want := s.bytes(), 9+once*5/4*c.fields/500; got > want {
 				t.Errorf("got %d bytes, want at most %d", got, want)
