@@ -57,8 +57,8 @@ func keyCount(cmd *command, args [][]byte) int {
 // wholeKeysPerStep is how many keys of a command that runs as one step need as much memory as a step of their own.
 const wholeKeysPerStep = 8
 
-// keyCharge returns for how many keys a command is charged. In a single-shard database, a write of several keys, such as
-// DEL, is one step; see addAtomic.
+// keyCharge returns for how many keys a command is charged. In a single-shard database, a write of several keys, such
+// as DEL, is one step; see addAtomic.
 func keyCharge(cmd *command, args [][]byte, singleShard bool) int {
 	n := keyCount(cmd, args)
 	if n <= wholeKeysPerStep || !singleShard || cmd.ParseKey == nil || cmd.Flags&redis.Write == 0 {

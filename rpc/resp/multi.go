@@ -48,7 +48,7 @@ type transaction struct {
 	selects bool // a queued command may change the database
 	queue   [][][]byte
 	size    int
-	keys    int  // for how many keys EXEC is charged
+	keys    int // for how many keys EXEC is charged
 	watch   []*watched
 }
 

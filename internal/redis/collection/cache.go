@@ -139,7 +139,7 @@ func (k *Cache) Keep(c *Collection, written bool, now int64) {
 	}
 }
 
-// footprint estimates the memory of a large collection. The items of the log also refer to its earlier, shorter buffers.
+// footprint estimates the memory of a large collection. Items also refer to the earlier buffers of the log.
 func (c *Collection) footprint() int {
 	return c.pages.decoded + len(c.log.head) + 4*cap(c.log.effects)
 }

@@ -35,7 +35,7 @@ const (
 	// logPages limits a log, in units of Sizes.Page. Each update stores the whole log again, whereas a checkpoint stores
 	// every modified page once. For random updates of a collection of 1 MB, the two costs are about equal at this size.
 	logPages = 8
-	// maxLoggedCut is the longest range of a sorted set whose removal is logged. Each member modifies a page of the index.
+	// maxLoggedCut is the longest range of a sorted set whose removal is logged. Each member modifies a page.
 	maxLoggedCut = 128
 )
 

@@ -77,8 +77,9 @@ func (b *batch) charge(ctx context.Context, memory *quota.Scope) {
 // clockWork is how much work may pass before the clock is read again.
 const clockWork = 16
 
-// countWork records that a command, which may be nil, is about to run. A short command that takes constant time counts
-// as one unit, because reading the clock would be a large part of its cost. Any other command counts as clockWork.
+// countWork records that a script calls a command, which may be nil. A short command that takes constant time counts as
+// one unit, because reading the clock would be a large part of its cost. Any other command counts as clockWork, and so
+// does each step of a program.
 func (b *batch) countWork(cmd *redis.Command, args [][]byte) {
 	if cmd != nil && cmd.Flags&redis.Fast != 0 && len(args) <= 8 {
 		b.work++
@@ -263,7 +264,7 @@ func (b *batch) wait(call func()) {
 		defer b.cfg.Scripts.Resume()
 	}
 	timed := len(b.results) > 0 // the limits of a batch start after its first program
-	if timed && (b.work > 1 || b.script.running) {
+	if timed && (b.work > 0 || b.script.running) {
 		b.readClock()
 	}
 	began := b.clock

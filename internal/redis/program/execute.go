@@ -61,6 +61,7 @@ func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 		if err := b.step(w); err != nil {
 			return false, err
 		}
+		b.work = clockWork
 		if w.Reserve(0); w.Err() != nil {
 			return false, w.Err()
 		}
@@ -180,9 +181,7 @@ func (b *batch) checkTime() error {
 func (b *batch) step(w *redis.Reply) error {
 	s := b.current.step
 	if s.Kind == Script {
-		err := b.runScript(w)
-		b.work = clockWork
-		return err
+		return b.runScript(w)
 	}
 	if err := b.checkTime(); err != nil {
 		return err
@@ -195,12 +194,9 @@ func (b *batch) step(w *redis.Reply) error {
 		if cmd == nil || !cmd.AcceptsPart(len(s.Args)) {
 			return fmt.Errorf("%w: invalid part of %.32q", ErrMalformed, s.Name)
 		}
-		b.countWork(cmd, s.Args)
 		return b.outcome(w, b.part(w, cmd, s.Args))
 	}
-	cmd := lookup(s.Args)
-	b.countWork(cmd, s.Args)
-	switch {
+	switch cmd := lookup(s.Args); {
 	case cmd == nil:
 		if name := lower(s.Args[0], new([maxName]byte)); listsKeys(name) && s.Kind == Command {
 			return b.outcome(w, b.list(w, string(name), s.Args))

@@ -97,7 +97,7 @@ func NewRunner(cfg Config) *Runner {
 	}
 	cacheBytes := maxCacheBytes
 	if cfg.Memory != nil {
-		cacheBytes = min(cacheBytes, cfg.Memory.Size()/4)
+		cacheBytes = min(cacheBytes, cfg.Memory.NewAccount().Attempt().PoolSize()/4)
 	}
 	r := &Runner{cfg: cfg, cache: collection.NewCache(cacheBytes)}
 	r.idle.New = r.allocateBatch

@@ -37,9 +37,6 @@ type waiter struct {
 // NewPool returns a pool of size bytes.
 func NewPool(size int) *Pool { return &Pool{size: size} }
 
-// Size returns the size of the pool in bytes.
-func (p *Pool) Size() int { return p.size }
-
 // Used returns how many bytes the accounts and the unread replies hold, including credit.
 func (p *Pool) Used() int {
 	p.mu.Lock()
