@@ -25,6 +25,7 @@ type machine struct {
 	state   *lua.LState
 	globals *lua.LTable
 	fixed   map[*lua.LTable]struct{} // tables that scripts cannot write to
+	replies [256]byte                // the first buffer for the replies of a run's commands
 }
 
 func newMachine() *machine {
@@ -105,7 +106,7 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	}()
 	L := m.state
 	L.SetContext(r)
-	r.machine = m
+	r.machine, r.reply = m, m.replies[:0]
 	w := writer{L: L, out: out, resp: c.RESP}
 	L.Push(L.NewFunction(func(L *lua.LState) int {
 		defer trace(L)

@@ -149,6 +149,7 @@ func command(L *lua.LState) lua.LValue {
 	}
 	r.work(L, 100)
 	r.reply = r.command(r.reply[:0], r.resp, args)
+	r.free(argumentBytes * min(len(args), 2)) // a value keeps neither the name of the command nor its key
 	if r.stop != nil {
 		if err := r.stop(); err != nil {
 			r.halt(err)

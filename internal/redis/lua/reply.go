@@ -16,7 +16,7 @@ func value(L *lua.LState, in []byte) (v lua.LValue, rest []byte) {
 	if end < 1 {
 		fail(L, "a command replied %.40q", in)
 	}
-	kind, line, rest := in[0], string(in[1:end]), in[end+2:]
+	kind, line, rest := in[0], in[1:end], in[end+2:]
 	of(L).take(L, len(line)+16)
 	switch kind {
 	case '+':
@@ -24,19 +24,19 @@ func value(L *lua.LState, in []byte) (v lua.LValue, rest []byte) {
 	case '-':
 		return fields(L, "err", lua.LString(line), "ignore_error_stats_update", lua.LTrue), rest
 	case ':':
-		n, _ := strconv.ParseInt(line, 10, 64)
+		n, _ := strconv.ParseInt(string(line), 10, 64)
 		return lua.LNumber(n), rest
 	case ',':
-		f, _ := strconv.ParseFloat(line, 64)
+		f, _ := strconv.ParseFloat(string(line), 64)
 		return fields(L, "double", lua.LNumber(f)), rest
 	case '#':
-		return lua.LBool(line == "t"), rest
+		return lua.LBool(string(line) == "t"), rest
 	case '_':
 		return lua.LNil, rest
 	case '(':
 		return fields(L, "big_number", lua.LString(line)), rest
 	}
-	n, _ := strconv.Atoi(line)
+	n, _ := strconv.Atoi(string(line))
 	if n < 0 {
 		return lua.LFalse, rest
 	}

@@ -30,6 +30,13 @@ func TestLargeTransactions(t *testing.T) {
 	for name, program := range map[string]func(o *owner, names []string) Program{
 		"DEL":   func(_ *owner, names []string) Program { return lines("del " + strings.Join(names, " ")) },
 		"MULTI": func(_ *owner, names []string) Program { return each("del %s", names) },
+		"script": func(o *owner, names []string) Program {
+			for i := 0; i < len(names); i += 1000 {
+				o.batch(lines("rpush {q}:done " + strings.Join(names[i:i+1000], " ")))
+			}
+			return steps(eval(`for _, k in ipairs(redis.call('lrange', KEYS[1], 0, -1)) do redis.call('del', k) end
+				return redis.call('del', KEYS[1])`, "{q}:done", ""))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			memory := quota.NewPool(smallBudget / scale)
