@@ -32,8 +32,9 @@ type Scripts struct {
 	steps, bytes int           // for each run
 
 	mu       sync.Mutex
-	programs map[string]*known
-	sources  int // bytes
+	programs map[string]*known // by SHA-1
+	bySource map[string]*known // the same scripts, so that EVAL need not compute the SHA-1
+	sources  int               // bytes
 	uses     uint64
 }
 
@@ -47,7 +48,7 @@ type known struct {
 func New() *Scripts {
 	return &Scripts{
 		running: make(chan struct{}, runtime.GOMAXPROCS(0)), idle: sync.Pool{New: func() any { return newMachine() }},
-		steps: maxSteps, bytes: maxBytes, programs: map[string]*known{},
+		steps: maxSteps, bytes: maxBytes, programs: map[string]*known{}, bySource: map[string]*known{},
 	}
 }
 
@@ -62,7 +63,7 @@ func (s *Scripts) LoadOnce(source []byte) (*Program, error) { return LoadIf(s, s
 // LoadIf is s.Load if pinned is set, and s.LoadOnce otherwise. Before it compiles a script, it passes the memory that
 // this needs to admit, which may be nil, and returns admit's error. It is not a method, because Scripts is public API.
 func LoadIf(s *Scripts, source []byte, pinned bool, admit func(bytes int) error) (*Program, error) {
-	p := s.Find(sum(source))
+	p := s.findSource(source)
 	if p != nil && !pinned {
 		return p, nil
 	}
@@ -84,7 +85,8 @@ func LoadIf(s *Scripts, source []byte, pinned bool, admit func(bytes int) error)
 		return p, nil
 	}
 	s.uses++
-	s.programs[p.Sum] = &known{p, s.uses, pinned}
+	k := &known{p, s.uses, pinned}
+	s.programs[p.Sum], s.bySource[string(p.Source)] = k, k
 	s.sources += len(p.Source)
 	for len(s.programs) > maxScripts || s.sources > maxSources {
 		s.evict(p.Sum)
@@ -102,14 +104,26 @@ func (s *Scripts) evict(added string) {
 	}
 	s.sources -= len(victim.Source)
 	delete(s.programs, victim.Sum)
+	delete(s.bySource, string(victim.Source))
 }
 
 // Find returns the cached script with the given lowercase hexadecimal SHA-1, or nil.
 func (s *Scripts) Find(sum string) *Program {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k, ok := s.programs[sum]
-	if !ok {
+	return s.use(s.programs[sum])
+}
+
+// findSource returns the cached script with the given source, or nil.
+func (s *Scripts) findSource(source []byte) *Program {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.use(s.bySource[string(source)])
+}
+
+// use marks a script as recently used and returns it. k may be nil. The caller holds the lock.
+func (s *Scripts) use(k *known) *Program {
+	if k == nil {
 		return nil
 	}
 	s.uses++
@@ -122,6 +136,7 @@ func (s *Scripts) Flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.programs)
+	clear(s.bySource)
 	s.sources = 0
 }
 
