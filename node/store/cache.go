@@ -143,14 +143,18 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 	if generation := c.generation.Load(); at.bucket.generation != generation {
 		*at.bucket = bucket{generation: generation}
 	}
-	for i := range at.bucket.fingerprints {
-		if at.bucket.fingerprints[i] == at.fingerprint {
+	for n := range bucketSlots {
+		if i := at.probe(n); at.bucket.fingerprints[i] == at.fingerprint {
 			at.slot = i
 			break
 		}
 	}
 	return at, true
 }
+
+// probe returns the slot that a search examines in step n. Most keys are in the first slot of their search, so the CPU
+// can load a key's fingerprint, state and version at the same time instead of one after another.
+func (at *cacheCursor) probe(n int) int { return int((at.fingerprint + uint64(n)) % bucketSlots) }
 
 func (at *cacheCursor) unlock() { at.shard.mu.Unlock() }
 
@@ -274,17 +278,18 @@ func (at *cacheCursor) remove() {
 
 // victim chooses the slot for a new key. It prefers a free slot, and then a key whose record has already been evicted.
 func (at *cacheCursor) victim() int {
-	at.shard.hand = (at.shard.hand + 1) % bucketSlots
-	victim := at.shard.hand
 	for n := range bucketSlots {
-		switch i := (at.shard.hand + n) % bucketSlots; {
-		case at.bucket.fingerprints[i] == 0:
+		if i := at.probe(n); at.bucket.fingerprints[i] == 0 {
 			return i
-		case at.bucket.states[i]&slotEntry == 0:
-			victim = i
 		}
 	}
-	return victim
+	at.shard.hand = (at.shard.hand + 1) % bucketSlots
+	for n := range bucketSlots {
+		if i := (at.shard.hand + n) % bucketSlots; at.bucket.states[i]&slotEntry == 0 {
+			return i
+		}
+	}
+	return at.shard.hand
 }
 
 // append adds an entry for a slot to the log, evicting the oldest entries, and returns its offset.

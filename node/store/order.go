@@ -82,10 +82,15 @@ func placeOf(at ring.ID, key []byte) ring.ID {
 	return ring.Hash(key)
 }
 
-// slot refers to one record in a call of Apply or Replace.
+// slot refers to one record in a call of Apply or Replace. It is small, so that it is fast to sort.
 type slot struct {
-	id     ring.ID
+	prefix uint64 // of the record's ring position; decides nearly every comparison
 	record int
+}
+
+// id returns the ring position of the slot's record.
+func (s slot) id(records []kv.Record) ring.ID {
+	return placeOf(records[s.record].Place, records[s.record].Key)
 }
 
 // inOrder returns a slot for each record, sorted in the store's order. The records of one key are adjacent, with the
@@ -93,16 +98,16 @@ type slot struct {
 func inOrder(records []kv.Record) []slot {
 	slots := make([]slot, len(records))
 	for i := range records {
-		slots[i] = slot{id: placeOf(records[i].Place, records[i].Key), record: i}
+		slots[i] = slot{prefixOf(placeOf(records[i].Place, records[i].Key)), i}
 	}
 	if len(slots) == 1 {
 		return slots
 	}
 	slices.SortFunc(slots, func(a, b slot) int {
-		if x, y := prefixOf(a.id), prefixOf(b.id); x != y { // decides nearly every comparison without reading the records
-			return cmp.Compare(x, y)
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
 		}
-		if c := a.id.Compare(b.id); c != 0 {
+		if c := a.id(records).Compare(b.id(records)); c != 0 {
 			return c
 		}
 		x, y := &records[a.record], &records[b.record]
@@ -123,7 +128,7 @@ func inOrder(records []kv.Record) []slot {
 // sameKey returns the number of leading slots that have the same key.
 func sameKey(records []kv.Record, slots []slot) int {
 	n := 1
-	for n < len(slots) && slots[n].id == slots[0].id && bytes.Equal(records[slots[n].record].Key, records[slots[0].record].Key) {
+	for n < len(slots) && slots[n].prefix == slots[0].prefix && bytes.Equal(records[slots[n].record].Key, records[slots[0].record].Key) {
 		n++
 	}
 	return n
