@@ -257,12 +257,11 @@ func (f *fakeRing) Close() error { return nil }
 // fakeAdmin answers as a process would.
 type fakeAdmin struct {
 	chordv1.AccessServiceClient // of an encrypted ring, which this is not
-	chordv1.FormatServiceClient
-	status   chordv1.StatusResponse
-	trace    chordv1.TraceResponse
-	repaired []*chordv1.RepairProgress
-	err      error // of all calls but Status
-	asked    []string
+	status                      chordv1.StatusResponse
+	trace                       chordv1.TraceResponse
+	repaired                    []*chordv1.RepairProgress
+	err                         error // of all calls but Status
+	asked                       []string
 }
 
 func (f *fakeAdmin) Status(context.Context, *chordv1.StatusRequest, ...grpc.CallOption) (*chordv1.StatusResponse, error) {

@@ -108,6 +108,10 @@ func reflow(text string) string {
 
 // writeCommands lists the commands that cmd has, by groups.
 func writeCommands(b *strings.Builder, cmd *cobra.Command, all bool) {
+	width := 10
+	for _, c := range cmd.Commands() {
+		width = max(width, len(c.Name()))
+	}
 	list := func(title, group string) {
 		for _, c := range cmd.Commands() {
 			if _, rare := c.Annotations[flagGroup]; rare && !all || c.GroupID != group {
@@ -115,7 +119,7 @@ func writeCommands(b *strings.Builder, cmd *cobra.Command, all bool) {
 			}
 			if c.IsAvailableCommand() || c.Name() == "help" {
 				b.WriteString(title)
-				fmt.Fprintf(b, "  %-*s  %s\n", c.NamePadding()-1, c.Name(), c.Short)
+				fmt.Fprintf(b, "  %-*s  %s\n", width, c.Name(), c.Short)
 				title = ""
 			}
 		}

@@ -22,6 +22,7 @@ import (
 //	format6-collections.tar.gz  commit a0ab3395
 //	format6-backup.tar.gz       commit a0ab3395
 //	format7-ring.tar.gz         commit 2c016d55
+//	format7-backup.tar.gz       commit 2c016d55
 //
 // Leave the file records/ballast out of an archive. It is large, and a server creates it again.
 
@@ -255,22 +256,29 @@ func TestReleasedBackup(t *testing.T) {
 	checkReleased(t, dir, ring[1])
 }
 
-// TestFormat6Backup restores the backups that commit a0ab3395 took of a ring with paged collections.
-func TestFormat6Backup(t *testing.T) {
+// TestBackupsWithCollections restores the backups that commits a0ab3395 and 2c016d55 took of rings with paged
+// collections.
+func TestBackupsWithCollections(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
-	dir := unpack(t, "format6-backup.tar.gz")
-	ring := make([]*chordd, 3)
-	for i := range ring {
-		ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
-		mustRestore(t, filepath.Join(dir, "bk", fmt.Sprintf("127.0.0.1_%d", 28300+10*i)), ring[i])
+	for _, archive := range []string{"format6-backup.tar.gz", "format7-backup.tar.gz"} {
+		t.Run(archive, func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, archive)
+			ring := make([]*chordd, 3)
+			for i := range ring {
+				ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
+				mustRestore(t, filepath.Join(dir, "bk", fmt.Sprintf("127.0.0.1_%d", 28300+10*i)), ring[i])
+			}
+			for i, d := range ring {
+				d.start("--join", ring[(i+1)%len(ring)].listen)
+			}
+			waitReady(t, ring...)
+			waitSettled(t, ring...)
+			waitForFormat8(t, ring)
+			checkReleased(t, dir, ring[1])
+		})
 	}
-	for i, d := range ring {
-		d.start("--join", ring[(i+1)%len(ring)].listen)
-	}
-	waitReady(t, ring...)
-	waitSettled(t, ring...)
-	checkReleased(t, dir, ring[1])
 }
 
 var checksum = regexp.MustCompile(`"checksum": "[0-9a-f]*"`)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// listClients has one Redis client on each server. The clients share a queue, and a script that appends to a log and
-// counts its calls.
+// listClients has one Redis client on each server. The clients share a queue, a large sorted set, and a script that
+// appends to a log and counts its calls.
 type listClients struct {
 	ring    []*chordd
 	stop    func()
@@ -22,6 +22,7 @@ type listClients struct {
 	rounds      []int // by server, the rounds in which all commands succeeded
 	pushed      []string
 	logged      []string
+	ranked      []string
 	popped      []string
 	unknownPops int // pops that failed, and may have removed an element
 }
@@ -32,6 +33,17 @@ func startListClients(t *testing.T, ring []*chordd) *listClients {
 	ctx, stop := context.WithCancel(t.Context())
 	l := &listClients{ring: ring, stop: stop, rounds: make([]int, len(ring))}
 	t.Cleanup(l.running.Wait)
+	var fill strings.Builder
+	for i := range 200 { // enough for several pages
+		l.ranked = append(l.ranked, fmt.Sprintf("first-%0400d", i))
+		fmt.Fprintf(&fill, " %d %s", i, l.ranked[i])
+		if i%100 == 99 { // an inline command is limited to 64 KiB
+			if _, err := ring[0].redis("ZADD board" + fill.String()); err != nil {
+				t.Fatal(err)
+			}
+			fill.Reset()
+		}
+	}
 	for server := range ring {
 		l.running.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
@@ -43,7 +55,8 @@ func startListClients(t *testing.T, ring []*chordd) *listClients {
 	return l
 }
 
-// round pushes an element, pops one every other time, and runs the script. It never retries.
+// round pushes an element, pops one every other time, adds it to the sorted set, and runs the script.
+// It never retries.
 func (l *listClients) round(server, n int) {
 	c, err := dialLines(l.ring[server].resp)
 	if err != nil {
@@ -73,6 +86,10 @@ func (l *listClients) round(server, n int) {
 		}
 		note(&l.popped, reply)
 	}
+	if reply, _ := c.ask(fmt.Sprint("ZADD board ", n*37%200, " ", element)); !strings.HasPrefix(reply, ":") {
+		return
+	}
+	note(&l.ranked, element)
 	if reply, _ := c.ask("EVAL " + logScript + " 2 {jobs}log {jobs}counts " + element); !strings.HasPrefix(reply, ":") {
 		return
 	}
@@ -103,12 +120,15 @@ func (l *listClients) end(t *testing.T) {
 	t.Helper()
 	l.stop()
 	l.running.Wait()
-	var queue, log []string
+	var queue, log, board []string
 	eventually(t, time.Minute, "the lists are read", func() (err error) {
-		if queue, err = l.ring[0].redisList("queue"); err != nil {
+		if queue, err = l.ring[0].redisList("LRANGE queue 0 -1"); err != nil {
 			return err
 		}
-		if log, err = l.ring[0].redisList("{jobs}log"); err != nil {
+		if log, err = l.ring[0].redisList("LRANGE {jobs}log 0 -1"); err != nil {
+			return err
+		}
+		if board, err = l.ring[0].redisList("ZRANGE board 0 -1"); err != nil {
 			return err
 		}
 		// A script whose client gave up may still commit between the two reads.
@@ -120,6 +140,7 @@ func (l *listClients) end(t *testing.T) {
 	})
 	wantOnce(t, "queue", l.pushed, append(queue, l.popped...), l.unknownPops)
 	wantOnce(t, "log", l.logged, log, 0)
+	wantOnce(t, "sorted set", l.ranked, board, 0)
 	t.Logf("%d pushes, %d pops, %d failed pops, %d scripts", len(l.pushed), len(l.popped), l.unknownPops, len(l.logged))
 }
 
@@ -138,20 +159,20 @@ func wantOnce(t *testing.T, name string, acknowledged, found []string, mayLack i
 	}
 }
 
-// redisList returns the elements of a list. They must not contain line breaks.
-func (d *chordd) redisList(key string) (elements []string, err error) {
+// redisList returns the elements of a command's reply. They must not contain line breaks.
+func (d *chordd) redisList(command string) (elements []string, err error) {
 	c, err := dialLines(d.resp)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	reply, err := c.ask("LRANGE " + key + " 0 -1")
+	reply, err := c.ask(command)
 	if err != nil {
 		return nil, err
 	}
 	n, err := strconv.Atoi(strings.TrimPrefix(reply, "*"))
 	if err != nil {
-		return nil, fmt.Errorf("LRANGE %s: %s", key, reply)
+		return nil, fmt.Errorf("%s: %s", command, reply)
 	}
 	for i := range 2 * n { // a length, and then the element
 		line, err := c.line()

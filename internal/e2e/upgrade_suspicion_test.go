@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
-// TestUpgradeFromLastRelease upgrades a ring of commit 2c016d55 under load, one server at a time, and then rolls one
-// server back. No write may be lost or applied twice. A server must not suspect a running peer because the two have
-// different releases, but it must still notice when such a peer hangs, and when the peer returns.
+// TestUpgradeFromLastRelease upgrades a ring of commit 2c016d55 under load, one server at a time. The ring must
+// switch to data format 8 and refuse an old server. Then the test downgrades one server, and in plaintext the others as
+// well. No write may be lost or applied twice. A server must not suspect a running peer because the two have different
+// releases, but it must still notice when such a peer hangs, and when the peer returns.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
 	was := chorddOf(t, "2c016d55")
@@ -35,35 +36,64 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 			work.fill(t, 1000)
 			load := startTraffic(t, "upgrade", ring, 200)
 			load.waitServed(t, ring)
-
-			for _, d := range ring {
-				replaceProgram(t, ring, d, "", load)
+			var lists *listClients
+			if name == "plaintext" { // those clients do not log in
+				lists = startListClients(t, ring)
 			}
-			replaceProgram(t, ring, ring[0], was, load)
+
+			var oldData string
+			replaceProgram(t, ring, ring[0], "", load, func() {})
+			replaceProgram(t, ring, ring[1], "", load, func() {})
+			checkFormat7Kept(t, ring[0], ring[2])
+			replaceProgram(t, ring, ring[2], "", load, func() { oldData = copyData(t, ring[2]) })
+			waitForFormat8(t, ring)
+			if lists != nil {
+				checkBackupNeedsFormat8(t, ring[0])
+			}
+			checkOldServerRefused(t, ring, ring[2], was, oldData)
+
+			mustChord(t, ring[1].operate("data-format", "7")...)
+			replaceProgram(t, ring, ring[0], was, load, func() { downgrade(t, ring[0], was, 7) })
 			work.stop() // a server of the old release that hangs may apply a plain write twice
 			hangAndResume(t, ring, ring[0], load)
 			hangAndResume(t, ring, ring[1], load)
+			if lists != nil {
+				for _, d := range ring[1:] {
+					restartWith(t, ring, d, was, func() { downgrade(t, d, was, 7) })
+					lists.waitForProgress(t)
+				}
+				lists.end(t)
+			}
 			load.stop()
 			work.end(t, true)
 		})
 	}
 }
 
-// replaceProgram restarts a server with another program. It checks that no other server is suspected meanwhile, and
-// that no server at all is suspected once the ring has settled.
-func replaceProgram(t *testing.T, ring []*chordd, d *chordd, program string, load *traffic) {
+// restartWith restarts a server with another program, and calls stopped in between.
+func restartWith(t *testing.T, ring []*chordd, d *chordd, program string, stopped func()) {
+	t.Helper()
+	if code := d.terminate(20 * time.Second); code != 0 {
+		t.Fatalf("%s: exit code %d after SIGTERM, want 0", d.name, code)
+	}
+	stopped()
+	d.program = program
+	d.start()
+	waitRecovered(t, ring)
+}
+
+// replaceProgram is like restartWith. It also checks that no other server is suspected meanwhile, and that no server at
+// all is suspected once the ring has settled.
+func replaceProgram(t *testing.T, ring []*chordd, d *chordd, program string, load *traffic, stopped func()) {
 	t.Helper()
 	logged := make(map[*chordd]int)
 	for _, o := range ring {
 		logged[o] = len(o.printed())
 	}
-	if code := d.terminate(20 * time.Second); code != 0 {
-		t.Fatalf("%s: exit code %d after SIGTERM, want 0", d.name, code)
-	}
-	logged[d] = len(d.printed())
-	d.program = program
-	d.start()
-	waitRecovered(t, ring)
+	restartWith(t, ring, d, program, func() {
+		stopped()
+		logged[d] = len(d.printed())
+	})
 	load.waitServed(t, ring)
 
 	// The log reports each peer only once in a while, whereas the metric counts every suspicion.

@@ -60,8 +60,8 @@ func sourceOf(t *testing.T, commit string) string {
 
 // TestUpgradeAndBack upgrades a ring of each release that shares today's protocol, one server at a time, and then
 // downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost or applied
-// twice. Only while all servers are upgraded is the default tombstone grace period short, and do commands run at the
-// owner, which raises the data format.
+// twice. Only while all servers are upgraded is the default tombstone grace period short, do commands run at the
+// owner, and does the data format rise.
 func TestUpgradeAndBack(t *testing.T) {
 	fullTier(t)
 	for _, commit := range []string{"8c8b22b", "a0ab3395"} {
@@ -99,7 +99,7 @@ func upgradeAndBack(t *testing.T, was string, collections bool) {
 				t.Fatalf("%s: exit code %d after SIGTERM, want 0", d.name, code)
 			}
 			if program == was {
-				downgrade(t, d, was)
+				downgrade(t, d, was, 6)
 			}
 			d.program = program
 			d.start("--join", ring[(i+1)%len(ring)].listen)
@@ -115,6 +115,8 @@ func upgradeAndBack(t *testing.T, was string, collections bool) {
 					checkNewFeaturesWork(t, ring)
 				}
 				waitTombstoneGrace(t, ring[0], 5*time.Minute)
+				waitForFormat8(t, ring)
+				mustChord(t, d.operate("data-format", "7")...)
 			case program == "":
 				waitTombstoneGrace(t, ring[0], time.Hour)
 				if collections {
@@ -145,32 +147,34 @@ func dataFormat(t *testing.T, d *chordd) int {
 	return identity.Format
 }
 
-// waitForPrograms waits until every server sends commands to the owner, and has stored the receipt of such a command.
+// waitForPrograms waits until every server sends commands to the owner.
 func waitForPrograms(t *testing.T, ring []*chordd) {
 	t.Helper()
 	for _, d := range ring {
 		eventually(t, time.Minute, d.name+" runs commands at the owner", func() error {
 			log, err := os.ReadFile(d.log)
-			if format := dataFormat(t, d); format != 7 || !bytes.Contains(log, []byte("all servers are upgraded; Redis")) {
-				return errors.Join(err, fmt.Errorf("its data format is %d, or its log does not report the upgrade", format))
+			if !bytes.Contains(log, []byte("all servers are upgraded; Redis")) {
+				return errors.Join(err, errors.New("its log does not report the upgrade"))
 			}
 			return nil
 		})
 	}
 }
 
-// downgrade converts the directory of a stopped server, which the program was must refuse if it has format 7.
-func downgrade(t *testing.T, d *chordd, was string) {
+// downgrade converts the directory of a stopped server to the newest format of the program was. That program must
+// refuse the directory until then.
+func downgrade(t *testing.T, d *chordd, was string, to int) {
 	t.Helper()
-	if dataFormat(t, d) == 7 {
+	for format := 8; format > to; format-- {
 		d.program = was
 		d.start()
-		if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(1<<10), "format 7") {
-			t.Fatalf("the old build exits with code %d on data format 7", code)
+		if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(1<<10), fmt.Sprint("format ", format)) {
+			t.Fatalf("the old build exits with code %d on data format %d", code, format)
 		}
-	}
-	if out, err := exec.Command(filepath.Join(binDir, "chordd"), "downgrade", d.data).CombinedOutput(); err != nil {
-		t.Fatalf("chordd downgrade: %v\n%s", err, out)
+		out, err := exec.Command(filepath.Join(binDir, "chordd"), "downgrade", d.data).CombinedOutput()
+		if err != nil || bytes.Contains(out, []byte("Warning")) || dataFormat(t, d) != format-1 {
+			t.Fatalf("chordd downgrade from format %d: %v\n%s", format, err, out)
+		}
 	}
 	if out, err := exec.Command(was, "inspect", d.data).CombinedOutput(); err != nil {
 		t.Fatalf("the old build cannot read all records: %v\n%s", err, out)
