@@ -184,7 +184,7 @@ func (l *Lock) acquire(ctx context.Context, key, lease lockKey) (until time.Time
 	writing := context.WithoutCancel(ctx)
 	until, err = l.extend(writing, lease)
 	if err = cmp.Or(err, ctx.Err()); err == nil {
-		err = l.client.Put(writing, l.key, l.holder, IfVersion(key.version), ReadVersion(&l.fence))
+		err = l.client.Put(writing, l.key, l.holder, IfVersion(key.version), ReadVersion(&l.fence), inReserve)
 	}
 	if errors.Is(err, ErrConflict) || err == nil && !time.Now().Before(until) {
 		err = errHeld
@@ -195,7 +195,7 @@ func (l *Lock) acquire(ctx context.Context, key, lease lockKey) (until time.Time
 // extend writes the lease key, unless it has changed. It returns when the new lease must be considered expired.
 func (l *Lock) extend(ctx context.Context, lease lockKey) (until time.Time, err error) {
 	until = leaseDeadline(l.lease)
-	return until, l.client.Put(ctx, l.leaseKey, l.holder, IfVersion(lease.version), ExpireIn(l.lease))
+	return until, l.client.Put(ctx, l.leaseKey, l.holder, IfVersion(lease.version), ExpireIn(l.lease), inReserve)
 }
 
 // wait pauses between two attempts. If the lock is held, it ends as soon as the lease key is gone. The watch starts at

@@ -226,3 +226,30 @@ func TestWaiterLeavesTheQueue(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The leader may be the program that has to free space, so locks keep working in a full store.
+func TestLockInFullStore(t *testing.T) {
+	t.Parallel()
+	ctx, server := t.Context(), start(t, chord.Config{MaxMemory: 1 << 20})
+	for i := 0; ; i++ {
+		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // a put waits for free space
+		err := server.Put(short, fmt.Sprint(i), make([]byte, 50_000))
+		cancel()
+		if errors.Is(err, node.ErrStoreFull) {
+			break
+		}
+		if i > 1000 {
+			t.Fatalf("the store does not fill: %v", err)
+		}
+	}
+	l := mustLock(t, server.Client, "leader", chord.ExpireIn(5*time.Second))
+	versions := 0
+	for _, err := range server.Watch(l.Context(), "leader:lease") {
+		if versions++; err != nil || versions == 2 {
+			break
+		}
+	}
+	if err := l.Unlock(); err != nil || versions != 2 {
+		t.Errorf("after %d versions of the lease: %v", versions, err)
+	}
+}

@@ -61,6 +61,10 @@ func IfVersion(v Version) Option {
 // the variable that v points to. If the key does not exist, the variable is set to the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
+// inReserve lets a put use the reserve of a full store. It is for the small records of locks and services, because the
+// program that needs them may be the one that has to delete data.
+func inReserve(o *Op) { o.op.Shrinks = true }
+
 func newOp(op node.Op, key string, options []Option) Op {
 	op.Key = []byte(key)
 	o := Op{op: op}

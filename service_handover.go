@@ -97,7 +97,7 @@ func (c *shardClaim) claim() (token Version, err error) {
 		}
 	}
 	c.replaces = &f.version
-	err = c.store.Put(c.ctx, c.key, []byte(fencePrefix+c.id), IfVersion(f.version), ReadVersion(&token))
+	err = c.store.Put(c.ctx, c.key, []byte(fencePrefix+c.id), IfVersion(f.version), ReadVersion(&token), inReserve)
 	return token, err
 }
 
@@ -106,7 +106,7 @@ func (c *shardClaim) claim() (token Version, err error) {
 func (c *shardClaim) release() (done bool, err error) {
 	f, err := c.read(c.ctx)
 	if err == nil && (f.holder == c.id || f.version == *c.replaces) {
-		err = c.store.Put(c.ctx, c.key, []byte(fencePrefix), IfVersion(f.version))
+		err = c.store.Put(c.ctx, c.key, []byte(fencePrefix), IfVersion(f.version), inReserve)
 	}
 	return err == nil, err
 }

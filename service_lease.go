@@ -30,7 +30,7 @@ var (
 // acquireLease creates the lease key.
 func (m *member) acquireLease(ctx context.Context) error {
 	m.validUntil.Store(new(leaseDeadline(m.lease)))
-	return m.store.Put(ctx, m.leaseKey(m.id), []byte(m.addr), ExpireIn(m.lease))
+	return m.store.Put(ctx, m.leaseKey(m.id), []byte(m.addr), ExpireIn(m.lease), inReserve)
 }
 
 // renewLease keeps the lease until the membership ends. It ends the membership if the lease is lost.

@@ -103,7 +103,7 @@ func (s *Service) updateTable(ctx context.Context, change func(*shardtable.Table
 		t, version, err := s.readTable(ctx)
 		if err == nil {
 			if modified := change(t); modified {
-				err = s.store.Put(ctx, s.tableKey(), t.Encode(), IfVersion(version))
+				err = s.store.Put(ctx, s.tableKey(), t.Encode(), IfVersion(version), inReserve)
 			}
 		}
 		if err == nil || permanent(err) {

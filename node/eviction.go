@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -30,4 +32,14 @@ func (p *Process) ExpireSome() (more bool) {
 		return false
 	}
 	return p.replica.ExpireSome()
+}
+
+// PurgeEvicted purges the tombstones of an in-memory cache without waiting for Config.TombstoneGrace, and returns their
+// number. It does nothing unless Events.Cache is the server's own eviction, which then rejects the retries that those
+// tombstones would have stopped.
+func (p *Process) PurgeEvicted(ctx context.Context) int {
+	if p.owner == nil {
+		return 0
+	}
+	return p.owner.PurgeEarly(ctx)
 }

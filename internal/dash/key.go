@@ -99,7 +99,7 @@ func (d *Dashboard) serveKey(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	value, err := client.Get(ctx, key, node.LevelQuorum)
+	value, err := client.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: node.LevelQuorum, Peek: true})
 	if errors.Is(err, node.ErrInvalid) {
 		return err
 	}

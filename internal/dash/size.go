@@ -48,7 +48,7 @@ func (m *measurer) size(ctx context.Context, key []byte, r node.Result) int64 {
 	}
 	var err error
 	if len(r.Value) == 0 {
-		r, err = m.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: node.LevelQuorum})
+		r, err = m.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: node.LevelQuorum, Peek: true})
 	}
 	if err == nil && r.Form != node.Plain && collection.Large(r.Value) {
 		do := func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, m.Do, ops) }

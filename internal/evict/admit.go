@@ -31,6 +31,17 @@ func (c *Cache) CheckGrowth(put *node.Op) error {
 	return err
 }
 
+// MayOverdraw reports whether a script may add data to a key although the key's database is full. It may until the
+// database exceeds its share by a quarter.
+func (c *Cache) MayOverdraw(key []byte) bool {
+	d := c.databaseOf(key)
+	if d == nil || !d.budget.active.Load() {
+		return true
+	}
+	limit := d.budget.limit.Load()
+	return d.used.Load()-limit < limit/4
+}
+
 // claim is the space that one operation needs.
 type claim struct {
 	db *database // nil if the operation needs no space
@@ -38,19 +49,27 @@ type claim struct {
 	decision
 }
 
-// claimOf records the use of an operation's keys, and returns the space that the operation needs.
-func (c *Cache) claimOf(op *node.Op) (cl claim) {
+// claimOf records the use of an operation's keys, and returns the space that the operation needs. If the claim has an
+// error, the operation must be rejected.
+func (c *Cache) claimOf(op *node.Op) claim {
+	if repeats, err := c.checkRetry(op); repeats {
+		return claim{decision: decision{err: err}}
+	}
+	return c.spaceFor(op)
+}
+
+func (c *Cache) spaceFor(op *node.Op) (cl claim) {
 	if op.Kind == node.OpTxn {
 		parts, _ := op.Parts() // the owner rejects an invalid transaction
 		for i := range parts {
-			if part := c.claimOf(&parts[i]); part.db != nil {
+			if part := c.spaceFor(&parts[i]); part.db != nil {
 				cl.db, cl.bytes = part.db, cl.bytes+part.bytes
 			}
 		}
 		return cl
 	}
 	d := c.chargedTo(op.Key, op.Value)
-	if d == nil || op.Kind == node.OpDelete || op.Bare {
+	if d == nil || op.Kind == node.OpDelete || op.Bare || op.Peek {
 		return claim{}
 	}
 	if op.Kind != node.OpProgram { // the owner calls Touch for the keys that a program really uses
@@ -102,7 +121,7 @@ func (cl claim) release() {
 func (c *Cache) Admit(ctx context.Context, op *node.Op) (done func(), err error) {
 	cl := c.claimOf(op)
 	if cl.db == nil {
-		return func() {}, nil
+		return func() {}, cl.err
 	}
 	if !c.decideNow(&cl, op.Key) {
 		cl.decision = cl.db.await(ctx, cl.request, 1)
@@ -133,7 +152,7 @@ func (g *group) accepts(cl *claim) bool {
 func (c *Cache) AdmitAll(ctx context.Context, ops []node.Op, answer func([]node.Answer), serve node.ServeFunc) {
 	var claims []claim // nil if no operation needs space
 	for i := range ops {
-		if cl := c.claimOf(&ops[i]); cl.db != nil {
+		if cl := c.claimOf(&ops[i]); cl.db != nil || cl.err != nil {
 			if claims == nil {
 				claims = make([]claim, len(ops))
 			}

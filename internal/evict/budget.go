@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 )
 
@@ -16,12 +17,20 @@ const (
 	maxHeadroom = 8 << 20
 	// maxWait is how long a write may wait for space. It is below the time after which the sender suspects the owner.
 	maxWait = time.Second
+	// maxCredit is how many bytes are admitted between two looks at the store's memory.
+	maxCredit = 32 << 10
+
+	tooLarge = "the value is larger than its owner's share of the database's --evict bound"
 )
 
 var (
 	errNothingToEvict = fmt.Errorf("%w: the database has reached its --evict bound, and its policy finds no key to evict", node.ErrStoreFull)
-	errTooSlow        = fmt.Errorf("%w: the database has reached its --evict bound, and eviction has not freed space in time", node.ErrStoreFull)
-	errTooLarge       = fmt.Errorf("%w: the value is larger than its owner's share of the database's --evict bound", node.ErrStoreFull)
+	errTooLarge       = fmt.Errorf("%w: %s", node.ErrStoreFull, tooLarge)
+	errCrowded        = fmt.Errorf("%w: the last eighth of --max-memory is reserved for databases without an --evict bound", node.ErrStoreFull)
+
+	// A cache is never full. A sender retries after errTooSlow until its own timeout.
+	errTooSlow   = errlike.New(node.ErrNotReady, "the database has reached its --evict bound, and eviction has not freed space in time")
+	errNeverFits = fmt.Errorf("%w: %s", node.ErrInvalid, tooLarge)
 )
 
 // budget admits writes to a database while its stored bytes and the bytes of the writes in flight fit in a limit.
@@ -29,6 +38,8 @@ var (
 type budget struct {
 	used, candidates *atomic.Int64 // maintained by the index
 	pressure         chan struct{} // wakes the evictor
+	memory           *memory
+	isCache          bool // the policy may evict every key
 
 	// These fields change only under mu.
 	active atomic.Bool
@@ -40,7 +51,7 @@ type budget struct {
 	reserved int64
 	waiting  []*waiter
 	evicting bool  // space may still be freed, even if there are no candidates
-	crowded  error // why the store has no space for this database, whatever its size
+	credit   int64 // see maxCredit
 }
 
 // request asks for space for one or more writes.
@@ -65,12 +76,11 @@ type waiter struct {
 func headroom(limit int64) int64 { return min(limit/16, maxHeadroom) }
 
 // configure sets the limit. An inactive budget admits everything.
-func (b *budget) configure(active bool, limit int64, crowded error) {
+func (b *budget) configure(active bool, limit int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.active.Store(active)
 	b.limit.Store(limit)
-	b.crowded = crowded
 	b.admitWaiting()
 }
 
@@ -89,14 +99,24 @@ func (b *budget) decide(r request) (decision, bool) {
 	switch {
 	case !b.active.Load() || limit == 0: // without a limit, the server owns no key of the database
 		return decision{}, true
-	case b.crowded != nil:
-		return refuse(b.crowded)
+	case r.bytes > limit && b.isCache:
+		return refuse(errNeverFits)
 	case r.bytes > limit:
 		return refuse(errTooLarge)
-	case used+b.reserved+r.bytes <= limit:
+	}
+	if b.credit <= 0 && !b.memory.above(waitAt, b.reserved) {
+		b.credit = maxCredit
+	}
+	switch {
+	case b.credit <= 0 && !b.isCache && b.memory.above(waitAt, 0), b.credit <= 0 && b.displaced():
+		return refuse(errCrowded)
+	case b.credit <= 0:
+		return decision{}, false
+	case used+b.reserved+r.bytes <= limit, b.isCache && b.exhausted() && b.reserved == 0:
 		b.reserved += r.bytes
+		b.credit -= r.bytes
 		return decision{reserved: r.bytes}, true
-	case b.exhausted() && used+r.bytes > limit:
+	case !b.isCache && b.exhausted() && used+r.bytes > limit:
 		return refuse(errNothingToEvict)
 	}
 	return decision{}, false
@@ -104,6 +124,12 @@ func (b *budget) decide(r request) (decision, bool) {
 
 // exhausted reports whether eviction cannot free any space. It requires mu.
 func (b *budget) exhausted() bool { return !b.evicting && b.candidates.Load() == 0 }
+
+// displaced reports whether other data fills the in-memory store, although the database has nothing left to evict. It
+// requires mu.
+func (b *budget) displaced() bool {
+	return b.memory != nil && b.exhausted() && b.memory.filledByValues()
+}
 
 // try is like wait, but reports false instead of waiting.
 func (b *budget) try(r request) (decision, bool) {
@@ -123,6 +149,7 @@ func (b *budget) wait(ctx context.Context, r request) decision {
 	b.admitWaiting()
 	b.mu.Unlock()
 	signal(b.pressure)
+	b.memory.pressed()
 	select {
 	case d := <-w.done:
 		return d
@@ -137,6 +164,9 @@ func (b *budget) wait(ctx context.Context, r request) decision {
 	}
 	b.waiting = slices.Delete(b.waiting, i, i+1)
 	b.admitWaiting()
+	if r.program && b.memory.above(waitAt, 0) {
+		return decision{}
+	}
 	return decision{err: errTooSlow}
 }
 
@@ -166,9 +196,11 @@ func (b *budget) checkGrowth(bytes int64) error {
 	switch limit := b.limit.Load(); {
 	case !b.active.Load() || limit == 0:
 		return nil
-	case b.crowded != nil:
-		return b.crowded
-	case b.exhausted() && b.used.Load()+max(bytes, headroom(limit)) > limit:
+	case b.displaced(), !b.isCache && b.memory.above(waitAt, 0):
+		return errCrowded
+	case b.isCache && b.memory.above(rejectAt, 0):
+		return errTooSlow
+	case !b.isCache && b.exhausted() && b.used.Load()+max(bytes, headroom(limit)) > limit:
 		return errNothingToEvict
 	}
 	return nil
@@ -194,7 +226,11 @@ func (b *budget) excess() int64 {
 	b.evicting = false
 	b.admitWaiting()
 	limit := b.limit.Load()
-	if !b.active.Load() || b.exhausted() || !b.tight() && len(b.waiting) == 0 {
+	var forStore int64
+	if b.isCache {
+		forStore = b.memory.excess()
+	}
+	if !b.active.Load() || b.exhausted() || !b.tight() && len(b.waiting) == 0 && forStore <= 0 {
 		return 0
 	}
 	var wanted int64
@@ -208,7 +244,7 @@ func (b *budget) excess() int64 {
 			wanted += w.bytes
 		}
 	}
-	excess := b.used.Load() - (limit - max(headroom(limit), wanted))
+	excess := max(b.used.Load()-(limit-max(headroom(limit), wanted)), forStore)
 	b.evicting = excess > 0
 	return excess
 }

@@ -2,7 +2,6 @@ package evict
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,6 +27,8 @@ type Server interface {
 	Free(ctx context.Context, op node.Op, r node.Result)
 	// Expire removes one batch of expired values from the store, and reports whether there may be more.
 	Expire() (more bool)
+	// Purge purges the tombstones for which [Cache.Disposable] is true, and returns their number.
+	Purge(ctx context.Context) int
 	// Sweep deletes those of the pages that no collection can refer to; see collection.Sweep.
 	Sweep(ctx context.Context, pages *collection.PageSet)
 	// Neighbors returns the addresses of the other servers that are adjacent on the ring.
@@ -49,6 +50,10 @@ type Cache struct {
 	byNumber  [door.AllDatabases]*database
 	peers     agreement
 	ownership chan struct{} // signals that the owned key ranges may have changed
+
+	memory  *memory
+	purges  bool // the store is in memory, and a database has an allkeys policy
+	retries retries
 }
 
 var _ node.Cache = (*Cache)(nil)
@@ -67,11 +72,13 @@ type database struct {
 // New returns a Cache for the records in a store. The server must access that store only through [Cache.Store].
 // Nothing is evicted, delayed or refused until Run is called.
 func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cache {
-	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1)}
+	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1), memory: newMemory(store)}
 	c.peers.rules = make(map[string]Rules)
 	for _, r := range rules {
 		d := &database{Rule: r, index: newIndex(r.Policy)}
 		d.budget.used, d.budget.candidates, d.budget.pressure = &d.used, &d.candidates, make(chan struct{}, 1)
+		d.budget.memory, d.budget.isCache = c.memory, r.Policy.mayEvict(0)
+		c.purges = c.purges || d.budget.isCache && c.memory != nil
 		c.databases, c.byNumber[r.DB] = append(c.databases, d), d
 	}
 	return c
@@ -123,32 +130,36 @@ func (c *Cache) Run(ctx context.Context) {
 	for _, d := range c.databases {
 		tasks.Go(func() { c.runEvictor(ctx, d) })
 	}
+	if c.purges {
+		tasks.Go(func() { c.runPurger(ctx) })
+	}
 	for {
 		c.adjust()
+		c.retries.forgetOld()
 		if !pause(ctx, tick, c.ownership) {
 			break
 		}
 	}
 	tasks.Wait()
 	for _, d := range c.databases {
-		d.budget.configure(false, 0, nil)
+		d.budget.configure(false, 0)
 	}
 }
 
 // adjust updates each database's limit to match the key ranges that the server owns and its neighbors' settings.
 func (c *Cache) adjust() {
-	arcs, neighbors, crowded := c.server.OwnedArcs(), c.server.Neighbors(), c.crowded()
+	arcs, neighbors := c.server.OwnedArcs(), c.server.Neighbors()
 	for _, d := range c.databases {
 		active := c.agreed(d, neighbors)
 		if slices.Equal(arcs, d.ownedArcs()) {
-			d.budget.configure(active, c.limitOf(d, arcs), crowded)
+			d.budget.configure(active, c.limitOf(d, arcs))
 			continue
 		}
 		// While the index is in transition, the smaller of the two limits would evict keys needlessly.
 		limit := c.limitOf(d, arcs)
-		d.budget.configure(active, max(limit, d.budget.limit.Load()), crowded)
+		d.budget.configure(active, max(limit, d.budget.limit.Load()))
 		d.setOwned(arcs)
-		d.budget.configure(active, limit, crowded)
+		d.budget.configure(active, limit)
 	}
 }
 
@@ -168,19 +179,6 @@ func (c *Cache) limitOf(d *database, arcs []ring.Arc) int64 {
 		return d.Bytes
 	}
 	return int64(share * float64(d.Bytes))
-}
-
-// crowded returns an error if an in-memory store is nearly full. The tombstones of evicted keys are outside the bound,
-// and must not take the last of the memory from the databases that cannot evict.
-func (c *Cache) crowded() error {
-	if _, inMemory := c.store.(node.Prompter); !inMemory {
-		return nil
-	}
-	if s := c.store.Stats(); s.MemoryLimit > 0 && s.MemoryBytes > s.MemoryLimit/8*7 {
-		return fmt.Errorf("%w: the last eighth of --max-memory is reserved for databases without a bound; tombstones use %d MiB until --tombstone-grace has passed",
-			node.ErrStoreFull, s.TombstoneBytes>>20)
-	}
-	return nil
 }
 
 // Bound returns the state of a database on this server. It reports false if no bound is being enforced.

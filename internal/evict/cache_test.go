@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -36,6 +38,7 @@ type fakeServer struct {
 	peers       map[string]string // --evict by address; "down" does not respond
 	old         error
 	deleteDelay time.Duration
+	replicaDown bool // no tombstone can be purged
 	log         bytes.Buffer
 }
 
@@ -87,6 +90,16 @@ func (s *fakeServer) Expire() bool {
 	const batch, clockSkew = 16, 500 * time.Millisecond
 	keys, _ := s.records.Expire(time.Now().Add(-clockSkew).UnixMilli(), batch)
 	return len(keys) == batch
+}
+
+func (s *fakeServer) Purge(context.Context) int {
+	if locked(s, func() bool { return s.replicaDown }) {
+		return 0
+	}
+	all, _ := s.records.Tombstones(math.MaxUint64, node.Entry{}, math.MaxInt)
+	s.Disposing()
+	n, _ := s.records.Drop(slices.DeleteFunc(all, func(e node.Entry) bool { return !s.Disposable(e.Key) }))
+	return n
 }
 
 func (s *fakeServer) Sweep(_ context.Context, pages *collection.PageSet) {
@@ -322,7 +335,7 @@ func TestRefusals(t *testing.T) {
 		s.fill(1, 128, 129)
 
 		s.fill(2, 0, 120)
-		if err := s.do(put(2, 120, mebibyte)); !errors.Is(err, errTooLarge) || s.kept(2, 0, 121) != 120 {
+		if err := s.do(put(2, 120, mebibyte)); !errors.Is(err, errNeverFits) || s.kept(2, 0, 121) != 120 {
 			t.Errorf("a value above the bound: %v", err)
 		}
 		if err := s.do(put(2, 120, mebibyte*3/4)); err != nil {
@@ -331,22 +344,6 @@ func TestRefusals(t *testing.T) {
 		s.change(func() { s.deleteDelay = time.Hour })
 		if err := s.do(put(2, 121, mebibyte/2)); !errors.Is(err, errTooSlow) {
 			t.Errorf("while deletes hang: %v", err)
-		}
-	})
-}
-
-// Tombstones are outside the bound, but must leave memory for the other databases.
-func TestTombstonesLeaveMemory(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
-		records := store.NewMemoryIn(store.NewCapacity(5 * mebibyte / 4))
-		s := start(t, "1=1MiB", records)
-		var err error
-		for i := 0; err == nil; i++ {
-			err = s.do(put(1, i, 1000))
-			time.Sleep(time.Millisecond)
-		}
-		if !errors.Is(err, node.ErrStoreFull) || !strings.Contains(err.Error(), "--tombstone-grace") || records.Writable() != nil {
-			t.Errorf("the bounded database: %v; the store: %v", err, records.Writable())
 		}
 	})
 }

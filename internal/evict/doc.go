@@ -1,6 +1,6 @@
 // Package evict keeps Redis databases within a size bound by deleting their least useful keys; see docs/eviction.md.
 //
-// Each server enforces the part of a bound that corresponds to the key ranges it owns. A [Cache] has four parts:
+// Each server enforces the part of a bound that corresponds to the key ranges it owns. A [Cache] has five parts:
 //
 //   - The index (index.go) holds the size and the recent use of every key of a bounded database in the local store. A
 //     wrapper around the store (store.go) keeps it current. The index includes the keys that the server only
@@ -9,5 +9,7 @@
 //     has not freed enough space yet.
 //   - The evictor (evict.go) deletes keys like any client does, on the condition that their versions have not changed.
 //     It first removes expired keys, and the pages of expired collections (pages.go).
+//   - The purger (memory.go) keeps caches and their tombstones within the limit of an in-memory store. It purges
+//     tombstones early, so the retries that they would have stopped are rejected (retries.go).
 //   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too.
 package evict

@@ -29,6 +29,7 @@ const (
 // runEvictor evicts keys from a database whenever it is nearly full, until ctx ends.
 func (c *Cache) runEvictor(ctx context.Context, d *database) {
 	for ctx.Err() == nil {
+		c.memory.pressed()
 		if excess := d.budget.excess(); excess <= 0 {
 			pause(ctx, tick, d.budget.pressure)
 		} else if !c.freeSome(ctx, d, excess) {

@@ -52,6 +52,9 @@ func (s indexedStore) Drop(entries []node.Entry) (int, error) {
 	for _, e := range entries {
 		s.cache.removed(e.Key)
 	}
+	for _, d := range s.cache.databases {
+		d.budget.release(0) // writes may be waiting for the store's memory
+	}
 	return n, err
 }
 

@@ -47,6 +47,16 @@ func (p *process) withEviction(events *node.Events) node.Store {
 	}
 	p.cache = evict.New(rules, evictingServer{p}, p.data.records, p.log.With().Str("part", "evict").Logger())
 	p.local.Evict, events.Cache = rules.String(), p.cache
+	if events.Notes != nil {
+		// The self-check would mistake a tombstone that was purged early for a lost write.
+		notes, note := *events.Notes, events.Notes.Note
+		notes.Note = func(n node.Note) {
+			if !p.cache.Disposable(n.Key) {
+				note(n)
+			}
+		}
+		events.Notes = &notes
+	}
 	return p.cache.Store()
 }
 
@@ -68,6 +78,8 @@ func (s evictingServer) Free(ctx context.Context, op node.Op, r node.Result) {
 }
 
 func (s evictingServer) Expire() bool { return s.p.core.ExpireSome() }
+
+func (s evictingServer) Purge(ctx context.Context) int { return s.p.core.PurgeEvicted(ctx) }
 
 func (s evictingServer) Sweep(ctx context.Context, pages *collection.PageSet) {
 	sweeper := pageSweeper{process: s.p, clean: make(map[string]cleanSet)}

@@ -74,7 +74,7 @@ func (c *redisClient) want(text string, args ...any) {
 	}
 }
 
-// must retries a command until it succeeds. On a busy machine, eviction can be so slow that a write is refused.
+// must retries a command until it succeeds.
 func (c *redisClient) must(args ...any) (reply string) {
 	c.t.Helper()
 	eventually(c.t, func() error {

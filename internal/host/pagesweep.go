@@ -145,6 +145,7 @@ func (s *pageSweeper) do(ctx context.Context, ops []node.Op) []node.Answer {
 		if !ops[i].Reads() {
 			continue
 		}
+		ops[i].Peek = true
 		if s.work += sweepReadCost; minority(s.cfg.ReadQuorum) || minority(s.cfg.WriteQuorum) {
 			ops[i].Level = node.LevelAll
 		}

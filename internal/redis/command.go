@@ -70,10 +70,10 @@ type Command struct {
 
 // Commands returns the commands on strings, keys, hashes, lists, sets, sorted sets, streams and HyperLogLogs.
 func Commands() []Command {
-	return slices.Concat(
+	return exemptCommands(slices.Concat(
 		stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands,
 		moveCommands, storeCommands, streamCommands, hyperLogLogCommands,
-	)
+	))
 }
 
 // KeySpec gives the positions of a command's keys among its arguments, as COMMAND reports them. A negative Last counts
@@ -89,11 +89,11 @@ var (
 // Flags are the properties of a command.
 type Flags uint16
 
-// COMMAND reports all of these flags except MetadataOnly.
+// COMMAND reports all of these flags except MetadataOnly and Peeks.
 const (
 	Write        Flags = 1 << iota // it may modify keys
 	ReadOnly                       // it only reads keys
-	DenyOOM                        // it may use more space
+	DenyOOM                        // a full store rejects it if it adds data; see fullstore.go
 	Admin                          // it is an administrative command
 	NoScript                       // scripts may not call it
 	Fast                           // it takes constant or logarithmic time in Redis
@@ -101,6 +101,7 @@ const (
 	Blocks                         // it may wait
 	PubSub                         // it belongs to publish and subscribe
 	MetadataOnly                   // it needs the type, size or expiry of a value, but not its bytes
+	Peeks                          // it inspects a key for a tool, which does not count as a use of the key
 )
 
 var flagNames = []string{"write", "readonly", "denyoom", "admin", "noscript", "fast", "movablekeys", "blocking", "pubsub"}

@@ -35,7 +35,7 @@ var keyCommands = []Command{
 		ParseKey: always(exists), merge: mergeSum,
 	},
 	{
-		Name: "touch", Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly | Fast | MetadataOnly, Keys: allKeys, Group: "generic", Since: "3.2.1",
+		Name: "touch", Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly | Fast, Keys: allKeys, Group: "generic", Since: "3.2.1",
 		Differs:  "access times are not tracked",
 		ParseKey: always(exists), merge: mergeSum,
 	},
@@ -198,7 +198,7 @@ func (c expireWhen) allow(v *Value, e expiry) bool {
 
 // MemoryUsage is the subcommand MEMORY USAGE. It is not in [Commands], because MEMORY belongs to the frontend.
 var MemoryUsage = Command{
-	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
+	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly | Peeks, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
 	ParseKey: memoryUsage, Differs: "returns the approximate size of one replica of the key. The size of a collection above 4 MiB is estimated from a sample. The `SAMPLES` option is ignored",
 }
 

@@ -278,6 +278,10 @@ func (r *StreamRead) Check(v *Value, w *Reply) {
 // Resume is a [Change] of the first key for a client that is blocked. It writes no reply if the client must keep
 // waiting. XREAD outlasts the deletion of its key, but XREADGROUP fails, because the group is gone.
 func (r *StreamRead) Resume(v *Value, w *Reply) {
+	exempting([]*Value{v}, func() { r.resume(v, w) })
+}
+
+func (r *StreamRead) resume(v *Value, w *Reply) {
 	switch at, err := r.locate(v, 0); {
 	case err == nil:
 		if result, ok := r.read(at, r.Keys[0], cmp.Or(r.count, blockedCount)); ok {

@@ -28,6 +28,9 @@ type Backing struct {
 
 	// AllowStreams returns an [Error] if streams may not be created yet. It may be nil.
 	AllowStreams func() error
+
+	// Reserve limits the exemptions of fullstore.go. It may be nil.
+	Reserve Reserve
 }
 
 // Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any
@@ -63,6 +66,7 @@ type contents struct {
 
 	written bool // bytes, form or flags have changed
 	timed   bool // the expiry has changed
+	edited  bool // like written, but only for changes that a full store rejects; see Grown
 }
 
 // NewValue returns a value that is loaded as by [Value.Load].
@@ -110,12 +114,13 @@ func (v *Value) track(c *collection.Collection) {
 
 // set replaces the value, whatever its type, with a string that does not expire.
 func (v *Value) set(b []byte) {
-	v.contents = contents{found: true, bytes: b, size: len(b), written: true, timed: true}
+	v.contents = contents{found: true, bytes: b, size: len(b), written: true, timed: true, edited: true}
 }
 
 // edit replaces the bytes of the value, or creates it. Its type, flags and expiry stay.
 func (v *Value) edit(b []byte) {
 	v.found, v.bytes, v.private, v.size, v.elements, v.written = true, b, false, len(b), nil, true
+	v.edited = true
 }
 
 // extend pads the string with zeros to at least size bytes, and returns it for the caller to modify. Only the first
@@ -203,7 +208,7 @@ func (v *Value) Write() (*node.Op, error) {
 			}
 		}
 		op = &node.Op{Kind: node.OpPut, Value: value, Flags: v.flags, Form: v.form}
-		op.Shrinks = v.elements != nil && v.elements.Shrinks()
+		op.Shrinks = !v.Grown()
 	}
 	if v.timed {
 		op.TTL, op.Expires = v.expiry.op()

@@ -21,7 +21,7 @@ type Capacity struct {
 
 // The thresholds, in eighths of the limit, at which records are rejected. Records that an owner has already accepted
 // may exceed the limit. If the fullest replica rejected them, the replicas would diverge and repair would retry
-// forever. Deletes are accepted beyond that, because they eventually free memory.
+// forever. Tombstones of missing keys are accepted beyond that, because they are small and eventually purged.
 const (
 	forClients = 8
 	forCopies  = 10
@@ -52,10 +52,20 @@ func (r *Capacity) below(eighths int64) error {
 // admit returns kv.ErrStoreFull if the store has no memory for records that an owner has already accepted.
 func (m *Memory) admit(records []kv.Record) error {
 	err := m.capacity.below(forCopies)
-	if err != nil && addNoData(m, records) {
-		err = m.capacity.below(forDeletes)
+	switch {
+	case err == nil, !slices.ContainsFunc(records, m.enlarges):
+		return nil
+	case !slices.ContainsFunc(records, func(r kv.Record) bool { return !r.Tombstone && m.enlarges(r) }):
+		return m.capacity.below(forDeletes)
 	}
 	return err
+}
+
+// enlarges reports whether a record would add a key or make a value longer. Other records are always accepted, so
+// deletes and lease renewals work however full the store is.
+func (m *Memory) enlarges(r kv.Record) bool {
+	have, ok, _ := m.GetAt(r.Place, r.Key)
+	return !ok || r.Version.Newer(have.Version) && len(r.Value) > len(have.Value)
 }
 
 // addNoData reports whether each record is either a tombstone or no newer than the stored record. Such records need

@@ -34,7 +34,7 @@ func streamInPieces(ask collection.Ring, key []byte, r node.Result) (node.Result
 		default:
 			return r, err
 		}
-		now := ask([]node.Op{{Kind: node.OpGet, Key: key}})[0]
+		now := ask([]node.Op{{Kind: node.OpGet, Key: key, Peek: true}})[0]
 		if now.Err != nil {
 			return r, now.Err
 		}

@@ -73,6 +73,9 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, store storeCopy)
 		if to.CopyFrom(v); v.Err() != nil {
 			return v.Err()
 		}
+		if !bytes.EqualFold(args[0], []byte("copy")) { // a rename deletes the source
+			to.Exempt()
+		}
 		put, err := to.Write()
 		if err == nil {
 			err = store(&found, key, *put)

@@ -119,6 +119,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	var err error
 	if cmd.Flags&redis.ReadOnly != 0 {
 		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.level}
+		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0
 	} else if cmd.ParseOp != nil {
 		op, st.answer = cmd.ParseOp(args)
 	}

@@ -127,6 +127,7 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 		case u.writes == 0 && u.get > 0:
 			st.index = u.get - 1
 			pl.ops[st.index].Bare = pl.ops[st.index].Bare && p.ops[i].Bare
+			pl.ops[st.index].Peek = pl.ops[st.index].Peek && p.ops[i].Peek
 		default:
 			st.index, pl.ops = len(pl.ops), append(pl.ops, p.ops[i])
 			u.get = len(pl.ops)
@@ -258,7 +259,7 @@ func (p *pipeline) needsProgram(i int, atOwner bool) bool {
 	if st.whole != nil || !st.readOnly() {
 		return st.answer == nil
 	}
-	return atOwner && p.ops[i].Level == node.LevelQuorum && p.readsPages(i)
+	return atOwner && p.ops[i].Level == node.LevelQuorum && p.readsPages(i) && !p.ops[i].Peek
 }
 
 // readsPages reports whether a read-only step looks at the elements of a collection.

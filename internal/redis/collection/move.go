@@ -8,3 +8,6 @@ func (c *Collection) Receive(source *Collection, add func()) {
 	add()
 	c.onlyRemoved = shrinks
 }
+
+// MarkShrinking makes [Collection.Shrinks] report true until the next element is added or replaced.
+func (c *Collection) MarkShrinking() { c.onlyRemoved = true }

@@ -36,7 +36,7 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 			return r, errCorrupt
 		}
 		seen = r.Version
-		a := ring([]node.Op{{Kind: node.OpGet, Key: key}})[0]
+		a := ring([]node.Op{{Kind: node.OpGet, Key: key, Peek: true}})[0]
 		if a.Err != nil {
 			return r, a.Err
 		}

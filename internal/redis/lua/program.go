@@ -20,6 +20,7 @@ const (
 type Program struct {
 	Sum      string // SHA-1 of its source, by which clients call it
 	ReadOnly bool   // its shebang line has the flag no-writes
+	AllowOOM bool   // its shebang line has the flag allow-oom
 
 	// Plain reports that, according to a simple scan of the source, every command in the script operates on a declared
 	// key, such as KEYS[1]. Commands lists the names of those commands. The server does not use either field, but package
@@ -123,7 +124,9 @@ func (p *Program) shebang(source []byte) (body []byte, err error) {
 			switch flag {
 			case "no-writes":
 				p.ReadOnly = true
-			case "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "":
+			case "allow-oom":
+				p.AllowOOM = true
+			case "allow-stale", "no-cluster", "allow-cross-slot-keys", "":
 			default:
 				return nil, Error("Unexpected flag in script shebang: " + flag)
 			}

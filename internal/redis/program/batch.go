@@ -66,6 +66,7 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b.now = b.clock
 	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
 	b.backing.Sizes.Runtime = t
+	b.backing.Reserve, _ = t.(redis.Reserve)
 	b.charge(ctx, quota.From(ctx))
 	return b
 }

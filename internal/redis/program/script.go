@@ -22,6 +22,8 @@ type script struct {
 	call    lua.Call    // with the callbacks, which all scripts of the batch share
 
 	reserved int // bytes of memory to return when it ends
+
+	wrote, exempt bool // see scriptWrote
 }
 
 // admits reports whether a command may use a key, as far as scripts are concerned.
@@ -83,6 +85,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 		sc.anchor = s.Keys[0]
 	}
 	s.ReadOnly = s.ReadOnly || p.ReadOnly
+	sc.wrote, sc.exempt = false, p.AllowOOM
 	sc.reply = redis.Reply{Memory: b.memory}
 
 	from, ended := len(w.Out), false
@@ -186,6 +189,9 @@ func (b *batch) call(out []byte, resp int, args [][]byte) (reply []byte) {
 			sc.keep(args)
 		}
 		err = b.command(w, cmd, args)
+		if err == nil && cmd.Flags&redis.Write != 0 {
+			b.scriptWrote()
+		}
 	}
 	sc.err = b.outcome(w, err)
 	if !w.Finish(len(out)) && sc.err == nil && cmd != nil && cmd.Flags&redis.Write != 0 {

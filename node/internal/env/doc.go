@@ -20,6 +20,7 @@
 //   - hedge.go, state_hedge.go: hedged requests. state_delays.go lets them share one timer.
 //   - timers.go: periodic and delayed tasks.
 //   - agreed.go: the time on which the servers agree.
+//   - disposable.go: the tombstones that may be purged early.
 //   - pace.go: the throttling of background transfers.
 //   - note.go: trace events for the consistency checker.
 //   - state_latch.go: the latch that orders plain writes against conditional operations and elections.

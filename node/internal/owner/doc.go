@@ -91,6 +91,7 @@
 //	corruption.go        restoring records that the local store has lost
 //	sweep.go             dropping records that belong on other servers
 //	tombstones.go        purging tombstones
+//	tombstones_early.go  purging the tombstones of a cache before the grace period has passed
 //	tombstones_grace.go  which tombstone grace period is in effect
 //	outdated.go          replicas that start from an old disk snapshot
 //	expiry.go            notifications of expired keys

@@ -36,6 +36,7 @@ func (e *Election) install(ctx context.Context) error {
 	o := e.Node.owner
 	own := o.replica.Self()
 	purgeLimit := o.purgeLimit()
+	elected := o.replica.Clock.Last.Load()
 	var members []kv.Member
 	for _, span := range e.Spans {
 		for _, m := range slices.Concat(span.group, span.before) {
@@ -80,7 +81,7 @@ func (e *Election) install(ctx context.Context) error {
 		case kv.Has(span.group, own):
 			got = append(got, &Range{
 				Node: e.Node, Arc: span.Arc, Ballot: e.Ballot, Group: span.group, Refs: kv.RefsOf(span.group),
-				Writes: writes, Since: e.since(span), purgeLimit: purgeLimit,
+				Writes: writes, Since: e.since(span), purgeLimit: purgeLimit, elected: elected,
 			})
 		default:
 			closed = append(closed, errFinished)

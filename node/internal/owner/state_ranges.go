@@ -15,15 +15,17 @@ import (
 // prove that the node is still the owner, because the replicas may have promised a newer ballot since. Every quorum
 // read and write therefore sends Ballot to the replicas.
 type Range struct {
-	Node        *Node
-	Arc         ring.Arc
-	Ballot      kv.Ballot
-	Group       []kv.Member // the replica set, with this server first
-	Refs        []ring.Ref  // the addresses of Group, in the same order
-	Writes      *env.Latch  // counts the writes in flight, so that an election can wait for them
-	Since       uint64      // the Version.Time at which this server became the owner; 0 for the start of the ring
-	purgeLimit  uint64      // Version.Time below which tombstones may be purged under this ballot; see mayPurge
-	lacksQuorum bool        // no majority is up, so the range serves only consistency level one
+	Node       *Node
+	Arc        ring.Arc
+	Ballot     kv.Ballot
+	Group      []kv.Member // the replica set, with this server first
+	Refs       []ring.Ref  // the addresses of Group, in the same order
+	Writes     *env.Latch  // counts the writes in flight, so that an election can wait for them
+	Since      uint64      // the Version.Time at which this server became the owner; 0 for the start of the ring
+	purgeLimit uint64      // Version.Time below which tombstones may be purged under this ballot; see mayPurge
+	// elected is the latest version time that the election has merged. See tombstones_early.go.
+	elected     uint64
+	lacksQuorum bool // no majority is up, so the range serves only consistency level one
 }
 
 // alike reports whether two ranges can be merged if they are adjacent.

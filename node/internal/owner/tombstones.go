@@ -22,6 +22,8 @@ import (
 //     may still have an earlier write in its buffers. The tombstone must outlive that write.
 //   - The owner was elected after the tombstone had been written, in case a replica's disk is rolled back later (mutant
 //     PurgeUnelected). See outdated.go.
+//
+// tombstones_early.go describes the exception for caches.
 
 // Collect purges the tombstones in this server's key ranges that are no longer needed. It returns when to run next.
 func (o *Owner) Collect(ctx context.Context) time.Duration {
@@ -59,7 +61,7 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		after = page[len(page)-1]
 		page = slices.DeleteFunc(page, func(t kv.Entry) bool { return o.retains(t, now) })
 		for _, rng := range ranges {
-			rng.collect(ctx, page)
+			rng.collect(ctx, page, rng.mayPurge)
 		}
 	}
 	if latest.grace != kv.KeptForever && o.replica.Clock.Known(now) == nil {
@@ -81,13 +83,14 @@ func (o *Owner) retains(t kv.Entry, now time.Time) bool {
 	return o.Events.Retain != nil && t.Version.Time >= hlc.WallOf(now.Add(-o.Events.Retain(t.Place)))
 }
 
-// collect purges those tombstones of a page that lie in the range and that all replicas have stored. The owner drops
-// its own copy last, so that the next round finds the tombstone again and retries if any step fails.
-func (rng *Range) collect(ctx context.Context, page []kv.Entry) {
+// collect purges those tombstones of a page that lie in the range, are due, and are stored on all replicas. It returns
+// their number. The owner drops its own copy last, so that the next round finds the tombstone again and retries if any
+// step fails.
+func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entry) bool) (total int) {
 	o := rng.Node.owner
 	var records []kv.Record
 	for _, t := range page {
-		if !rng.Arc.Contains(t.Place) || !rng.mayPurge(t) {
+		if !rng.Arc.Contains(t.Place) || !due(t) {
 			continue
 		}
 		r, ok, err := o.replica.Store.GetAt(t.Place, t.Key)
@@ -96,11 +99,11 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry) {
 		}
 	}
 	if len(records) == 0 {
-		return
+		return 0
 	}
 	recorded := rng.recordSynced(ctx)
 	if !recorded {
-		return
+		return 0
 	}
 	for len(records) > 0 {
 		batch := records[:o.batch(records)]
@@ -117,7 +120,9 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry) {
 		if err == nil && dropped > 0 && o.Events.Collected != nil {
 			o.Events.Collected(rng.Node.Self, dropped)
 		}
+		total += dropped
 	}
+	return total
 }
 
 // purgeOnOthers asks the other replicas to drop tombstones, and reports whether all of them have responded.

@@ -61,6 +61,7 @@ func (r *Replica) ExpireSome() (more bool) {
 
 // mayPurge reports whether this server may drop a record at the owner's request. The stored record must have exactly
 // version v, must be a tombstone or have expired, and must be older than the grace period by this server's own clock.
+// The tombstone of a cache may be younger; mayPurge then notifies the env.Disposer.
 func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	rec, ok, err := r.Store.GetAt(at.Place, at.Key)
 	rec = r.Lapsed(rec)
@@ -71,7 +72,15 @@ func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 		return false
 	}
 	cutoff := hlc.WallOf(r.Runtime.Now().Add(-r.Config.TombstoneGrace))
-	return v.Time < cutoff && r.Config.TombstoneGrace > 0
+	if v.Time < cutoff {
+		return r.Config.TombstoneGrace > 0
+	}
+	cache := r.Disposer()
+	if cache == nil || !cache.Disposable(at.Key) {
+		return false
+	}
+	cache.Disposing()
+	return true
 }
 
 // forgetDeletes drops tombstones immediately. Only the mutant TombstoneEarly calls it.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -33,11 +34,19 @@ func (b *batch) rejectIfFull() {
 	if full == nil {
 		return
 	}
+	stats := s.replica.Store.Stats()
 	b.ops = slices.DeleteFunc(b.ops, func(o owned) bool {
 		err := full
-		mayUseReserve := o.Kind == kv.OpDelete || o.Kind == kv.OpTouch || (o.Shrinks && s.canShrink())
-		if mayUseReserve {
+		switch {
+		case stats.MemoryLimit > 0 && s.addsNothing(&o):
+			err = nil
+		case o.Kind == kv.OpDelete || o.Kind == kv.OpTouch, s.overtakenInCache(&o, &stats):
 			err = reserveFull
+		case o.Shrinks && withinReserve(&stats, shrinkReserve):
+			err = reserveFull
+			if keyspace.KindOf(o.Key) == keyspace.Page { // one command can write any number of pages
+				stats.MemoryBytes += int64(len(o.Value))
+			}
 		}
 		if err != nil {
 			b.answer(&o, kv.Result{}, err)
@@ -47,12 +56,66 @@ func (b *batch) rejectIfFull() {
 	b.flush()
 }
 
-// canShrink reports whether a write with Op.Shrinks may use the local store's reserve. The mark comes from the client,
-// so such writes must not consume the end of the reserve, which deletes depend on. A store on disk enforces that
-// itself, but Replace on an in-memory store ignores the limit.
-func (s *Server) canShrink() bool {
+// The reserve of an in-memory store is divided among writes, so that those which add data cannot block those which free
+// it. Each constant is the divisor of the memory limit that gives the permitted excess. A store on disk protects the
+// end of its reserve itself, but Replace on an in-memory store ignores the limit.
+const (
+	replyReserve  = 16 // for the replies that are kept for retries
+	growthReserve = 8  // for commands that Redis serves at maxmemory although they add data, such as XREADGROUP
+	shrinkReserve = 4  // for all writes with Op.Shrinks
+)
+
+// withinReserve reports whether a store exceeds its memory limit by less than the given part of the limit.
+func withinReserve(stats *kv.StoreStats, part int64) bool {
+	return stats.MemoryLimit == 0 || stats.MemoryBytes-stats.MemoryLimit < stats.MemoryLimit/part
+}
+
+// addsNothing reports whether a write that may use the reserve replaces a value with one that is no larger. An
+// in-memory store never rejects such a write, however full it is.
+func (s *Server) addsNothing(o *owned) bool {
+	if o.Kind != kv.OpDelete && o.Kind != kv.OpTouch && !o.Shrinks {
+		return false
+	}
+	r, ok, err := s.replica.Store.GetAt(o.place, o.Key)
+	return err == nil && ok && !r.Tombstone && len(o.Value) <= len(r.Value)
+}
+
+// overtakenInCache reports whether a write belongs to an in-memory cache, and may use the reserve. The cache admits
+// writes only while the store has space, but replicated writes and tombstones can fill the store in the meantime.
+func (s *Server) overtakenInCache(o *owned, stats *kv.StoreStats) bool {
+	cache := s.Disposer()
+	nearLimit := stats.MemoryBytes > stats.MemoryLimit/8*7 // otherwise the machine or another replica is out of memory
+	return cache != nil && nearLimit && withinReserve(stats, shrinkReserve) && cache.Evicts(o.Key, o.Value)
+}
+
+// MayOverdraw implements redis.Reserve for the Runner.
+func (v *view) MayOverdraw(key []byte) bool {
+	s := v.server
+	if quota, ok := s.Events.Cache.(interface{ MayOverdraw(key []byte) bool }); ok && key != nil && !quota.MayOverdraw(key) {
+		return false
+	}
+	if s.replica.Store.Writable() == nil {
+		return true
+	}
 	stats := s.replica.Store.Stats()
-	return stats.MemoryLimit == 0 || stats.MemoryBytes-stats.MemoryLimit < stats.MemoryLimit/4
+	return withinReserve(&stats, growthReserve)
+}
+
+// storeReplies stores a turn's large replies for retries, and reports whether it has. If there is no space for them, a
+// turn that drains the store commits without them, and a retry of one of its programs reports an unknown outcome.
+func (t *turn) storeReplies(replies []byte) (stored bool, err error) {
+	stats := t.server.replica.Store.Stats()
+	stats.MemoryBytes += int64(len(replies))
+	if !withinReserve(&stats, replyReserve) {
+		return false, nil
+	}
+	err = t.writeBlob(replies)
+	if errors.Is(err, kv.ErrStoreFull) && t.shrinks() {
+		t.server.deleteBlobs(t.name, []blob{t.blob})
+		t.blob = blob{}
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // shrinkingWrite describes a write with Op.Shrinks. Unlike the write itself, it stays valid after the write has been
@@ -63,10 +126,10 @@ type shrinkingWrite struct {
 	record []kv.Record // always has one element
 }
 
-// shrinking returns the writes that have Op.Shrinks set. records holds the record of each write.
+// shrinking returns the writes that have Op.Shrinks set, and the touches. records holds the record of each write.
 func shrinking(writes []write, records []kv.Record) (list []shrinkingWrite) {
 	for i := range writes {
-		if writes[i].Shrinks {
+		if writes[i].Shrinks || writes[i].Kind == kv.OpTouch {
 			list = append(list, shrinkingWrite{i, writes[i].keyRange.Ballot, records[i : i+1]})
 		}
 	}

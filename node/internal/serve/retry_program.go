@@ -196,8 +196,9 @@ func (t *turn) addReceipts(c *cell) (err error) {
 			large = append(large, r.Value...)
 		}
 	}
+	stored := false
 	if len(large) > 0 {
-		if err := t.writeBlob(large); err != nil {
+		if stored, err = t.storeReplies(large); err != nil {
 			return err
 		}
 	}
@@ -206,7 +207,7 @@ func (t *turn) addReceipts(c *cell) (err error) {
 		if reply := t.batch.Replies[i].Value; inline[i] {
 			table.add(j.Request, j.Floor, now, receipt{reply: string(reply)})
 		} else if t.needsReceipt(i) {
-			table.add(j.Request, j.Floor, now, receipt{blob: t.blob, offset: offset, length: len(reply)})
+			table.add(j.Request, j.Floor, now, receipt{lost: !stored, blob: t.blob, offset: offset, length: len(reply)})
 			offset += len(reply)
 		}
 	}

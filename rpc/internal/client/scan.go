@@ -57,7 +57,8 @@ func (o ScanOptions) withDefaults() ScanOptions {
 //
 // Scan handles one key range at a time. It lists the keys on a majority of the range's replicas, all under the same
 // ballot. Together, these lists contain every key whose write was acknowledged. Scan merges the lists and then reads
-// the values as Get does. It does not read a key for which all lists show the same tombstone.
+// the values as Get does, except that the reads do not count as use in a bounded database. It does not read a key for
+// which all lists show the same tombstone.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {
@@ -251,7 +252,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		}
 		answers[i] = make(chan answer, 1)
 		tasks.Go(func() {
-			r, err := s.c.Do(ctx, node.Op{Kind: node.OpGet, Key: keys[i].key, Level: s.opts.Level, Bare: s.opts.Bare})
+			r, err := s.c.Do(ctx, node.Op{Kind: node.OpGet, Key: keys[i].key, Level: s.opts.Level, Bare: s.opts.Bare, Peek: true})
 			answers[i] <- answer{r, err}
 		})
 	}

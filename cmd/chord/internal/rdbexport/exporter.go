@@ -114,7 +114,7 @@ type value struct {
 
 // refresh reads the key again.
 func (v *value) refresh() error {
-	a := v.pages([]node.Op{{Kind: node.OpGet, Key: v.key}})[0]
+	a := v.pages([]node.Op{{Kind: node.OpGet, Key: v.key, Peek: true}})[0]
 	if a.Err == nil {
 		v.head = a.Result
 	}

@@ -1,0 +1,131 @@
+package evict
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// An in-memory store has a limit of its own, --max-memory, which also counts tombstones, replicas and the other
+// databases. A cache, which is a database with an allkeys policy, stays below that limit in three ways:
+//
+//   - Its tombstones are purged early once they take half of the memory that is left for them.
+//   - It evicts keys, even below its bound, if the records that cannot be purged exceed evictAt.
+//   - Its writes wait while the store is above waitAt. The rest is reserved for the databases that cannot evict.
+
+// The thresholds, in sixteenths of the limit.
+const (
+	maxTombstones = 4
+	evictAt       = 13
+	waitAt        = 14
+	rejectAt      = 15 // for programs that were admitted without space
+)
+
+// maxPurgePause is the longest pause after a purge that has freed nothing.
+const maxPurgePause = time.Second
+
+// memory describes an in-memory store with a limit. A nil *memory stands for any other store.
+type memory struct {
+	store node.Store
+	limit int64
+	stuck atomic.Int64  // bytes of the tombstones that repeated purges have failed to remove
+	wake  chan struct{} // wakes runPurger
+}
+
+func newMemory(store node.Store) *memory {
+	if _, inMemory := store.(node.Prompter); !inMemory || store.Stats().MemoryLimit == 0 {
+		return nil
+	}
+	return &memory{store: store, limit: store.Stats().MemoryLimit, wake: make(chan struct{}, 1)}
+}
+
+func (m *memory) at(sixteenths int64) int64 { return m.limit / 16 * sixteenths }
+
+// usage returns the bytes of the values and of the tombstones.
+func (m *memory) usage() (values, tombstones int64) {
+	s := m.store.Stats()
+	return s.MemoryBytes - s.TombstoneBytes, s.TombstoneBytes
+}
+
+// above reports whether the store, with some more bytes, exceeds a threshold.
+func (m *memory) above(sixteenths, more int64) bool {
+	return m != nil && m.store.Stats().MemoryBytes+more > m.at(sixteenths)
+}
+
+// filledByValues reports whether writes would have to wait even if all tombstones were purged.
+func (m *memory) filledByValues() bool {
+	values, _ := m.usage()
+	return values > m.at(waitAt)
+}
+
+// excess returns how many bytes the caches should evict for the sake of the store.
+func (m *memory) excess() int64 {
+	if m == nil {
+		return 0
+	}
+	values, tombstones := m.usage()
+	if values+tombstones > m.at(rejectAt) { // evicting tiny values takes more memory until their tombstones are purged
+		return values - m.at(evictAt)
+	}
+	return values + min(m.stuck.Load(), tombstones) - m.at(evictAt)
+}
+
+// needsPurge reports whether the tombstones take too much memory.
+func (m *memory) needsPurge() bool {
+	values, tombstones := m.usage()
+	room := max((m.at(waitAt)-values)/2, m.limit/128)
+	return tombstones > min(room, m.at(maxTombstones)) || tombstones > 0 && values+tombstones > m.at(waitAt)
+}
+
+// pressed wakes the purger.
+func (m *memory) pressed() {
+	if m != nil {
+		signal(m.wake)
+	}
+}
+
+// runPurger purges the tombstones of caches whenever they take too much memory, until ctx ends.
+func (c *Cache) runPurger(ctx context.Context) {
+	m := c.memory
+	for backoff := retryPause; ctx.Err() == nil; {
+		if !m.needsPurge() {
+			m.stuck.Store(0)
+			pause(ctx, tick, m.wake)
+			continue
+		}
+		if purged := c.server.Purge(ctx); purged > 0 {
+			m.stuck.Store(0)
+			backoff = retryPause
+			continue
+		}
+		if backoff > tick { // the tombstones belong to other databases or servers, or a replica is down
+			_, tombstones := m.usage()
+			m.stuck.Store(tombstones)
+		}
+		pause(ctx, backoff, nil)
+		backoff = min(2*backoff, maxPurgePause)
+	}
+}
+
+// Evicts reports whether a record belongs to a cache that keeps an in-memory store from filling.
+func (c *Cache) Evicts(key, value []byte) bool {
+	d := c.chargedTo(key, value)
+	return c.purges && d != nil && d.budget.isCache && d.budget.active.Load()
+}
+
+// Disposable reports whether the tombstone of a key may be purged before --tombstone-grace has passed. The tombstone of
+// a page does not name its database, so all pages qualify once the server has a cache. That is safe because pages are
+// written conditionally, and a condition does not distinguish a tombstone from a missing record.
+func (c *Cache) Disposable(key []byte) bool {
+	if !c.purges {
+		return false
+	}
+	if _, page := collection.OfPage(key); page {
+		return true
+	}
+	d := c.databaseOf(key)
+	return d != nil && d.budget.isCache
+}
