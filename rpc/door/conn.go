@@ -36,11 +36,8 @@ type conn struct {
 	server  *Server
 	session Session
 	replies replies
-	account *quota.Account  // in the budget for reads
-	timeout context.Context // the deadline of the latest run, which other connections share
-	ctx     context.Context // timeout, with the account and the Server; see stopping
-	began   time.Time       // start of the latest run
-	run     Run             // the run in progress
+	account *quota.Account // in the budget for reads
+	latest  latestRun
 	stop    atomic.Bool
 
 	life      context.Context // ends when the server stops or disconnects the client
@@ -58,6 +55,14 @@ type conn struct {
 	need  int     // the session is not called until this much input is buffered
 	reads int     // values that the next run may read
 	skip  int64   // bytes of future input to discard
+}
+
+// latestRun is the state of a connection's latest call of Session.Serve.
+type latestRun struct {
+	began   time.Time
+	timeout context.Context // shared with other connections
+	ctx     context.Context // timeout, with the account and the Server; see stopping
+	run     Run             // set only during the call
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -105,7 +110,7 @@ func (c *conn) serve() {
 		}
 		closes := c.work()
 		switch {
-		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.began) < lingerTimeout:
+		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.latest.began) < lingerTimeout:
 			c.leave()
 			return
 		case err != nil:
@@ -259,11 +264,12 @@ func (c *conn) grow() error {
 
 // begin returns the context of a run that starts now.
 func (c *conn) begin() context.Context {
-	c.began = time.Now()
-	if timeout := c.server.timeouts.After(c.began); timeout != c.timeout {
-		c.timeout, c.ctx = timeout, c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
+	c.latest.began = time.Now()
+	if timeout := c.server.timeouts.After(c.latest.began); timeout != c.latest.timeout {
+		c.latest.timeout = timeout
+		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
 	}
-	return c.ctx
+	return c.latest.ctx
 }
 
 // work executes the buffered commands. It reports whether the connection must be closed.
@@ -286,10 +292,10 @@ func (c *conn) work() (closes bool) {
 			ctx = c.begin()
 		}
 		out := getBuffer()
-		c.run = Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
-		taken := c.session.Serve(ctx, in, &c.run)
-		run := c.run
-		c.run = Run{}
+		c.latest.run = Run{Out: out.bytes, reads: c.reads, began: c.latest.began, slow: c.server.cfg.Timeout / slowRun}
+		taken := c.session.Serve(ctx, in, &c.latest.run)
+		run := c.latest.run
+		c.latest.run = Run{}
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
 		renew = taken == len(in) || !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()

@@ -199,6 +199,8 @@ const (
 	// popTimeout is how long a blocking pop waits for the outcome of an attempt. It is much longer than the timeout of
 	// other commands, because the client is prepared to wait and giving up could lose the element.
 	popTimeout = 30 * time.Second
+	// popTimeoutSlack is how much earlier an attempt may time out, so that attempts share their timers.
+	popTimeoutSlack = 100 * time.Millisecond
 	// announceTimeout limits an announcement, which is only a hint to the owner.
 	announceTimeout = 100 * time.Millisecond
 )
@@ -230,7 +232,7 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 		}
 	}
 	began := time.Now()
-	ctx := door.Own(s.door.popTimeouts.After(began))
+	ctx := door.Own(s.door.waitQueues.popTimeouts.After(began))
 	if !g.mayWrite && steps[0].Ticket != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, announceTimeout)

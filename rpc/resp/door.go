@@ -10,7 +10,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/activity"
-	"github.com/chordkv/chord/internal/deadline"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/program"
@@ -64,15 +63,14 @@ type Door struct {
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
-	waitQueues  waitQueues
-	popTimeouts deadline.Source
-	turns       turns
-	local       *program.Runner // for scripts without keys, and for compare-and-set
-	scripts     *lua.Scripts
-	queued      atomic.Int64 // bytes of commands queued by MULTI, across all connections
-	routes      [len(routeNames)]atomic.Int64
-	started     time.Time
-	runID       string
+	waitQueues waitQueues
+	turns      turns
+	local      *program.Runner // for scripts without keys, and for compare-and-set
+	scripts    *lua.Scripts
+	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
+	routes     [len(routeNames)]atomic.Int64
+	started    time.Time
+	runID      string
 
 	streamNodeEntries atomic.Int64 // set by CONFIG SET; 0 means the default
 
@@ -101,7 +99,7 @@ func New(cfg Config) *Door {
 		cleanups: make(chan struct{}, maxCleanups),
 	}
 	d.runID = newRunID()
-	d.popTimeouts.Timeout, d.popTimeouts.Slack = popTimeout, 100*time.Millisecond
+	d.waitQueues.popTimeouts.Timeout, d.waitQueues.popTimeouts.Slack = popTimeout, popTimeoutSlack
 	if d.activity = cfg.Keys.Activity; d.activity == nil {
 		d.activity = door.NewActivity()
 	}

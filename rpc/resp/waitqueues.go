@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/deadline"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -32,6 +33,8 @@ const (
 type waitQueues struct {
 	keys   *door.Keys
 	server uint64 // identifies this server in tickets
+
+	popTimeouts deadline.Source
 
 	mu    sync.Mutex
 	byKey map[queueName]*waitQueue
