@@ -213,8 +213,8 @@ func (s *crowded) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 	return s.Memory.SetDeeds(gone, promises)
 }
 
-// A write for which only the owner has space is rolled back. The rollback must not also remove another write that is
-// still in flight to the other replicas.
+// A write for which only the owner has space is rolled back. The rollback must not also remove the write before it,
+// which was still in flight when the second one arrived.
 func TestTakenBackAlone(t *testing.T) {
 	inCluster(t, 30, node.DefaultConfig(), func(c *cluster) {
 		var procs []*process
@@ -231,24 +231,23 @@ func TestTakenBackAlone(t *testing.T) {
 		others := slices.DeleteFunc(procs, func(p *process) bool { return p == owner })
 		stores[others[0]].full.Store(true)
 		c.setFar(others[1].addr, 100*time.Millisecond)
-		stores[owner].slow.Store(true) // both writes are in flight before either is stored
 		slow := make(chan error, 1)
 		owner.rt.Go(func() {
 			_, err := owner.Do(c.t.Context(), put("k", "slow", node.Always))
+			stores[others[1]].full.Store(true)
 			slow <- err
 		})
 		time.Sleep(time.Millisecond)
-		c.setFar(others[1].addr, 0)
-		stores[others[1]].full.Store(true)
 		_, refused := owner.Do(c.t.Context(), put("k", "refused", node.Always))
-		stores[others[1]].full.Store(false)
 		if err := <-slow; err != nil {
 			c.t.Fatal(err)
 		}
+		wantIs(c.t, "a put for which only the owner has space", refused, node.ErrStoreFull)
 		stores[others[0]].full.Store(false)
+		stores[others[1]].full.Store(false)
 		c.setFault(others[1].addr, errSilent)
 		r, err := owner.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("k")})
-		if got := string(r.Value); err != nil || got != "slow" && (got != "refused" || !errors.Is(refused, node.ErrUnknown)) {
+		if got := string(r.Value); err != nil || got != "slow" {
 			c.t.Errorf("after a put was acknowledged, and another one got %v: %q, %v", refused, got, err)
 		}
 	})
@@ -361,17 +360,18 @@ func TestShrinkingWritesOnFullDisks(t *testing.T) {
 	}
 }
 
-// If the reserve runs out in the middle of a transaction, the transaction is finished once there is space. It must not
-// be reported as rejected.
+// If the reserve runs out between the journal of a transaction and its keys, the transaction is rejected as a whole.
 func TestTxnThatRunsOutOfSpace(t *testing.T) {
 	inCluster(t, 33, node.DefaultConfig(), func(c *cluster) {
 		p := c.withFullDisks(1, 2)[0] // enough for the journal and one key
 		err := c.txn(p, shrink("{t}a", "s", node.Always), shrink("{t}b", "s", node.Always))
-		wantIs(c.t, "a transaction that was applied in part", err, node.ErrUnknown)
+		if !errors.Is(err, node.ErrStoreFull) || errors.Is(err, node.ErrUnknown) {
+			c.t.Errorf("got %v, want only %v", err, node.ErrStoreFull)
+		}
 		p.store.(*fullDisk).full.Store(false)
 		c.converge(time.Minute)
-		c.wantValue(p, "{t}a", "s")
-		c.wantValue(p, "{t}b", "s")
+		c.wantValue(p, "{t}a", "long")
+		c.wantValue(p, "{t}b", "long")
 	})
 }
 

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 // cluster is a ring of servers in one program. It uses the production code and stores, and a map as its network. It
 // runs in a synctest bubble, where time is virtual.
 type cluster struct {
+	format     atomic.Int32 // the ring's data format; 0 means 8
 	t          *testing.T
 	cfg        node.Config
 	randomSeed uint64
@@ -176,6 +178,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	proc.SetDataFormat(func() int { return cmp.Or(int(c.format.Load()), 8) })
 	p.Process = proc
 	c.mu.Lock()
 	defer c.mu.Unlock()

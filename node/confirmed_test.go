@@ -130,12 +130,12 @@ type broken struct {
 	on atomic.Bool
 }
 
-func (s *broken) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
-	done, err := s.Memory.Replace(records, stored)
+func (s *broken) Apply(records []node.Record) ([]node.Version, error) {
+	versions, err := s.Memory.Apply(records)
 	if s.on.Load() {
 		err = node.ErrStore
 	}
-	return done, err
+	return versions, err
 }
 
 // The owner's store may have a record although the write has returned an error.

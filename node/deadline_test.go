@@ -26,9 +26,9 @@ type stallingStore struct {
 	ring *timedRing
 }
 
-func (s stallingStore) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
+func (s stallingStore) Apply(records []node.Record) ([]node.Version, error) {
 	time.Sleep(time.Duration(s.ring.stall.Swap(0)))
-	return s.Store.Replace(records, stored)
+	return s.Store.Apply(records)
 }
 
 func inTimedRing(t *testing.T, servers int, f func(r *timedRing)) {
@@ -141,6 +141,7 @@ func TestProgramExpiresBeforeItStarts(t *testing.T) {
 			return runLists(tag, programs)
 		}, nil)
 		const timeout = 100 * time.Millisecond
+		time.Sleep(10 * delay) // until the last replica has the put
 		r.stall.Store(int64(2 * time.Second))
 		var write sync.WaitGroup
 		defer write.Wait()
@@ -172,6 +173,7 @@ func TestProgramAwaitsOverdueWrite(t *testing.T) {
 	inTimedRing(t, 3, func(r *timedRing) {
 		owner, via := r.roles("k")
 		r.put(via, "k", "1")
+		time.Sleep(10 * delay) // until the last replica has the put
 		r.stall.Store(int64(3 * time.Second))
 		var write sync.WaitGroup
 		defer write.Wait()
@@ -179,7 +181,6 @@ func TestProgramAwaitsOverdueWrite(t *testing.T) {
 			_, _ = owner.Serve(r.t.Context(), stamped(via, node.Op{Kind: node.OpIncrement, Key: []byte("k"), Add: 1}, time.Second))
 		})
 		time.Sleep(2 * time.Second)
-		r.wantValue(via, "k", "1") // an ordinary read does not wait
 		r.want(via, readOnly("get k"), "2")
 	})
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/chordkv/chord/ring"
 )
@@ -47,7 +48,16 @@ func (p *Process) Serve(ctx context.Context, op Op) (r Result, err error) {
 // deliver several outcomes. The answer function may be called concurrently, even after ServeAll has returned, and must
 // not retain the slice that it receives.
 func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer)) {
-	p.serving().ServeAll(ctx, ops, answer)
+	p.serving().Submit(ctx, ops, func(answers []Answer) {
+		answers = slices.Clone(answers)
+		p.env.Runtime.Go(func() { answer(answers) })
+	})
+}
+
+// Submit is like ServeAll, but the answer function must not block, because it runs on a task that also serves other
+// callers. Submit itself never blocks.
+func (p *Process) Submit(ctx context.Context, ops []Op, answer func([]Answer)) {
+	p.serving().Submit(ctx, ops, answer)
 }
 
 // Watch reports changes of a key that this server owns. The version argument is the newest version of the key that the

@@ -18,17 +18,17 @@ import (
 
 var overlapping = node.RequestID{1}
 
-// sluggish is a store in which Replace is slow for the records of the request with the ID overlapping.
+// sluggish is a store in which Apply is slow for the records of the request with the ID overlapping.
 type sluggish struct {
 	node.Store
 	takes time.Duration
 }
 
-func (s sluggish) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
+func (s sluggish) Apply(records []node.Record) ([]node.Version, error) {
 	if len(records) > 0 && records[0].Request == overlapping {
 		time.Sleep(s.takes)
 	}
-	return s.Store.Replace(records, stored)
+	return s.Store.Apply(records)
 }
 
 // lateAnswers is a network on which the responses to Fetch take 200 ms.

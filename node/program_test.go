@@ -155,9 +155,10 @@ func TestMoveAtAnOwnerThatIsShortOfMemory(t *testing.T) {
 	})
 }
 
-// Programs that fit in a journal one by one succeed, even if they do not fit together.
+// Programs that fit in a journal of format 7 one by one succeed, even if they do not fit together.
 func TestTurnLargerThanAJournal(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {
+		r.format.Store(7)
 		owner, _ := r.roles("{t}0")
 		word := strings.Repeat("x", r.cfg.MaxValueBytes)
 		var ops []node.Op

@@ -174,12 +174,12 @@ func TestRetryFinishesTheJournal(t *testing.T) {
 		owner, via := r.roles("{t}a")
 		r.put(via, "{t}a", "x")
 		op := r.begin("pop {t}a; push {t}b x")
-		r.full.Store(new("{t}b"))
+		r.torn.Store(new("{t}b"))
 		if _, err := via.Do(r.t.Context(), op); !errors.Is(err, node.ErrUnknown) {
 			r.t.Fatalf("got %v, want %v", err, node.ErrUnknown)
 		}
 		r.kill(owner)
-		r.full.Store(nil)
+		r.torn.Store(nil)
 		r.ideal(time.Minute)
 		op.Again(time.Second)
 		r.want(via, op, "x")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -74,60 +73,6 @@ func TestRepeatedAfterAPowerCut(t *testing.T) {
 			})
 		})
 	}
-}
-
-// outrun is a store that calls a function once, just before Replace stores a record of the given request.
-type outrun struct {
-	node.Store
-	request node.RequestID
-	between atomic.Pointer[func()]
-}
-
-func (s *outrun) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
-	if between := s.between.Load(); between != nil && records[0].Request == s.request && s.between.CompareAndSwap(between, nil) {
-		(*between)()
-	}
-	return s.Store.Replace(records, stored)
-}
-
-// A conditional write loses a race against another write. Its attempt ends without a result, because the replicas do
-// not respond. A retry then learns that the key has changed.
-func TestRepeatedAfterALostRace(t *testing.T) {
-	inCluster(t, 403, node.DefaultConfig(), func(c *cluster) {
-		var procs []*process
-		var stores []*outrun
-		for i := range 3 {
-			s := &outrun{Store: store.NewMemory(), request: node.RequestID{1}}
-			id := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}
-			procs, stores = append(procs, c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), s)), append(stores, s)
-		}
-		c.assemble(procs)
-		c.converge(time.Minute)
-		before := c.do(procs[0], put("k", "before", node.IfAbsent))
-		owner := slices.IndexFunc(procs, func(p *process) bool { return p.addr == before.Owner.Addr })
-		setOthers := func(err error) {
-			for i, p := range procs {
-				if i != owner {
-					c.setFault(p.addr, err)
-				}
-			}
-		}
-		between := func() {
-			c.do(procs[owner], put("k", "between", node.IfPresent))
-			setOthers(errSilent)
-		}
-		stores[owner].between.Store(&between)
-		late := put("k", "late", node.IfVersion)
-		late.Version, late.Request = before.Version, node.RequestID{1}
-		if _, err := procs[owner].Do(c.t.Context(), late); err == nil || errors.Is(err, node.ErrCondition) {
-			c.t.Fatalf("while all others are silent: got %v", err)
-		}
-		setOthers(nil)
-		time.Sleep(time.Second)
-		late.Again(time.Second)
-		c.wantConflict(procs[owner], late, node.Changed)
-		c.wantValue(procs[owner], "k", "between")
-	})
 }
 
 // One attempt of a request was assigned a version that the owner's store does not have. Another attempt, whose

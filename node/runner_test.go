@@ -86,6 +86,7 @@ type programRing struct {
 	sender *node.Sender
 	turns  atomic.Int64
 	full   atomic.Pointer[string] // the stores reject values whose keys have this prefix
+	torn   atomic.Pointer[string] // the stores fail at this key, after they have stored the other records of the call
 }
 
 // refusing is the store of a programRing.
@@ -105,6 +106,13 @@ func (s refusing) check(records []node.Record) error {
 func (s refusing) Apply(records []node.Record) ([]node.Version, error) {
 	if err := s.check(records); err != nil {
 		return nil, err
+	}
+	if key := s.ring.torn.Load(); key != nil {
+		others := slices.DeleteFunc(slices.Clone(records), func(r node.Record) bool { return string(r.Key) == *key })
+		if len(others) < len(records) {
+			_, _ = s.Store.Apply(others)
+			return nil, node.ErrStore
+		}
 	}
 	return s.Store.Apply(records)
 }

@@ -121,7 +121,7 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 	defer cancel()
 	_ = hostRuntime{h}.Await(context.Background(), func(wake func()) { // the context never ends
 		h.Go(func() {
-			h.process.ServeAll(ctx, ops, func(answers []node.Answer) {
+			h.process.Submit(ctx, ops, func(answers []node.Answer) {
 				var response []node.Answer
 				for _, a := range answers {
 					if a.Index = index[a.Index]; !b.sent[a.Index] {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 
@@ -33,12 +34,13 @@ func (r *runner) installRunner(h *Host) {
 	}
 	sizes := smallSizes
 	redis := program.NewRunner(program.Config{
-		Sizes: &sizes, Scripts: r.commands.scripts,
+		Sizes: &sizes, Scripts: r.commands.scripts, Logs: func() bool { return true },
 		Cleanup: func(c *collection.Cleanup) { inBackground(c.Delay, c.Run) },
 		Free: func(key, replaced []byte) {
 			inBackground(0, func(ring collection.Ring) { _ = collection.Free(key, replaced, ring) }) // a failure only wastes space
 		},
 	})
+	h.process.SetDataFormat(func() int { return redo.Format })
 	h.process.SetRunner(r.commands.observed(h, redis.Run), nil)
 }
 
@@ -54,6 +56,9 @@ func numbered(number int, p *program.Program) []byte {
 // The wrapper also implements FaultStall.
 func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 	return func(t node.Tag, programs [][]byte) (node.Batch, error) {
+		if _, checkpoint := redo.CheckpointKey(programs[0]); checkpoint {
+			return run(t, programs)
+		}
 		bare := make([][]byte, len(programs))
 		for i, p := range programs {
 			bare[i] = p[numberBytes:]

@@ -181,4 +181,18 @@ const (
 	NearSelfTwice
 	// WitnessesUnasked: a new owner asks only a quorum about a first attempt, even if that quorum consists of newcomers.
 	WitnessesUnasked
+	// TurnsOverlap: the turn of a key or a hash tag starts before the previous one has ended.
+	TurnsOverlap
+	// UnstoredKept: an owner keeps its ballot although its store lacks a record that other replicas may have.
+	UnstoredKept
+	// OverlapReadsStore: a turn reads the store although the journal of the previous turn has newer records.
+	OverlapReadsStore
+	// OverlapForgets: a journal omits the records of the journal that it replaces, whose keys are not committed yet.
+	OverlapForgets
+	// JournalBypassed: an owner writes a key directly while the journal of its tag still exists.
+	JournalBypassed
+	// StagedUncommitted: an owner writes the keys of a large transaction without committing its segments.
+	StagedUncommitted
+	// LogShown: an owner returns the head of a collection with its log.
+	LogShown
 )

@@ -31,6 +31,8 @@ var names = []string{
 	"near-minority", "near-any-version", "near-any-ballot", "near-promised", "near-expired", "near-expiry-unasked",
 	"near-self-twice",
 	"witnesses-unasked",
+	"turns-overlap", "unstored-kept", "overlap-reads-store", "overlap-forgets", "journal-bypassed", "staged-uncommitted",
+	"log-shown",
 }
 
 // activeMutant is the enabled Mutant, or 0 if there is none.

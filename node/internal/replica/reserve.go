@@ -14,38 +14,56 @@ import (
 // applyDecided is like apply, but uses the reserved space if the store is full.
 func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
 	versions, err := r.apply(records)
-	// A store with a memory limit manages its reserve inside Apply, so there is nothing more to try.
-	if !errors.Is(err, kv.ErrStoreFull) || r.Store.Stats().MemoryLimit > 0 {
+	if !errors.Is(err, kv.ErrStoreFull) {
 		return versions, err
 	}
-	versions = make([]kv.Version, len(records))
-	for i := range records {
-		if versions[i], err = r.replaceOlder(records[i : i+1]); err != nil {
-			return nil, err
-		}
+	// A store with a memory limit manages its reserve inside Apply, so there is normally nothing more to try. The keys of
+	// a journal are the exception. They are no larger than the journal, which blocks its tag until they are stored.
+	if r.Store.Stats().MemoryLimit > 0 && !r.Journaled(records[0].Key) {
+		return nil, err
 	}
-	return versions, nil
+	return r.replaceOlder(records)
 }
 
-// replaceOlder stores a single record if it is newer than the stored record of its key. It returns the version that is
+// ApplyInReserve is like ApplyBy, but uses the reserved space of the store. The owner calls it for its own store, after
+// it has checked how much of the reserve is left.
+func (r *Replica) ApplyInReserve(by kv.Ballot, records []kv.Record) ([]kv.Version, error) {
+	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
+	if err := r.acceptsAll(by, records); err != nil {
+		return nil, err
+	}
+	return r.replaceOlder(records)
+}
+
+// replaceOlder stores the records that are newer than the stored records of their keys. It returns the versions that are
 // stored afterward.
-func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
-	rec := &record[0]
-	// Bound: each further iteration requires a concurrent write of the same key.
+func (r *Replica) replaceOlder(records []kv.Record) ([]kv.Version, error) {
+	versions := make([]kv.Version, len(records))
+	// Bound: each iteration stores a record of every key, unless there is a concurrent write of that key.
 	for {
-		there, err := r.Store.VersionAt(rec.Place, rec.Key)
-		if err != nil {
-			return there, err
-		}
-		if !rec.Version.Newer(there) {
-			if !r.Durable(rec.Place, there) { // the caller takes the result as an acknowledgment
-				err = r.AwaitDurable(r.Context, rec.Place, rec.Key, there)
+		var newer []kv.Record
+		var replaced []kv.Version
+		for i := range records {
+			rec := &records[i]
+			there, err := r.Store.VersionAt(rec.Place, rec.Key)
+			if err != nil {
+				return nil, err
 			}
-			return there, err
+			versions[i] = there
+			if rec.Version.Newer(there) {
+				newer = append(newer, *rec)
+				replaced = append(replaced, there)
+			} else if !r.Durable(rec.Place, there) { // the caller takes the result as an acknowledgment
+				if err := r.AwaitDurable(r.Context, rec.Place, rec.Key, there); err != nil {
+					return nil, err
+				}
+			}
 		}
-		done, err := r.Replace(record, []kv.Version{there})
-		if err != nil || done[0] {
-			return rec.Version, err
+		if len(newer) == 0 {
+			return versions, nil
+		}
+		if _, err := r.Replace(newer, replaced); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -1,17 +1,10 @@
 package replica
 
 import (
-	"bytes"
-	"cmp"
-	"maps"
-	"math"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
-	"github.com/chordkv/chord/ring"
 )
 
 // requests remembers the versions that recent requests were assigned, so that a retried write is not applied twice. The
@@ -24,101 +17,21 @@ type requests struct {
 	Underway Underway
 	Outcomes outcomeLog
 	shards   [requestShards]requestShard
-	latches  [requestShards]env.Latch
 }
 
 type requestShard struct {
 	mu         sync.Mutex
 	young, old requestTable
-	busy       map[kv.RequestID]running // the requests that have an attempt running
-	earliest   int64                    // no attempt in busy has an earlier deadline
-	begun      uint64                   // when the younger generation began
+	begun      uint64 // when the younger generation began
 	// turned is called when the older generation is dropped, with the time before which requests are now forgotten. It
 	// returns the current time.
 	turned func(dropped uint64) (now uint64)
-}
-
-// running is an attempt that is being executed.
-type running struct {
-	place    ring.ID
-	deadline int64    // see kv.Op.Deadline
-	waiting  []func() // callbacks for the end of the attempt
 }
 
 const (
 	requestShards     = 64
 	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, 19 MB at most
 )
-
-// Enter starts an attempt of a request for the key at a ring position. It returns false if another attempt of the same
-// request is running.
-func (w *requests) Enter(r kv.RequestID, place ring.ID, deadline int64) bool {
-	s := w.shard(r)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, busy := s.busy[r]; busy {
-		return false
-	}
-	if s.busy == nil {
-		s.busy = make(map[kv.RequestID]running)
-	}
-	deadline = cmp.Or(deadline, math.MaxInt64)
-	s.busy[r] = running{place: place, deadline: deadline}
-	s.earliest = min(s.earliest, deadline)
-	return true
-}
-
-// Leave ends the attempt that Enter has started.
-func (w *requests) Leave(r kv.RequestID) {
-	s := w.shard(r)
-	s.mu.Lock()
-	waiting := s.busy[r].waiting
-	delete(s.busy, r)
-	s.mu.Unlock()
-	for _, wake := range waiting {
-		wake()
-	}
-}
-
-// WhenLeft calls wake when the running attempt of a request ends, or immediately if there is none.
-func (w *requests) WhenLeft(r kv.RequestID, wake func()) {
-	s := w.shard(r)
-	s.mu.Lock()
-	attempt, busy := s.busy[r]
-	if busy {
-		attempt.waiting = append(attempt.waiting, wake)
-		s.busy[r] = attempt
-	}
-	s.mu.Unlock()
-	if !busy {
-		wake()
-	}
-}
-
-// Overdue returns the requests for the key at a ring position whose running attempts have a deadline before now.
-func (w *requests) Overdue(place ring.ID, now int64) (overdue []kv.RequestID) {
-	for i := range w.shards {
-		overdue = w.shards[i].appendOverdue(overdue, place, now)
-	}
-	return overdue
-}
-
-func (s *requestShard) appendOverdue(list []kv.RequestID, place ring.ID, now int64) []kv.RequestID {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.earliest >= now {
-		return list
-	}
-	s.earliest = math.MaxInt64
-	for _, r := range slices.SortedFunc(maps.Keys(s.busy), func(a, b kv.RequestID) int { return bytes.Compare(a[:], b[:]) }) {
-		attempt := s.busy[r]
-		s.earliest = min(s.earliest, attempt.deadline)
-		if attempt.deadline < now && attempt.place == place {
-			list = append(list, r)
-		}
-	}
-	return list
-}
 
 // Add remembers the version of a request.
 func (w *requests) Add(r kv.RequestID, v kv.Version) {
@@ -220,15 +133,6 @@ func (s *requestShard) find(r kv.RequestID) (kv.Version, bool) {
 		v, ok = s.old.get(r)
 	}
 	return v, ok
-}
-
-// Latch returns the latch for a key. Many keys share each latch.
-func (w *requests) Latch(key []byte) *env.Latch {
-	h := uint32(2166136261) // FNV-1a
-	for _, b := range key {
-		h = (h ^ uint32(b)) * 16777619
-	}
-	return &w.latches[(h^h>>16)%requestShards]
 }
 
 const (

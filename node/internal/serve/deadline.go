@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
-	"github.com/chordkv/chord/ring"
 )
 
 // A message can wait in a socket or in a paused server for any length of time, and a timeout would start again when the
@@ -60,35 +57,10 @@ func (s *Server) noteOverdue(err error) {
 	}
 }
 
-// rejectOverdue fails the writes of the batch that have arrived too late, and removes them from the batch.
-func (b *batch) rejectOverdue() {
-	if !slices.ContainsFunc(b.ops, func(o owned) bool { return o.Deadline != 0 }) {
-		return
-	}
-	now, ok := b.server.Agreed()
-	if !ok {
-		return // without an agreed time the clock assigns no versions, so the writes fail later
-	}
-	kept := b.ops[:0]
-	for i := range b.ops {
-		o := &b.ops[i]
-		if err := o.checkArrival(now); err != nil {
-			b.answer(o, kv.Result{}, err)
-			continue
-		}
-		kept = kept[:len(kept)+1]
-		if len(kept) <= i {
-			kept[len(kept)-1] = *o
-		}
-	}
-	b.ops = kept
-	b.flush()
-}
-
 // checkArrival returns an error if a write has arrived too late. If the write is in time but was delayed on its way,
 // its sender may have retried it elsewhere. checkArrival then marks the write as a retry with its true age, so that the
 // owner looks for other attempts.
-func (o *owned) checkArrival(now time.Time) error {
+func (o *job) checkArrival(now time.Time) error {
 	s := o.server
 	if s.overdueAt(now, o.Deadline) {
 		return kv.ErrOverdue
@@ -103,6 +75,7 @@ func (o *owned) checkArrival(now time.Time) error {
 	retried := *o.Op // the caller owns the original
 	retried.Retry, retried.Age = true, age
 	o.Op, o.stuckFirst = &retried, o.stuckFirst || !o.Retry
+	o.past, o.unwitnessed = nil, false // the replicas must be asked about a retry of this age
 	if s.tooLate(age) {
 		return errForgotten
 	}
@@ -116,31 +89,11 @@ var errStuck = fmt.Errorf("%w, and the replicas cannot tell whether it has been 
 // nextVersion returns a version that is newer than after, or ErrOverdue if the write's deadline has passed. The
 // deadline is checked again here because, since the write arrived, it may have waited for other replicas or for the
 // disk, or this server may have been paused.
-func (w *write) nextVersion(after kv.Version) (kv.Version, error) {
-	v, err := w.server.replica.Clock.Next(after)
+func (s *Server) nextVersion(after kv.Version, deadline int64) (kv.Version, error) {
+	v, err := s.replica.Clock.Next(after)
 	// A version's time is never behind the clock, so comparing it with the deadline is a cheap first test.
-	if err == nil && int64(v.Time>>16) > w.Deadline && w.server.overdue(w.Deadline) {
+	if err == nil && int64(v.Time>>16) > deadline && s.overdue(deadline) {
 		return kv.Version{}, kv.ErrOverdue
 	}
 	return v, err
-}
-
-// awaitOverdue waits for the writes of a key that began in time but are still running after their deadlines. Their
-// senders have already reported an unknown outcome. A client runs a program to learn whether such a write was applied,
-// so the program must not read the key before the write has ended.
-func (s *Server) awaitOverdue(place ring.ID) error {
-	now, ok := s.Agreed()
-	if !ok {
-		return nil
-	}
-	requests := s.replica.Requests()
-	for _, request := range requests.Overdue(place, now.UnixMilli()) {
-		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
-		err := s.Runtime.Await(ctx, func(wake func()) { requests.WhenLeft(request, wake) })
-		cancel()
-		if err != nil {
-			return errlike.New(kv.ErrConsistency, "an earlier write of the key has not finished yet")
-		}
-	}
-	return nil
 }

@@ -1,5 +1,5 @@
 // Package serve executes client operations. It runs an operation on the owner of its key, forwards it to that owner,
-// or answers a read directly from nearby replicas. Start reading at Server.Do.
+// or answers a read directly from nearby replicas. Start reading at Server.Do, and then at loop.go.
 //
 // # Relation to Paxos
 //
@@ -7,8 +7,8 @@
 // of Paxos, once for a whole key range, and hands this package an owner.Range with the ballot that it has won. This
 // package runs phase 2: it sends records to the replicas under that ballot. Package replica is the acceptor.
 //
-// There is no log. Each key has one record, which holds its whole state and a version, and a write replaces that
-// record. A record is committed once a quorum has stored it durably under one ballot.
+// There is no replicated log. Each key has one record, which holds its whole state and a version, and a write replaces
+// that record. A record is committed once a quorum has stored it durably under one ballot.
 //
 // This package relies on two guarantees of the packages below it:
 //
@@ -23,14 +23,15 @@
 //  1. Each new write gets a version that is newer than the one in the owner's store, and a replica keeps only the
 //     newest version that the owner has sent it. The versions therefore order the writes of a key.
 //  2. A write is acknowledged only when its record, or a newer one, is committed and is in the owner's own store
-//     (batch.count).
+//     (commit.succeeded). If that store lacks a record that another may have, the owner resigns (commit.resign).
 //  3. A response reveals only committed records. This applies to gets, and also to failed conditions
-//     (batch.answerUnchanged) and to the replies of programs (view.read).
+//     (turn.checkRefusal) and to the replies of programs (turn.commitCell).
 //  4. A request takes effect at most once, however often it is retried and whichever owners its attempts reach. If the
 //     owner cannot tell whether an earlier attempt took effect, it returns kv.ErrUnknown instead of guessing.
 //     Server.askWitnesses describes the one exception, which does not concern programs.
-//  5. The owner reports that a write was not applied only if no store has its record (write.failure).
-//  6. No operation sees a part of a transaction (txn.go).
+//  5. The owner reports that a write was not applied only if no store has its record (commit.failure).
+//  6. No operation sees a part of a transaction (journal.go).
+//  7. A key or a hash tag has one turn at a time, which lasts until its records have committed or failed (loop.go).
 //
 // # Why a read is linearizable
 //
@@ -58,7 +59,7 @@
 //     receipt is a request ID with the reply that the request got.
 //  2. If the record has a receipt for the request, the owner returns the stored reply (turn.deduplicate).
 //  3. Otherwise the program runs. The owner puts the shortened list and a new receipt into one record, and commits that
-//     record with a compare-and-set on the version from step 1. It replies only after the commit.
+//     record. It replies only after the commit.
 //
 // The pop and its receipt are in the same record, so a failover keeps both or loses both. If it keeps them, the retry
 // ends at step 2. If it loses them, the pop was never committed or visible, and the retry is the only pop.
@@ -81,7 +82,17 @@
 //	dispute.go         verifying an owner's report of a missing quorum
 //	unavailable.go     the cache of key ranges without a quorum
 //	unresponsive.go    failing fast when an owner does not respond
-//	batch.go           ServeAll, and the batches in which the owner executes operations
+//
+// The owner's loop:
+//
+//	job.go             Submit, and an operation from its arrival on
+//	loop.go            the rounds in which queues get their turns
+//	turn.go            the steps of a turn
+//	cells.go           the keys as a turn sees them
+//	record.go          building the next record of a key
+//	batch.go           sending the records of a round to the replicas
+//	commit.go          the outcome of a list of records, and whether a failed write may have been applied
+//	outbox.go          delivering answers
 //
 // Reads:
 //
@@ -96,30 +107,25 @@
 //
 // Writes:
 //
-//	write.go           the steps of a write, and plain writes
-//	order.go           conditional operations
-//	replicate.go       sending records to the replicas, and counting their acknowledgments
-//	write_failed.go    whether a failed write may have been applied
+//	write.go           single-key writes
 //	deadline.go        write deadlines
 //	capacity.go        full stores
 //	cache.go           databases with a size bound
-//	keyevents.go       notifications of deleted and expired keys
 //
 // Transactions and programs:
 //
-//	txn.go             transactions on the keys of one hash tag
-//	journal.go         writing, applying and recovering a transaction's journal
-//	taglatch.go        keeping other operations out during a transaction or a turn
-//	authority.go       operations that the owner issues itself
-//	program.go         queueing programs
-//	turn.go            running and committing one batch of programs
-//	view.go            the keys as a turn sees them
-//	program_key.go     turns on a key without a hash tag
-//	program_tag.go     turns on a hash tag
+//	txn.go               transactions on the keys of one hash tag
+//	program.go           running and committing programs
+//	view.go              the Runner's access to keys and pages
+//	checkpoint.go        removing the log from the head of a large collection
+//	journal.go           committing several keys atomically
+//	journal_encoding.go  the format of a journal
+//	journal_staged.go    journals that are too large for one record
+//	journal_recover.go   completing a journal after a failure
+//	journal_format7.go   journals in a ring with servers that know only data format 7
 //
 // Recognizing retries:
 //
-//	retry_overlap.go   running one attempt of a request at a time
 //	retry_write.go     the decision for a single-key write
 //	retry_recall.go    asking the replicas' request tables
 //	retry_trace.go     searching the replicas' outcome logs

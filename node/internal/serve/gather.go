@@ -22,62 +22,77 @@ import (
 //     (read repair). Only then does the client get the record. Otherwise the record could be lost with the minority
 //     that stores it, and a later read would return an older value (mutant.ReadUnrepaired).
 
-// gather answers the gets of the batch with gathered reads. The argument is the number of responses that each read
-// requires.
+// gather answers gets with gathered reads. All of them have the same replica set and the same consistency level.
 //
 // At first, gather asks only the minimum number of replicas, with one message per replica for all reads. That is nearly
 // always enough. A read that needs more responses, or a repair, continues on its own so that it does not delay the
 // others.
-func (b *batch) gather(need int) {
-	reads := make([]quorumRead, len(b.ops))
-	n := 0
-	asking := make([]*quorumRead, 0, len(b.ops))
-	for i := range b.ops {
-		q := &reads[n]
-		q.begin(&b.ops[i])
-		held := b.mayHold(q.owned, q.newest.Value)
-		if !held {
-			*q = quorumRead{}
-			continue
-		}
-		n++
+func (s *Server) gather(jobs []*job) {
+	need := s.readNeed(jobs[0])
+	if mutant.ReadAlone.On() {
+		need = 1
+	}
+	slices.SortStableFunc(jobs, func(x, y *job) int { return x.keyRange.Arc.Through.Compare(y.keyRange.Arc.Through) })
+	reads := make([]quorumRead, len(jobs))
+	asking := make([]*quorumRead, 0, len(jobs))
+	for i, j := range jobs {
+		q := &reads[i]
+		q.begin(j)
 		if len(q.answers) < need {
 			asking = append(asking, q)
 		}
 	}
-	held := reads[:n]
-	finish := func() { b.finish(held, need) }
+	finish := func() { s.finishGathered(reads, need) }
 	if len(asking) == 0 {
 		finish()
 		return
 	}
-	b.server.askFirst(asking, need, finish)
+	s.askFirst(asking, need, finish)
 }
 
-// finish answers the reads that are complete, and continues each of the others on a separate task.
-func (b *batch) finish(reads []quorumRead, need int) {
+// finishGathered answers the reads that are complete, and continues each of the others on a separate task.
+func (s *Server) finishGathered(reads []quorumRead, need int) {
+	answer := func(out *outbox, q *quorumRead) {
+		if r, err := q.finish(need); err != nil {
+			out.fail(q.job, err)
+		} else {
+			out.succeed(q.job, r)
+		}
+	}
+	out := outbox{server: s}
 	for i := range reads {
 		q := &reads[i]
 		delaysNoOther := len(reads) == 1 && q.unsynced.IsZero()
 		if delaysNoOther || q.complete(need) {
-			r, err := q.finish(need)
-			b.answer(q.owned, r, err)
+			answer(&out, q)
 			continue
 		}
-		b.server.Runtime.Go(func() {
-			alone := batch{deliver: b.deliver}
-			r, err := q.finish(need)
-			alone.answer(q.owned, r, err)
+		s.Runtime.Go(func() {
+			alone := outbox{server: s}
+			answer(&alone, q)
 			alone.flush()
 		})
 	}
-	b.flush()
+	out.flush()
+}
+
+// gatherOne runs a gathered read of a key for a turn, and waits for its result, which has no value. Afterward, the local
+// store has the record that the read has found.
+func (s *Server) gatherOne(keyRange *owner.Range, level kv.Level, place ring.ID, key []byte) (kv.Result, error) {
+	get := &job{Op: &kv.Op{Kind: kv.OpGet, Key: key, Level: level, Bare: true}, server: s, place: place, keyRange: keyRange}
+	need := s.readNeed(get)
+	var q quorumRead
+	q.begin(get)
+	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{&q}, need, wake) }); err != nil {
+		return kv.Result{}, kv.ErrNotReady
+	}
+	return q.finish(need)
 }
 
 // quorumRead collects the replicas' responses about one key. A write also uses it, to ask the replicas whether they
 // have seen its request (see retry_recall.go).
 type quorumRead struct {
-	*owned
+	*job
 	newest   kv.Record // the record with the newest version among the responses
 	answers  []answer
 	failures []error
@@ -99,8 +114,8 @@ type answer struct {
 
 // begin records the local store's record as the first response. It does not wait for that record to become durable, so
 // the other replicas can be asked in the meantime.
-func (q *quorumRead) begin(o *owned) {
-	q.owned = o
+func (q *quorumRead) begin(o *job) {
+	q.job = o
 	q.answers = q.inline[:0]
 	q.unsynced = kv.Version{}
 	own, err := o.server.replica.ReadBy(o.keyRange.Ballot, o.place, o.Key)
@@ -192,7 +207,7 @@ func (q *quorumRead) add(from kv.Member, r kv.Record) {
 // the owner.
 func (q *quorumRead) fail(from kv.Member, err error) {
 	q.failures = append(q.failures, fmt.Errorf("%s: %w", from.Addr, err))
-	q.node.Refused(q.keyRange, err)
+	q.keyRange.Node.Refused(q.keyRange, err)
 }
 
 // enough returns an error if too few replicas have responded. If a replica has promised a newer ballot, or does not
@@ -360,23 +375,15 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		s.replica.Remember(records)
 		if versions[0] != q.newest.Version {
 			q.newest = kv.Record{}
-			q.begin(q.owned)
+			q.begin(q.job)
 			return true, nil
 		}
 		holders--
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
-	// write.rollBack may be about to remove this record and to report its write as not applied. The key's latch keeps
-	// the read from passing the record on at the same time.
-	latch := s.replica.Requests().Latch(q.Key)
-	entered := latch.Enter()
-	if !entered {
-		return false, owner.ErrElecting
-	}
-	defer latch.Leave()
 	if v, err := s.replica.Store.VersionAt(q.place, q.Key); err != nil || v != q.newest.Version {
 		q.newest = kv.Record{}
-		q.begin(q.owned)
+		q.begin(q.job)
 		return err == nil, err
 	}
 	var failures []error
@@ -396,7 +403,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 			if err == nil {
 				holders--
 			} else {
-				q.node.Refused(q.keyRange, err)
+				q.keyRange.Node.Refused(q.keyRange, err)
 				failures = append(failures, fmt.Errorf("%s: %w", to[i].Addr, err))
 			}
 			return holders <= 0

@@ -1,86 +1,202 @@
 package serve
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
 )
 
-// This file writes, applies and recovers the journal of a transaction. txn.go describes the protocol.
+// A transaction atomically changes several keys that have the same hash tag. Elections and repair copy one record at a
+// time, so only a single record can be atomic. A transaction therefore takes these steps, each in a turn of its own:
+//
+//  1. The owner commits the journal, a record with the same tag that holds the new records of all keys.
+//  2. It commits the keys, and then answers the clients. Every acknowledged write is therefore in the stores under its
+//     own key, where scans, watches and backups find it.
+//  3. It deletes the journal.
+//
+// The transaction takes effect when a quorum has the journal (mutant.Unjournaled). If the owner fails after that, the
+// next owner finds the journal and completes it before any other operation on the tag (journal_recover.go). Near reads
+// cannot see a partial result either, because a replica does not vote on a tag's keys while it has that tag's journal.
+//
+// On a busy tag, the steps overlap. The turn that writes the keys also runs the next programs, and its commit replaces
+// the journal with theirs. Each batch then completes one turn, and step 3 is needed only at the end.
 
-// apply writes the keys. The caller must have committed the journal. If a full store rejects the writes and no key has
-// changed, apply aborts the transaction by deleting the journal under the given authority. After any other failure the
-// journal remains and will be applied later, so the outcome is unknown.
-func (tx *txn) apply(abort *authority) error {
-	err := tx.writeKeys()
-	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
-		if _, failed := tx.doAs(abort, kv.Op{Kind: kv.OpDelete, Key: tx.journal}); failed == nil {
+// journalState is the state of a turn that commits through the journal.
+type journalState struct {
+	request kv.RequestID // the requests of the keys' records are derived from it; may be zero
+	records []kv.Record  // the new records of the keys
+	bytes   int          // the size of the journal
+	written kv.Version   // the version of the journal's record
+	format8 bool         // the journal has format 8
+	carried *turn        // the previous turn, if this turn's commit writes its keys
+}
+
+// maxOverlapBytes is the size of the largest journal whose keys are written together with the next journal.
+const maxOverlapBytes = 256 << 10
+
+// openJournal reads the journal's record into t.journal, if the turn has a tag. It first recovers a journal that an
+// earlier owner or a failed turn has left, because that journal's keys may be partly written (mutant.JournalMissed).
+func (t *turn) openJournal() error {
+	q := t.queue
+	if !q.tagged {
+		return nil
+	}
+	finished := q.finished
+	q.finished = kv.Version{}
+	err := t.loadJournal()
+	if p := t.previous; p != nil && (err != nil || t.journal == nil || p.keyRange.Ballot != t.keyRange.Ballot) {
+		t.previous = nil
+		p.keysWritten(t.out, cmp.Or(err, error(owner.ErrElecting)))
+	}
+	switch {
+	case err != nil || t.journal == nil || !t.journal.Exists() || t.previous != nil:
+		return err
+	case t.journal.Version == finished || mutant.JournalMissed.On():
+		q.finished = t.journal.Version
+		return nil
+	}
+	t.yield()
+	return t.recoverJournal()
+}
+
+// loadJournal sets t.journal to the committed record of the journal. A tombstone must be committed too. Otherwise an
+// aborted journal could return after a failover, and be applied over later writes.
+func (t *turn) loadJournal() error {
+	s, q := t.server, t.queue
+	if t.keyRange == nil { // the turn has no jobs
+		t.keyRange = s.owner.Owning(q.place, &kv.Op{Kind: kv.OpPut})
+	}
+	switch {
+	case t.keyRange == nil:
+		return owner.ErrElecting
+	case !t.keyRange.Arc.Contains(q.place):
+		// A virtual node lies among the keys of the tag, which has a probability of one in billions.
+		if s.replica.Journaled(q.key) {
+			return owner.ErrElecting
+		}
+		return nil
+	}
+	journal := new(cell)
+	if err := t.load(journal, q.place, q.key); err != nil {
+		return err
+	}
+	if journal.Exists() || t.level != kv.LevelOne {
+		if err := t.commitCell(journal, kv.LevelQuorum); err != nil {
 			return err
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
-	}
+	t.journal = journal
 	return nil
 }
 
-// writeJournal stores the journal at a quorum, which commits the transaction. Without the journal, an owner that failed
-// between two keys would leave the transaction half applied (mutant.Unjournaled). Only this write has a deadline,
-// because a committed transaction must be completed however long that takes.
-func (tx *txn) writeJournal(deadline int64) error {
+// mustFinishJournal reports whether the turn's jobs must wait until the tag's journal has been applied and deleted.
+//
+// While a journal exists, a key of the tag may change only through the next journal. Otherwise a later owner could
+// replay the old journal over a newer delete, once the tombstone has been purged (mutant.JournalBypassed).
+func (t *turn) mustFinishJournal() bool {
+	s, q := t.server, t.queue
+	if t.previous == nil && q.finished.IsZero() {
+		q.stalled = false
+		return false
+	}
+	if len(t.jobs) == 0 || (t.previous == nil && mutant.JournalBypassed.On()) {
+		return false
+	}
+	if q.stalled || t.journal.Flags != redo.JournalFlags || !s.writesFormat8() {
+		return true
+	}
+	switch kind := t.jobs[0].kind; {
+	case t.previous == nil:
+		return kind == singleWrite
+	case kind != program || t.previous.jobs[0].kind != program || t.previous.bytes > maxOverlapBytes:
+		return true
+	}
+	// A full store may reject the keys. As long as nothing builds on the journal, the owner can then abort it.
+	return s.replica.Store.Writable() != nil || s.full.Count.Load() > 0
+}
+
+// commitJournal builds the records of the keys that the turn has changed, and creates the commit of their journal.
+func (t *turn) commitJournal(receipts kv.Receipts) error {
+	s := t.server
+	t.format8 = s.writesFormat8()
+	if !t.format8 && t.request == (kv.RequestID{}) {
+		t.request = s.newRequest()
+	}
+	if err := t.enter(); err != nil {
+		return err
+	}
+	if err := t.buildRecords(); err != nil {
+		return err
+	}
+	value, err := t.encodeJournal()
+	if err != nil {
+		return err
+	}
+	t.bytes = len(value)
+	put := kv.Op{Kind: kv.OpPut, Key: t.queue.key, Value: value, Shrinks: t.shrinks(), Deadline: t.deadline()}
+	if t.format8 {
+		put.Flags = redo.JournalFlags
+	}
+	if err := s.space(t.keyRange, kv.LevelQuorum).checkJournal(&put, &t.journal.Record); err != nil {
+		return err
+	}
+	if t.format8 && len(value) > kv.MaxTxnBytes(s.Config.MaxValueBytes) {
+		return t.commitStaged(value, receipts)
+	}
 	if mutant.Unjournaled.On() {
-		return nil
+		put.Value = encodeRecords(nil, nil)
+		put.Flags = redo.JournalFlags
 	}
-	op := tx.journalOp()
-	op.Deadline = deadline
-	_, err := tx.do(op)
-	return err
+	var journal kv.Record
+	if _, err := s.build(&journal, &put, &t.journal.Record, recordOptions{briefHistory, receipts}); err != nil {
+		return err
+	}
+	t.written = journal.Version
+	t.queue.finished = kv.Version{}
+	t.queue.stalled = t.queue.stalled || len(t.cells) == 1 // one key needs no journal, so let the tag get rid of it
+	c := t.newCommit(journalCommitted)
+	c.reserve = put.Shrinks
+	c.cells = append(c.cells, t.journal)
+	if t.previous != nil {
+		t.carryPrevious(c)
+	}
+	c.records = append(c.records, journal)
+	return nil
 }
 
-// journalOp returns the put that stores the journal. The value is the request ID, followed by the parts.
-func (tx *txn) journalOp() kv.Op {
-	size := len(tx.request)
-	for i := range tx.parts {
-		size += len(tx.parts[i].Key) + len(tx.parts[i].Value) + 40
+// buildRecords sets t.records, and the field next of the cells that the turn has changed.
+func (t *turn) buildRecords() error {
+	s := t.server
+	changed := 0
+	for _, c := range t.cells {
+		if c.write != nil {
+			changed++
+		}
 	}
-	value := append(make([]byte, 0, size), tx.request[:]...)
-	return kv.Op{Kind: kv.OpPut, Key: tx.journal, Value: kv.AppendParts(value, tx.parts)}
-}
-
-// writeKeys applies the changes to the keys. Each write has a request ID that is derived from the transaction's, so
-// repeating writeKeys is harmless. A full store accepts deletes but may reject puts. If a replica is known to be full,
-// the deletes therefore come last, so that the transaction can still be aborted when the puts fail.
-func (tx *txn) writeKeys() error {
-	s := tx.server
-	ordered := s.replica.Store.Writable() != nil || s.full.Count.Load() > 0
-	var rounds [2][]kv.Op
-	for i, part := range tx.parts {
-		if part.Reads() {
+	t.records = make([]kv.Record, 0, changed)
+	for i, c := range t.cells {
+		if c.write == nil {
 			continue
 		}
-		part.If = kv.Always
-		part.Version = kv.Version{}
-		part.Request = partOf(tx.request, i)
-		if ordered && part.Kind == kv.OpDelete {
-			rounds[1] = append(rounds[1], part)
-		} else {
-			rounds[0] = append(rounds[0], part)
+		op := *c.write
+		if t.jobs[0].kind != transaction {
+			op = c.rewrite()
 		}
-	}
-	partial := false // some keys have changed
-	for _, writes := range rounds {
-		answers, err := tx.do(writes...)
-		partial = partial || slices.ContainsFunc(answers, func(a kv.Answer) bool { return a.Err == nil })
-		if partial && errors.Is(err, kv.ErrStoreFull) { // the journal must stay, so that the rest is applied later
-			return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
+		if t.request != (kv.RequestID{}) {
+			op.Request = partOf(t.request, i)
 		}
-		if err != nil {
-			return err
+		t.records = t.records[:len(t.records)+1]
+		c.next = &t.records[len(t.records)-1]
+		if _, err := s.build(c.next, &op, &c.Record, recordOptions{continueHistory, s.inheritReceipts(&c.Record)}); err != nil {
+			t.records = nil
+			return fmt.Errorf("%q: %w", c.Key, err)
 		}
 	}
 	return nil
@@ -92,96 +208,155 @@ func partOf(r kv.RequestID, i int) kv.RequestID {
 	return r
 }
 
-// recoverJournal completes the transaction in the tag's journal, if the local store has one. An earlier owner or a
-// failed attempt may have left it. Operations that ignored the journal would see a partial transaction
-// (mutant.JournalMissed).
+// encodeJournal returns the value of the turn's journal.
 //
-// If any key has been changed by another write, the journal is obsolete, and is deleted without being applied.
-func (tx *txn) recoverJournal() error {
-	record, err := tx.stored(tx.journal)
-	if err != nil || !record.Exists() || mutant.JournalMissed.On() {
+// The journal replaces that of the previous turn in the same commit that writes that turn's keys. An election may keep
+// the new journal and lose those keys, so the new journal must hold their records too (mutant.OverlapForgets).
+func (t *turn) encodeJournal() ([]byte, error) {
+	if !t.format8 {
+		return t.encodeFormat7()
+	}
+	var earlier []kv.Record
+	if t.previous != nil && !mutant.OverlapForgets.On() {
+		earlier = t.previous.records
+	}
+	superseded := func(r *kv.Record) bool {
+		c := t.find(r.Key)
+		return c != nil && c.next != nil && c.next != r
+	}
+	value := encodeRecords(superseded, earlier, t.records)
+	if len(value) > maxJournalBytes {
+		return nil, fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", kv.ErrInvalid, len(value), maxJournalBytes)
+	}
+	return value, nil
+}
+
+// carryPrevious adds the keys of the previous turn to a commit of this turn, whose programs have read them.
+func (t *turn) carryPrevious(c *commit) {
+	t.carried, t.previous = t.previous, nil
+	t.carried.addKeys(c, t.carried.cells)
+	c.uncertain = true
+	c.reserve = c.reserve || len(t.records) == 0
+}
+
+// addKeys adds the records of the given cells to a commit, as far as the turn has changed them.
+func (t *turn) addKeys(c *commit, cells []*cell) {
+	from := len(c.records)
+	c.records = slices.Grow(c.records, min(len(cells), len(t.records))+1)
+	for _, key := range cells {
+		if key.next != nil {
+			c.records = append(c.records, *key.next)
+			c.cells = append(c.cells, key)
+			c.noteGone(&key.Record, key.next)
+		}
+	}
+	// The requests enter the request table only now. An entry there proves that the journal has committed; see doneBefore.
+	t.server.replica.Remember(c.records[from:])
+}
+
+// journalCommitted handles the outcome of the commit from commitJournal.
+func journalCommitted(c *commit, out *outbox, err error) {
+	t := c.turn
+	if t.carried != nil {
+		t.carried.keysWritten(out, err)
+		t.carried = nil
+		t.queue.finished = kv.Version{} // that turn's journal has been replaced
+	}
+	if err == nil {
+		t.queue.unwritten = t
+	} else {
+		t.reply(out, err)
+	}
+	t.partDone(out)
+}
+
+// finishJournal creates the commit for the next step of the tag's journal, unless the turn's programs have done that.
+func (t *turn) finishJournal() {
+	q := t.queue
+	if p := t.previous; p != nil {
+		t.previous = nil
+		if len(p.records) == 0 { // the journal holds only receipts
+			p.keysWritten(t.out, nil)
+			return
+		}
+		c := t.newCommit(func(_ *commit, out *outbox, err error) {
+			if !p.ended && errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) {
+				p.reply(out, t.abort(p, err))
+			} else {
+				p.keysWritten(out, err)
+			}
+			t.partDone(out)
+		})
+		p.addKeys(c, p.cells)
+		c.uncertain = p.ended
+		c.reserve = p.ended || p.shrinks()
+		return
+	}
+	if q.finished.IsZero() {
+		return
+	}
+	// If the deletion fails, the next operation on the tag finds the journal and applies it again.
+	q.finished = kv.Version{}
+	tombstone, err := t.nextJournal(nil, t.server.inheritReceipts(&t.journal.Record))
+	if err != nil {
+		return
+	}
+	c := t.newCommit(func(_ *commit, out *outbox, _ error) { t.partDone(out) })
+	c.records = append(c.records, tombstone)
+	c.reserve = true
+}
+
+// keysWritten answers the jobs of a turn whose journal has committed. err is the outcome of the commit of its keys. After
+// a failure, the journal remains and will be applied later.
+func (t *turn) keysWritten(out *outbox, err error) {
+	if err != nil {
+		t.reply(out, fmt.Errorf("%w: %w", kv.ErrUnknown, err))
+		return
+	}
+	t.queue.finished = t.written
+	t.server.noteLogs(t.records)
+	t.reply(out, nil)
+}
+
+// abort deletes the journal of the turn p, none of whose keys is in any store, and returns the error for that turn's
+// jobs. Otherwise the journal would block its tag until the stores had space again.
+//
+// The tombstone gets the previous receipts back. Otherwise a retry would be answered as if its program had been applied
+// (mutant.AbortKeepsReceipts).
+func (t *turn) abort(p *turn, cause error) error {
+	receipts := p.journal.Receipts
+	if mutant.AbortKeepsReceipts.On() {
+		receipts = t.journal.Receipts
+	}
+	if err := t.setJournal(nil, receipts); err != nil {
+		return fmt.Errorf("%w: %w", kv.ErrUnknown, cause)
+	}
+	return cause
+}
+
+// nextJournal returns a record that replaces the journal's. The value has format 8, and is nil for a tombstone.
+func (t *turn) nextJournal(value []byte, receipts kv.Receipts) (next kv.Record, err error) {
+	op := kv.Op{Kind: kv.OpDelete, Key: t.queue.key}
+	if value != nil {
+		op = kv.Op{Kind: kv.OpPut, Key: t.queue.key, Value: value, Flags: redo.JournalFlags}
+	}
+	_, err = t.server.build(&next, &op, &t.journal.Record, recordOptions{briefHistory, receipts})
+	return next, err
+}
+
+// setJournal commits the result of nextJournal, and waits for the outcome. The record may use the reserve of a full
+// store, because the tag is blocked until it has committed.
+func (t *turn) setJournal(value []byte, receipts kv.Receipts) error {
+	next, err := t.nextJournal(value, receipts)
+	if err != nil {
 		return err
 	}
-	unfinished := *tx
-	unfinished.shrinks = true // the journal blocks its tag, deletes included, until it is finished
-	unfinished.parts, err = (&kv.Op{Value: record.Value[min(len(unfinished.request), len(record.Value)):]}).Parts()
-	if err != nil {
-		return fmt.Errorf("%w: transaction journal: %w", kv.ErrCorrupt, err)
+	err = t.commitNow(func(c *commit) {
+		c.records = append(c.records, next)
+		c.reserve = true
+	})
+	if err == nil {
+		t.journal = &cell{Record: next, committed: true}
 	}
-	copy(unfinished.request[:], record.Value)
-	valid := true
-	for i := range unfinished.parts {
-		same, err := unfinished.matchesJournal(i)
-		if err != nil {
-			return err
-		}
-		valid = valid && same
-	}
-	by := authority{ballot: tx.ballot}
-	if !valid {
-		// It is no longer possible to tell whether the journal's programs were applied. Their receipts stay but lose
-		// their replies, so a retry reports an unknown outcome instead of running again.
-		table, err := decodeReceipts(record.Receipts)
-		if err != nil {
-			return err
-		}
-		table.loseReplies(1)
-		by.receipts = table.encode()
-		by.setsReceipts = true
-	} else {
-		// The journal may be stored on a minority only, so commit it before any key changes.
-		if err := unfinished.writeJournal(0); err != nil {
-			return err
-		}
-		if err := unfinished.writeKeys(); err != nil {
-			return err
-		}
-	}
-	_, err = tx.doAs(&by, kv.Op{Kind: kv.OpDelete, Key: tx.journal})
 	return err
-}
-
-// matchesJournal reports whether the key of part i is either unchanged since the transaction read it, or holds the
-// transaction's own write. Any other state has one of two causes. Either the journal was never committed and has
-// surfaced after later writes, or the transaction was completed long ago.
-func (tx *txn) matchesJournal(i int) (bool, error) {
-	part := &tx.parts[i]
-	r, err := tx.stored(part.Key)
-	made := !part.Reads() && r.Request == partOf(tx.request, i)
-	// The version is zero if the key was deleted or has expired, and its tombstone has been purged.
-	return made || r.Version == part.Version || r.Version.IsZero(), err
-}
-
-// stored returns the record of a key in the local store. If that record is corrupt, stored first restores it from the
-// other replicas with a gathered read.
-func (tx *txn) stored(key []byte) (kv.Record, error) {
-	place, err := tx.server.PlaceOf(key)
-	if err != nil {
-		return kv.Record{}, err
-	}
-	r, _, err := tx.server.replica.Stored(place, key)
-	if errors.Is(err, kv.ErrCorrupt) {
-		if _, err = tx.do(kv.Op{Kind: kv.OpGet, Key: key}); err == nil {
-			r, _, err = tx.server.replica.Stored(place, key)
-		}
-	}
-	return r, err
-}
-
-// deleteJournal deletes the journal after the keys have been written. The caller must keep the tag locked until
-// deleteJournal returns. Otherwise a later owner could find the journal together with keys that have changed since.
-func (tx *txn) deleteJournal() {
-	s, pause := tx.server, time.Millisecond
-	// Bound: the loop ends when the server loses the key range. After an election, the next operation on the tag recovers
-	// the journal.
-	for {
-		_, err := tx.do(kv.Op{Kind: kv.OpDelete, Key: tx.journal})
-		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) {
-			return
-		}
-		if err := s.Runtime.Sleep(s.Context, s.Jitter(pause)); err != nil {
-			return
-		}
-		pause = min(2*pause, s.Config.ReplicaTimeout)
-	}
 }

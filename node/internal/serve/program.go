@@ -1,23 +1,21 @@
 package serve
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
-	"github.com/chordkv/chord/ring"
 )
 
-// A program is a list of Redis commands, such as LPOP or a script, that runs at the owner of its keys. The owner queues
-// programs by hash tag. One task at a time takes the programs that are waiting in a queue, passes them to the
-// kv.Runner, commits the result and replies. One such cycle is a turn (turn.go).
-//
-// A key without a tag has a queue of its own, and each of its turns commits with one conditional write
-// (program_key.go). A turn of a tag may use several keys, and then commits through a journal (program_tag.go).
-// retry_program.go explains why a retried program takes effect only once.
+// A program is a list of Redis commands, such as LPOP or a script, that runs at the owner of its keys. A turn passes
+// all waiting programs of its queue to the kv.Runner, and commits their writes and their receipts together: in the
+// key's record if they have used one key, and otherwise in the tag's journal (journal.go). retry_program.go explains why
+// a retried program takes effect only once.
 
 // runner holds the arguments of SetRunner.
 type runner struct {
@@ -30,108 +28,305 @@ func (s *Server) SetRunner(run kv.Runner, outdated func(addr string) bool) {
 	s.runner.Store(&runner{run, outdated})
 }
 
-// job is a program that waits for its reply.
-type job struct {
-	owned
-	from    *caller
-	arrived time.Time // set only for a retry
+// atomicChange is the state of a turn whose jobs take effect together or not at all.
+type atomicChange struct {
+	batch   kv.Batch // the result of the Runner
+	outcome error    // of the commit; ErrUnknown until it has ended
+	ended   bool     // the Runner has been told the outcome
+	blob    blob     // holds the turn's large replies
+	unused  []blob   // the blobs that no receipt will refer to after the commit
+
+	journalState
 }
+
+const (
+	// maxPrograms is the largest number of programs in one call of the Runner.
+	maxPrograms = 256
+	// maxConflicts is how many consecutive turns may be discarded because their keys have changed since they were read.
+	// The queue keeps writes out, so the only causes are expiry and missing pages.
+	maxConflicts = 8
+	// maxExpiryConflicts is how many of those turns may be discarded because of straddlesExpiry. Without a limit, a long
+	// program could never finish on a tag whose keys keep expiring.
+	maxExpiryConflicts = 2
+)
 
 // age returns the time since the first attempt of a retried program, including its wait in the queue.
 func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.server.Steady()) }
 
-// caller is the call of ServeAll or Serve that has submitted a program.
-type caller struct {
-	ctx     context.Context // once it has ended, the caller's programs no longer start
-	deliver func([]kv.Answer)
-}
-
-// journalOf returns the key of the journal for a key's tag. It returns nil if the key has no tag, or if the ring does
-// not place keys by their tags.
-func (s *Server) journalOf(key []byte) []byte {
-	if s.Placement() != ring.BySlot {
-		return nil
+// runPrograms executes the turn's jobs, which are programs, and creates their commit.
+func (t *turn) runPrograms() {
+	t.atomicChange = &atomicChange{outcome: kv.ErrUnknown}
+	if len(t.jobs) > maxPrograms {
+		t.queue.putBack(t.jobs[maxPrograms:])
+		t.jobs = t.jobs[:maxPrograms]
 	}
-	return kv.JournalOf(key)
-}
-
-// enqueue adds programs to their queues, and starts a task for the queues that were idle. It does not block.
-func (s *Server) enqueue(jobs []job) {
-	s.Pace.Served.Add(uint64(len(jobs)))
-	var refused replies
-	var keys []*queue
-	for i := range jobs {
-		j := &jobs[i]
-		if j.Retry {
-			j.arrived = s.Steady()
-		}
-		name, tagged := j.Key, false
-		if journal := s.journalOf(j.Key); journal != nil {
-			name, tagged = journal, true
-		}
-		q, ok := s.queues.add(name, tagged, j)
-		switch {
-		case !ok:
-			refused.fail(j, errlike.New(kv.ErrConsistency, "%d programs are already waiting for this key or hash tag", maxQueued))
-		case q == nil: // a task is already working on the queue
-		case tagged:
-			s.Runtime.Go(func() { s.drainTag(q) })
-		default:
-			keys = append(keys, q)
+	if p := t.previous; p != nil {
+		// The programs are about to build on the previous turn's journal, so it can no longer be aborted.
+		p.round, p.out = t.round, t.out
+		p.outcome = nil
+		p.end()
+	}
+	err := t.checkRunnable()
+	if err == nil {
+		err = t.deduplicate()
+		t.dropLate() // last, because the reads so far may have waited for other replicas
+	}
+	if err == nil && len(t.jobs) > 0 {
+		t.out.flush()
+		err = t.execute()
+		if err == nil {
+			err = t.commitPrograms()
 		}
 	}
-	refused.flush()
-	s.startRound(keys)
+	if err != nil {
+		t.reply(t.out, withoutEffect(err))
+	}
 }
 
-// serveProgram queues one program and waits for its reply. If ctx ends first, the outcome is unknown.
-func (s *Server) serveProgram(ctx context.Context, o owned) (kv.Result, error) {
-	collected := newBatchAnswers(1)
-	ended := s.Runtime.Await(ctx, func(wake func()) {
-		collected.wake = wake
-		s.enqueue([]job{{owned: o, from: &caller{ctx, collected.putAll}}})
+// checkRunnable returns an error unless this server can run programs, and every replica can store their receipts.
+func (t *turn) checkRunnable() error {
+	r := t.server.runner.Load()
+	if r == nil {
+		return fmt.Errorf("%w: this server does not run programs", kv.ErrInvalid)
+	}
+	for _, m := range t.keyRange.Group {
+		if r.outdated != nil && r.outdated(m.Addr) {
+			return fmt.Errorf("%w: the replica %s runs a release that does not support programs", kv.ErrInvalid, m.Addr)
+		}
+	}
+	if t.queue.tagged && t.journal == nil {
+		return owner.ErrElecting // the keys of the tag are in two ranges
+	}
+	return nil
+}
+
+// dropLate fails the programs whose senders have stopped waiting, so that they do not start.
+func (t *turn) dropLate() {
+	now, known := t.server.Agreed()
+	t.jobs = slices.DeleteFunc(t.jobs, func(j *job) bool {
+		late := j.from.ctx.Err()
+		if late == nil && known && t.server.overdueAt(now, j.Deadline) {
+			late = kv.ErrOverdue
+		}
+		if late != nil {
+			t.out.fail(j, fmt.Errorf("the program waited too long for its turn: %w", late))
+		}
+		return late != nil
 	})
-	a := collected.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })[0]
-	return a.Result, a.Err
 }
 
-// replies collects answers, so that those for one caller are delivered together.
-type replies struct {
-	to      *caller
-	answers []kv.Answer
-}
-
-// add buffers the answer to a program. If the buffer holds the answers for another caller, it delivers those first.
-func (r *replies) add(j *job, a kv.Answer) {
-	if j.from != r.to {
-		r.flush()
+// execute calls the Runner and checks its result. If the Runner stops early, execute puts the remaining programs back
+// into the queue.
+func (t *turn) execute() (err error) {
+	programs := make([][]byte, len(t.jobs))
+	for i, j := range t.jobs {
+		programs[i] = j.Value
 	}
-	a.Index = j.index
-	r.to = j.from
-	r.answers = append(r.answers, a)
-}
-
-// succeed answers a program with its reply. fresh is false if the reply comes from a receipt.
-func (r *replies) succeed(j *job, reply []byte, acks int, fresh bool) {
-	r.add(j, kv.Answer{Result: kv.Result{Value: reply, Acks: acks, Fresh: fresh, Owner: j.node.Self, Arc: j.keyRange.Arc}})
-}
-
-// fail answers a program with an error. Senders take ErrInvalid and ErrCondition as proof that no attempt of a request
-// has had an effect. The first attempt of a retried program may still be in flight, so fail adds ErrUnknown to those
-// errors.
-func (r *replies) fail(j *job, err error) {
-	retriedWrite := j.Retry && j.Floor != 0
-	claimsNoEffect := errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)
-	if retriedWrite && claimsNoEffect && !errors.Is(err, kv.ErrUnknown) {
-		err = fmt.Errorf("%w: %w", kv.ErrUnknown, err)
+	if t.batch, err = t.server.runner.Load().run(view{t}, programs); err != nil {
+		if conflicts(err) && t.queue.conflicts >= maxConflicts {
+			return errlike.New(kv.ErrCorrupt, "part of the stored data is missing: %v", err)
+		}
+		return err
 	}
-	r.add(j, kv.Answer{Err: fmt.Errorf("%s on %q: %w", j.Kind, j.Key, err)})
+	n := len(t.batch.Replies)
+	if n == 0 || n > len(t.jobs) {
+		return fmt.Errorf("%w: the runner returned %d replies to %d programs", kv.ErrInvalid, n, len(t.jobs))
+	}
+	t.queue.putBack(t.jobs[n:])
+	t.jobs = t.jobs[:n]
+	if t.queue.conflicts < maxExpiryConflicts && t.straddlesExpiry() {
+		return fmt.Errorf("%w: keys expired while they were being read", kv.ErrCondition)
+	}
+	for i, r := range t.batch.Replies {
+		if r.Wrote && t.jobs[i].Floor == 0 {
+			return fmt.Errorf("%w: a read-only program tried to write", kv.ErrInvalid)
+		}
+	}
+	for i := range t.batch.Writes {
+		if err := t.change(&t.batch.Writes[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// flush delivers the buffered answers.
-func (r *replies) flush() {
-	if len(r.answers) > 0 {
-		r.to.deliver(r.answers)
-		r.answers = r.answers[:0]
+// commitPrograms decides how the turn commits: with a confirmation of the ballot, with one record, or through the
+// journal.
+func (t *turn) commitPrograms() error {
+	// A receipt must be stored even if no value has changed, as when a push and a pop cancel out. Otherwise a retry of
+	// one of those programs would run again (mutant.CanceledUnwritten).
+	writes := len(t.batch.Writes) > 0
+	for i := range t.jobs {
+		if t.needsReceipt(i) && (t.jobs[i].Retry || !mutant.CanceledUnwritten.On()) {
+			writes = true
+		}
 	}
+	// The turn needs the journal even if it has written one key and only read the others, because its receipts must be
+	// found under any of them. It also needs the journal while an earlier one exists; see mustFinishJournal.
+	journaled := len(t.cells) > 1 || (t.journal != nil && t.journal.Exists())
+	switch {
+	case !writes && t.previous != nil && len(t.previous.records) > 0:
+		t.carryPrevious(t.newCommit(readsCommitted)) // the replies reveal the keys of that commit
+		return nil
+	case !writes && mutant.ProgramUnconfirmed.On():
+		t.reply(t.out, nil)
+		return nil
+	case !writes:
+		// The replies reveal stored values, so they must wait until a quorum has confirmed the ballot, as for any read
+		// (mutant.ProgramUnconfirmed).
+		t.whenConfirmed(t.reply)
+		return nil
+	case journaled:
+		receipts, err := t.newReceipts(t.journal)
+		if err != nil {
+			return err
+		}
+		return t.commitJournal(receipts)
+	}
+	return t.commitKey(t.cells[0])
+}
+
+// commitKey creates the commit of a turn that has used only one key.
+func (t *turn) commitKey(key *cell) error {
+	s := t.server
+	op := key.rewrite()
+	op.Deadline = t.deadline()
+	if err := s.space(t.keyRange, kv.LevelQuorum).check(&op, &key.Record); err != nil {
+		return err
+	}
+	receipts, err := t.newReceipts(key)
+	if err != nil {
+		return err
+	}
+	if err := t.enter(); err != nil {
+		return err
+	}
+	var record kv.Record
+	if _, err := s.build(&record, &op, &key.Record, recordOptions{keepHistory, receipts}); err != nil {
+		return err
+	}
+	c := t.newCommit(keyCommitted)
+	c.records = append(c.records, record)
+	c.cells = append(c.cells, key)
+	c.reserve = usesReserve(&op)
+	c.noteGone(&key.Record, &record)
+	return nil
+}
+
+// keyCommitted handles the outcome of the commit from commitKey.
+func keyCommitted(c *commit, out *outbox, err error) {
+	t := c.turn
+	if err == nil {
+		t.server.noteLogs(c.records)
+	}
+	t.reply(out, err)
+	t.partDone(out)
+}
+
+// readsCommitted handles the outcome of a commit that has only the keys of the previous turn.
+func readsCommitted(c *commit, out *outbox, err error) {
+	t := c.turn
+	t.carried.keysWritten(out, err)
+	t.reply(out, withoutEffect(err))
+	t.partDone(out)
+}
+
+// deadline returns the Op.Deadline of the turn's commit, which is the earliest deadline of its jobs.
+func (t *turn) deadline() (earliest int64) {
+	for _, j := range t.jobs {
+		if j.Deadline != 0 && (earliest == 0 || j.Deadline < earliest) {
+			earliest = j.Deadline
+		}
+	}
+	return earliest
+}
+
+// shrinks reports whether the turn may use the reserve of a full store.
+func (t *turn) shrinks() bool {
+	if len(t.jobs) > 0 && t.jobs[0].kind == transaction {
+		return t.jobs[0].Shrinks
+	}
+	return !slices.ContainsFunc(t.batch.Writes, func(w kv.Op) bool { return w.Kind == kv.OpPut && !w.Shrinks })
+}
+
+// reply answers the jobs of an atomicChange according to err, the outcome of their commit. If the commit certainly had
+// no effect and another turn may succeed, reply puts the programs back into the queue instead.
+func (t *turn) reply(out *outbox, err error) {
+	s, q := t.server, t.queue
+	acks := s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.keyRange.Group))
+	t.leave()
+	t.outcome = err
+	if !t.ended && (t.batch.Done != nil || t.blob.size > 0 || len(t.unused) > 0) {
+		q.unended = t // end may block, and so must wait for the next round
+	}
+	if len(t.jobs) > 0 && t.jobs[0].kind == transaction {
+		t.replyToTransaction(out, acks, err)
+		return
+	}
+	certain := err != nil && !errors.Is(err, kv.ErrUnknown)
+	switch {
+	case certain && conflicts(err) && q.conflicts < maxConflicts:
+		q.conflicts++
+		q.putBack(t.jobs)
+		return
+	case certain && conflicts(err):
+		err = errlike.New(kv.ErrConsistency, "the keys kept changing while the program ran: %v", err)
+	case certain && errors.Is(err, kv.ErrOverdue) && s.overdue(t.deadline()):
+		// The next turn fails the overdue programs and runs the others.
+		q.putBack(t.jobs)
+		return
+	case certain && causedByPrograms(err) && len(t.jobs) > 1:
+		// One program may have caused the failure of all, so give each a turn of its own. For example, a full store
+		// accepts a pop, but not the push before it.
+		q.alone = len(t.jobs)
+		q.putBack(t.jobs)
+		return
+	}
+	q.conflicts = 0
+	rejected := certain && causedByPrograms(err) && !errors.Is(err, kv.ErrCorrupt)
+	for i, j := range t.jobs {
+		changedNothing := err == nil && !t.needsReceipt(i)
+		if j.Floor != 0 && (changedNothing || rejected) {
+			// The program has no receipt, so the request table must stop a duplicate of it. See deduplicate.
+			s.replica.Requests().Refuse(j.Request)
+		}
+		if err != nil {
+			out.fail(j, err)
+		} else {
+			out.succeed(j, kv.Result{Value: t.batch.Replies[i].Value, Acks: acks, Fresh: true})
+		}
+	}
+}
+
+// end reports the outcome of the commit to the Runner, and deletes the blobs that no receipt refers to. If the outcome
+// is unknown, all blobs stay until their TTL ends.
+func (t *turn) end() {
+	if t.ended {
+		return
+	}
+	t.ended = true
+	if t.batch.Done != nil {
+		t.batch.Done(t.outcome)
+	}
+	switch {
+	case t.outcome == nil:
+		t.server.deleteBlobs(t.queue.key, t.unused)
+	case t.blob.size > 0 && !errors.Is(t.outcome, kv.ErrUnknown):
+		t.server.deleteBlobs(t.queue.key, []blob{t.blob})
+	}
+}
+
+// conflicts reports whether err means that a key has changed since the turn read it.
+func conflicts(err error) bool {
+	if !errors.Is(err, kv.ErrCondition) {
+		return false
+	}
+	var c *kv.ConditionError
+	return !errors.As(err, &c) || c.Conflict != kv.Chunked
+}
+
+// causedByPrograms reports whether err depends on what the programs do, rather than on the state of the replica set.
+func causedByPrograms(err error) bool {
+	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) ||
+		errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
 }

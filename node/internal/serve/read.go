@@ -7,49 +7,120 @@ import (
 
 // This file chooses how the owner answers a read. The package comment explains why each kind of read is linearizable.
 
-// read answers gets as the owner of their keys. It prefers a confirmed read (confirm.go), which does not make the other
-// replicas read their stores. If the local store cannot be trusted for a key, it uses a gathered read (gather.go).
-//
-// A read at level all is always gathered, and so is a read that needs only one response. Gathering one response just
-// reads the local store. That is not linearizable if the key has other replicas, because another server may have become
-// the owner without this server's knowledge (mutant.ReadAlone).
-func (b *batch) read() {
-	need := b.server.Need(b.ops[0].Level, b.server.Config.ReadQuorum, len(b.keyRange.Group))
-	if mutant.ReadAlone.On() {
-		need = 1
-	}
-	if _, ok := b.server.Peers.(kv.Confirmer); !ok || need == 1 || b.ops[0].Level == kv.LevelAll {
-		b.gather(need)
-		return
-	}
-	reads := make([]localRead, 0, len(b.ops))
-	var rest []owned
-	for i := range b.ops {
-		read, ok := b.ops[i].readLocal()
-		if !ok {
-			rest = append(rest, b.ops[i])
+// read answers gets without a turn where it can. That is the case if the local store has a committed record of the key,
+// and no transaction on the key's tag is unfinished. The other gets wait in their queues.
+func (s *Server) read(jobs []*job) {
+	found := make([]foundRecord, 0, len(jobs))
+	var queued, unchecked []*job
+	for _, j := range jobs {
+		// The journal of a transaction reaches the local store before any of its keys, and leaves it after all of them
+		// have committed. A read that ignored it could miss a write that another read has seen (mutant.TagOpen).
+		midTxn := j.tagged && s.replica.Journaled(j.Key) && !mutant.TagOpen.On()
+		if midTxn || !s.confirmable(j) {
+			queued = append(queued, j)
 			continue
 		}
-		held := b.mayHold(read.owned, read.Value)
-		if held {
-			reads = append(reads, read)
+		j.kind = localRead
+		record, ok := j.readLocal()
+		switch {
+		case ok && !j.needsCheckpoint(&record):
+			if j.mayHold(record.Value) {
+				found = append(found, foundRecord{j, record})
+			}
+		case !ok && s.readNeed(j) == 1 && len(j.keyRange.Group) > 1:
+			// A read at level one must not wait for a write that lacks its quorum.
+			record, _ = s.replica.ReadBy(j.keyRange.Ballot, j.place, j.Key) // the gathered read reports any error
+			if j.mayHold(record.Value) {
+				unchecked = append(unchecked, j)
+			}
+		default:
+			queued = append(queued, j)
 		}
 	}
-	if len(reads) == 0 {
-		b.ops = rest
-		b.gather(need)
-		return
+	s.enqueue(queued)
+	for _, group := range s.groupJobs(unchecked) {
+		s.Runtime.Go(func() { s.gather(group) })
 	}
-	b.gatherAsync(rest)
-	b.confirm(reads, need)
+	confirms := make([]confirmable, len(found))
+	for i := range found {
+		confirms[i] = &found[i]
+	}
+	s.confirm(confirms)
 }
 
-// gatherAsync runs some reads of the batch as gathered reads, on a separate task.
-func (b *batch) gatherAsync(reads []owned) {
-	if len(reads) > 0 {
-		other := batch{server: b.server, keyRange: reads[0].keyRange, ops: reads, deliver: b.deliver}
-		b.server.Runtime.Go(func() {
-			other.gather(b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(other.keyRange.Group)))
-		})
+// readNeed returns how many replicas must take part in a read.
+func (s *Server) readNeed(j *job) int {
+	return s.Need(j.Level, s.Config.ReadQuorum, len(j.keyRange.Group))
+}
+
+// confirmable reports whether a read can do without the records of other replicas.
+func (s *Server) confirmable(j *job) bool {
+	_, confirms := s.Peers.(kv.Confirmer)
+	return s.readNeed(j) == 1 || (confirms && j.Level != kv.LevelAll)
+}
+
+// readAll answers the gets that have waited for a turn. They see the keys as they are before the turn's own writes. If
+// the previous turn has committed a journal, they do not see its changes either, which no client has been told of yet.
+func (t *turn) readAll(reads []*job) {
+	s := t.server
+	var later, gathered []*job
+	for _, j := range reads {
+		f := &foundRecord{job: j}
+		var err error
+		f.Record, err = s.replica.ReadBy(t.keyRange.Ballot, j.place, j.Key)
+		switch {
+		case err == nil && j.needsCheckpoint(&f.Record):
+			t.checkpoint(j.Key, j)
+			later = append(later, j)
+		case err != nil || !s.confirmable(j) || !s.trusts(t.keyRange, &f.Record):
+			j.kind = gatheredRead
+			gathered = append(gathered, j)
+		case !j.mayHold(f.Value):
+		default:
+			t.confirms = append(t.confirms, f)
+		}
+	}
+	switch {
+	case len(gathered) == 0:
+	case len(t.jobs) == 0 || gathered[0].joins(t.jobs[0]):
+		t.jobs = append(t.jobs, gathered...)
+	default:
+		t.queue.putLast(gathered)
+	}
+	if len(later) > 0 {
+		t.postpone(append(later, t.jobs...))
+		t.jobs = nil
+	}
+}
+
+// gatherAll answers the turn's jobs with gathered reads. The turn lasts until they have ended, so that no write can be
+// in flight or be rolled back while a read copies a record to other replicas.
+func (t *turn) gatherAll() {
+	for _, j := range t.jobs {
+		record, _ := t.server.replica.ReadBy(t.keyRange.Ballot, j.place, j.Key) // the gathered read reports any error
+		held := j.mayHold(record.Value)
+		if held {
+			j.holds = t
+			t.parts.Add(1)
+			t.gathers = append(t.gathers, j)
+		}
+	}
+}
+
+// mayHold reports whether a read may keep the value that it has read from the local store, and counts a large value
+// against the memory limit. If it reports false, the caller must drop both the value and the read. The read then starts
+// again when memory is available.
+func (j *job) mayHold(value []byte) bool {
+	if len(value) < largeValue || j.heldBytes > 0 {
+		return true
+	}
+	j.heldBytes = len(value)
+	return j.server.largeReads.hold(j)
+}
+
+// releaseLarge returns bytes to the memory limit for large values, and resumes the postponed reads that now fit.
+func (s *Server) releaseLarge(bytes int) {
+	if resumed := s.largeReads.release(bytes); len(resumed) > 0 {
+		s.Runtime.Go(func() { s.read(resumed) })
 	}
 }

@@ -216,7 +216,7 @@ func (t receiptTable) encode() kv.Receipts {
 
 // lastReceipt returns the time of the latest receipt.
 func lastReceipt(encoded kv.Receipts) int64 {
-	r := receiptReader{rest: string(encoded)}
+	r := fieldReader{rest: string(encoded)}
 	return int64(r.number())
 }
 
@@ -227,7 +227,7 @@ func decodeReceipts(encoded kv.Receipts) (receiptTable, error) {
 	if encoded == "" {
 		return t, nil
 	}
-	in := receiptReader{rest: string(encoded)}
+	in := fieldReader{rest: string(encoded)}
 	latest := int64(in.number())
 	for in.rest != "" {
 		s := senderReceipts{sender: in.id(), time: latest - int64(in.number()), floor: in.number()}
@@ -256,15 +256,15 @@ func decodeReceipts(encoded kv.Receipts) (receiptTable, error) {
 	return t, nil
 }
 
-// receiptReader reads the fields of kv.Receipts. After an error, it returns zero values.
-type receiptReader struct {
+// fieldReader reads the fields of kv.Receipts and of journals. After an error, it returns zero values.
+type fieldReader struct {
 	rest      string
 	malformed bool
 }
 
-func (r *receiptReader) fail() { r.rest, r.malformed = "", true }
+func (r *fieldReader) fail() { r.rest, r.malformed = "", true }
 
-func (r *receiptReader) number() uint64 {
+func (r *fieldReader) number() uint64 {
 	n, size := binary.Uvarint([]byte(r.rest[:min(len(r.rest), binary.MaxVarintLen64)]))
 	if size <= 0 {
 		r.fail()
@@ -274,7 +274,7 @@ func (r *receiptReader) number() uint64 {
 	return n
 }
 
-func (r *receiptReader) upTo(limit int) int {
+func (r *fieldReader) upTo(limit int) int {
 	n := r.number()
 	if n > uint64(limit) {
 		r.fail()
@@ -283,7 +283,7 @@ func (r *receiptReader) upTo(limit int) int {
 	return int(n)
 }
 
-func (r *receiptReader) bytes(n int) (b string) {
+func (r *fieldReader) bytes(n int) (b string) {
 	if n > len(r.rest) {
 		r.fail()
 		return ""
@@ -292,7 +292,7 @@ func (r *receiptReader) bytes(n int) (b string) {
 	return b
 }
 
-func (r *receiptReader) id() uint64 {
+func (r *fieldReader) id() uint64 {
 	if b := r.bytes(8); b != "" {
 		return binary.BigEndian.Uint64([]byte(b))
 	}

@@ -23,7 +23,7 @@ const maxBlobTag = 512
 
 func (b blob) chunks() int { return (b.size + b.chunk - 1) / b.chunk }
 
-// key returns the key of a chunk. name is the name of the turn's queue. The key has the same hash tag as that name, so
+// key returns the key of a chunk. name is the key of the turn's queue. The chunk has the same hash tag as that key, so
 // it normally has the same owner.
 func (b blob) key(name []byte, chunk int) []byte {
 	tag := ring.Tag(name)
@@ -37,10 +37,10 @@ func (t *turn) writeBlob(data []byte) error {
 	t.blob = blob{id: s.Runtime.Uint64(), size: len(data), chunk: s.Config.MaxValueBytes}
 	var puts []kv.Op
 	for chunk := range slices.Chunk(data, t.blob.chunk) {
-		key := t.blob.key(t.name, len(puts))
+		key := t.blob.key(t.queue.key, len(puts))
 		puts = append(puts, kv.Op{Kind: kv.OpPut, Key: key, Value: chunk, TTL: s.receiptRetention(), Shrinks: t.shrinks()})
 	}
-	for _, a := range t.Pages(puts) {
+	for _, a := range (view{t}).Pages(puts) {
 		if a.Err != nil {
 			return a.Err
 		}
@@ -53,10 +53,10 @@ func (t *turn) writeBlob(data []byte) error {
 func (t *turn) readBlob(b blob, offset, length int) ([]byte, error) {
 	var gets []kv.Op
 	for i := offset / b.chunk; i*b.chunk < offset+length; i++ {
-		gets = append(gets, kv.Op{Kind: kv.OpGet, Key: b.key(t.name, i)})
+		gets = append(gets, kv.Op{Kind: kv.OpGet, Key: b.key(t.queue.key, i)})
 	}
 	var data []byte
-	for _, a := range t.Pages(gets) {
+	for _, a := range (view{t}).Pages(gets) {
 		if a.Err != nil {
 			return nil, fmt.Errorf("%w: the program was applied, but its reply cannot be read: %w", kv.ErrUnknown, a.Err)
 		}
@@ -84,12 +84,6 @@ func (s *Server) deleteBlobs(name []byte, blobs []blob) {
 		return
 	}
 	s.Runtime.Go(func() {
-		place, err := s.PlaceOf(deletes[0].Key)
-		if keyRange := s.owner.Owning(place, &deletes[0]); err == nil && keyRange != nil {
-			// With an authority, the deletes bypass the latch, so they do not interrupt the turns of a busy tag.
-			s.serveOwn(deletes, under(keyRange.Ballot))
-			return
-		}
 		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout+s.Config.RingTimeout)
 		defer cancel()
 		s.DoBatch(ctx, deletes)

@@ -55,16 +55,13 @@ func (s *Server) receiptClock() (now, cutoff int64) {
 	return now, now - s.receiptRetention().Milliseconds()
 }
 
-// nextReceipts returns the receipts for the record that replaces latest. The commit of a turn supplies its own. Every
-// other write inherits the receipts of latest, unless all of them are older than receiptRetention.
-func (w *write) nextReceipts(latest *kv.Record) kv.Receipts {
-	if w.by != nil && w.by.setsReceipts {
-		return w.by.receipts
-	}
+// inheritReceipts returns the receipts for a record that replaces latest and does not commit programs. They are those of
+// latest, unless all of them are older than receiptRetention.
+func (s *Server) inheritReceipts(latest *kv.Record) kv.Receipts {
 	if latest.Receipts == "" || mutant.ReceiptsDropped.On() {
 		return ""
 	}
-	if _, cutoff := w.server.receiptClock(); lastReceipt(latest.Receipts) < cutoff {
+	if _, cutoff := s.receiptClock(); lastReceipt(latest.Receipts) < cutoff {
 		return ""
 	}
 	return latest.Receipts
@@ -72,7 +69,7 @@ func (w *write) nextReceipts(latest *kv.Record) kv.Receipts {
 
 // deduplicate answers the programs that have run before, or may have, and removes them from the turn. Only the programs
 // that certainly have not taken effect remain in t.jobs.
-func (t *turn) deduplicate(out *replies) error {
+func (t *turn) deduplicate() error {
 	var seen map[kv.RequestID]bool
 	if len(t.jobs) > 1 {
 		seen = make(map[kv.RequestID]bool, len(t.jobs))
@@ -95,8 +92,14 @@ func (t *turn) deduplicate(out *replies) error {
 			fresh = append(fresh, t.jobs[i:]...)
 			return err
 		}
+		if found && t.previous != nil {
+			// The receipt may be that of the previous turn, whose replies must wait for its keys.
+			t.queue.stalled = true
+			t.queue.putBack(t.jobs[i:])
+			return nil
+		}
 		if found {
-			t.replyAgain(out, j, r)
+			t.replyAgain(j, r)
 			continue
 		}
 		_, answered := t.server.replica.Requests().Find(j.Request)
@@ -104,10 +107,10 @@ func (t *turn) deduplicate(out *replies) error {
 		tooOld := j.Retry && (j.Age == 0 || j.age() >= replica.RequestMemory || t.server.tooLate(j.age()))
 		switch {
 		case tooOld:
-			out.fail(j, errForgotten)
+			t.out.fail(j, errForgotten)
 		case answered && !j.Retry:
 			// The network has duplicated the request, and the sender has already been told that it had no effect.
-			out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))
+			t.out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))
 		default:
 			fresh = append(fresh, j)
 			if seen != nil {
@@ -121,7 +124,7 @@ func (t *turn) deduplicate(out *replies) error {
 // findReceipt looks for a program's receipt in both records that could hold it: the program's key and the tag's
 // journal.
 func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
-	own, err := t.use(j.Key)
+	own, err := t.open(j.Key)
 	if err != nil {
 		return r, false, err
 	}
@@ -130,7 +133,7 @@ func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 			continue
 		}
 		if c.table == nil {
-			if c.table, err = decodeReceipts(c.receipts); err != nil {
+			if c.table, err = decodeReceipts(c.Receipts); err != nil {
 				return r, false, err
 			}
 		}
@@ -143,7 +146,7 @@ func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 
 // replyAgain answers a program from its receipt. The receipt comes from a committed record, so the reply stays correct
 // even if this server is no longer the owner, and needs no confirmation.
-func (t *turn) replyAgain(out *replies, j *job, r receipt) {
+func (t *turn) replyAgain(j *job, r receipt) {
 	reply := []byte(r.reply)
 	var err error
 	if r.lost {
@@ -152,10 +155,10 @@ func (t *turn) replyAgain(out *replies, j *job, r receipt) {
 		reply, err = t.readBlob(r.blob, r.offset, r.length)
 	}
 	if err != nil {
-		out.fail(j, err)
+		t.out.fail(j, err)
 		return
 	}
-	out.succeed(j, reply, t.server.Need(kv.LevelQuorum, t.server.Config.WriteQuorum, len(t.keyRange.Group)), false)
+	t.out.succeed(j, kv.Result{Value: reply, Acks: t.server.Need(kv.LevelQuorum, t.server.Config.WriteQuorum, len(t.keyRange.Group))})
 }
 
 // needsReceipt reports whether program i of the turn gets a receipt. Every program that has written gets one. A retry
@@ -169,13 +172,13 @@ func (t *turn) needsReceipt(i int) bool {
 	return t.batch.Replies[i].Wrote || (j.Retry && !mutant.RetryUnrecorded.On())
 }
 
-// addReceipts computes the receipts for c, the record that commits the turn, and puts them into t.by. It first writes
-// the large replies to a blob, so that no committed receipt refers to a reply that was never stored.
-func (t *turn) addReceipts(c *cell) (err error) {
+// newReceipts returns the receipts for the record that commits the turn, which replaces that of c. It first writes the
+// large replies to a blob, so that no committed receipt refers to a reply that was never stored.
+func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 	table := c.table
 	if table == nil {
-		if table, err = decodeReceipts(c.receipts); err != nil {
-			return err
+		if table, err = decodeReceipts(c.Receipts); err != nil {
+			return "", err
 		}
 	}
 	before := table.blobs()
@@ -199,7 +202,7 @@ func (t *turn) addReceipts(c *cell) (err error) {
 	stored := false
 	if len(large) > 0 {
 		if stored, err = t.storeReplies(large); err != nil {
-			return err
+			return "", err
 		}
 	}
 	offset := 0
@@ -211,8 +214,7 @@ func (t *turn) addReceipts(c *cell) (err error) {
 			offset += len(reply)
 		}
 	}
-	t.by.receipts, err = table.encodeWithin(kv.MaxReceiptsBytes)
-	t.by.setsReceipts = true
+	receipts, err = table.encodeWithin(kv.MaxReceiptsBytes)
 	t.unused = table.without(before)
-	return err
+	return receipts, err
 }

@@ -19,32 +19,61 @@ import (
 // request's first attempt, and has not restarted or dropped requests since then. Counting other replicas would let a
 // request be applied twice after the replica set has changed (mutant.NewcomersWitness).
 
-// recall asks the other replicas about the writes that an earlier owner may have seen, with one message per replica for
-// the whole batch. It stores the responses in write.past. It fails the writes for which too few replicas respond, and
-// returns the others.
-func (b *batch) recall(writes []write) []write {
-	s := b.server
-	need := b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.keyRange.Group))
-	var asking []*quorumRead
-	for i := range writes {
-		if w := &writes[i]; w.needsRecall() {
-			w.past = new(quorumRead)
-			w.past.begin(w.owned)
-			asking = append(asking, w.past)
+// recallAndEnqueue runs the recalls that some writes need, and then puts the writes into their queues. All of them have
+// the same replica set.
+func (s *Server) recallAndEnqueue(jobs []*job) {
+	var asking, ready []*job
+	for _, j := range jobs {
+		var latest kv.Record
+		if j.Conditional() {
+			latest, _, _ = s.replica.Stored(j.place, j.Key) // the write's turn checks again, and handles any error
+		}
+		if j.needsRecall(&latest) {
+			asking = append(asking, j)
+		} else {
+			ready = append(ready, j)
 		}
 	}
+	s.enqueue(ready)
 	if len(asking) == 0 {
-		return writes
+		return
+	}
+	slices.SortStableFunc(asking, func(x, y *job) int { return x.keyRange.Arc.Through.Compare(y.keyRange.Arc.Through) })
+	out := outbox{server: s}
+	ready = nil
+	for i, err := range s.recall(asking) {
+		if err != nil {
+			out.fail(asking[i], err)
+		} else {
+			ready = append(ready, asking[i])
+		}
+	}
+	s.enqueue(ready)
+	out.flush()
+}
+
+// recall asks the other replicas about writes that an earlier owner may have seen, with one message per replica. It
+// stores the responses in job.past, and returns an error for each write for which too few replicas respond.
+func (s *Server) recall(jobs []*job) []error {
+	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(jobs[0].keyRange.Group))
+	asking := make([]*quorumRead, len(jobs))
+	for i, j := range jobs {
+		j.past = new(quorumRead)
+		j.past.begin(j)
+		asking[i] = j.past
 	}
 	err := s.Await(s.Context, func(wake func()) { s.askFirst(asking, need, wake) })
 	if err == nil {
 		err = s.askWitnesses(asking, need)
 	}
 	if err != nil {
-		b.refuse(kv.ErrNotReady)
-		return nil
+		return slices.Repeat([]error{kv.ErrNotReady}, len(jobs))
 	}
-	return b.each(writes, func(w *write) error { return w.finishRecall(need) })
+	errs := make([]error, len(jobs))
+	for i, j := range jobs {
+		errs[i] = j.finishRecall(need)
+	}
+	return errs
 }
 
 // askWitnesses asks the remaining replicas about the first attempts for which a quorum has responded, but with too few
@@ -78,7 +107,12 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 
 // needsRecall reports whether another owner may have assigned a version to the write's request, so that the other
 // replicas must be asked. A conditional write rarely needs a recall, because the key's History records its outcome.
-func (w *write) needsRecall() bool {
+func (w *job) needsRecall(latest *kv.Record) bool {
+	return (!w.Conditional() || latest.History.Lost()) && w.mayNeedRecall()
+}
+
+// mayNeedRecall is the part of needsRecall that does not depend on the key's record.
+func (w *job) mayNeedRecall() bool {
 	// This server has owned the key range since the ring began, so every earlier attempt has come here.
 	knowsAllRequests := w.keyRange.Since == 0 && (!w.Retry || w.server.replica.Continuous())
 	if knowsAllRequests || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
@@ -96,7 +130,7 @@ func (w *write) needsRecall() bool {
 // mayPredateOwner reports whether a first attempt may have been sent before this server became the owner. Its retry may
 // then have overtaken it at the previous owner. If the sender has not said when it sent the attempt, the attempt is
 // assumed to have been in flight for at most delay.
-func (w *write) mayPredateOwner(delay time.Duration) bool {
+func (w *job) mayPredateOwner(delay time.Duration) bool {
 	if w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(delay) {
 		return false
 	}
@@ -107,11 +141,8 @@ func (w *write) mayPredateOwner(delay time.Duration) bool {
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
 // sets w.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
 // replicas have responded than a quorum requires.
-func (w *write) finishRecall(need int) error {
+func (w *job) finishRecall(need int) error {
 	q := w.past
-	if q == nil {
-		return nil
-	}
 	someUnasked := len(q.answers)+len(q.failures) < len(w.keyRange.Group)
 	tooFew := len(q.answers) < need || (w.Retry && q.witnesses < need)
 	if someUnasked && tooFew {

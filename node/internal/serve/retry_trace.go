@@ -15,8 +15,7 @@ import (
 // certainly preceded the request, or at a gap that no replica can fill. See
 // docs/decisions/0009-conditional-operations.md.
 
-// traced is the result of a trace. The result stays valid when the write is evaluated again, because no other attempt
-// of the request can run in the meantime.
+// traced is the result of a trace.
 type traced uint8
 
 const (
@@ -103,6 +102,7 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	if len(others) == 0 {
 		return result
 	}
+	w.turn.yield()
 	ballot := w.keyRange.Ballot
 	want := kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, Issued: w.Issued, TraceFrom: from}
 	traces := make([]kv.History, len(others))
@@ -126,17 +126,11 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	return result
 }
 
-// overtaken reports whether another owner may have applied another attempt of a conditional write, and that attempt may
-// have dropped out of the History since. A trace alone cannot rule this out, because Op.Age omits the time that a
+// overtaken reports whether another owner may have applied another attempt of a conditional write. If that attempt
+// has dropped out of the History since, a trace alone cannot rule it out, because Op.Age omits the time that a
 // message has spent in a paused server. The risk exists for every retry, and for a first attempt if this server has
 // only just been elected.
-func (w *write) overtaken() bool {
-	if w.If == kv.IfVersion { // a compare-and-set cannot succeed twice
-		return false
-	}
-	if !w.Retry && !w.mayPredateOwner(replica.RequestDelay) {
-		return false
-	}
-	latest, _, err := w.server.replica.Stored(w.place, w.Key)
-	return err != nil || latest.History.Lost()
+func (w *job) overtaken() bool {
+	// A compare-and-set cannot succeed twice.
+	return w.If != kv.IfVersion && (w.Retry || w.mayPredateOwner(replica.RequestDelay))
 }

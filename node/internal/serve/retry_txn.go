@@ -15,13 +15,13 @@ import (
 // The caller has recovered any journal, so an earlier attempt has either written all of its keys or none. It is
 // therefore enough to look for the request ID of one part that certainly writes a record, namely the first put or
 // touch. A delete writes nothing if its key is missing, so a transaction without a put has all of its deletes checked.
-func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
-	if mutant.TxnAnew.On() {
+func (t *turn) doneBefore(o *job, parts []kv.Op) (bool, error) {
+	if mutant.TxnAnew.On() || o.Request == (kv.RequestID{}) {
 		return false, nil
 	}
-	s := tx.server
+	s := t.server
 	requests := s.replica.Requests()
-	if v, seen := requests.Find(tx.request); seen && v.IsZero() {
+	if v, seen := requests.Find(o.Request); seen && v.IsZero() {
 		return false, kv.Unmet(kv.Earlier, &kv.Record{})
 	}
 	puts := slices.ContainsFunc(parts, func(part kv.Op) bool { return part.Kind == kv.OpPut || part.Kind == kv.OpTouch })
@@ -32,19 +32,19 @@ func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 		one := *o
 		one.Op = &kv.Op{
 			Kind: kv.OpPut, Key: part.Key,
-			Request: partOf(tx.request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued,
+			Request: partOf(o.Request, i), Retry: o.Retry, Age: o.Age, Issued: o.Issued,
 		}
-		one.place, _ = s.PlaceOf(part.Key)
+		latest := &t.cells[i].Record
+		one.place = latest.Place
 		if v, seen := requests.Find(one.Request); seen && !v.IsZero() {
 			return true, nil
 		}
-		w := write{owned: &one}
-		latest, err := w.latest()
-		if err != nil || latest.Request == one.Request {
-			return err == nil, err
+		if latest.Request == one.Request {
+			return true, nil
 		}
-		if w.needsRecall() {
-			given, err := w.givenElsewhere(latest)
+		if one.needsRecall(latest) {
+			t.yield()
+			given, err := one.givenElsewhere(latest)
 			if given || err != nil {
 				return given, err
 			}
@@ -58,11 +58,11 @@ func (tx *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
 
 // givenElsewhere runs a recall for one part of a transaction, and reports whether any replica knows the part's request.
 // The error is ErrUnknown if too few witnesses remain to rule out an earlier attempt.
-func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
+func (w *job) givenElsewhere(latest *kv.Record) (bool, error) {
 	s := w.server
 	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.keyRange.Group))
 	w.past = new(quorumRead)
-	w.past.begin(w.owned)
+	w.past.begin(w)
 	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{w.past}, need, wake) }); err != nil {
 		return false, kv.ErrNotReady
 	}

@@ -27,23 +27,23 @@ import (
 //     shows that an attempt got a version, but not that its record was committed.
 //   - The request tables of the other replicas cover the attempts at earlier owners (retry_recall.go).
 //
-// Only one attempt of a request runs at a time on this server (retry_overlap.go), so no other attempt can change the
-// evidence while it is being examined.
+// All attempts of a request wait in the same queue, and a turn takes only one of them. No other attempt can therefore
+// change the evidence while it is being examined.
 
-// tookEffect reports whether an earlier attempt of an ordered write has taken effect, and if so, sets w.answer to the
+// tookEffect reports whether an earlier attempt of a write with a History or a condition has taken effect, and if so, sets w.outcome to the
 // original outcome. If tookEffect returns false and no error, it is safe to execute the request. latest is the key's
 // record in the local store. In the steps below, the chain is the sequence of writes that led to that record.
 //
 // The error is ErrUnknown if the request may have taken effect but no replica can tell. If an earlier attempt was
 // rejected, the error repeats that rejection.
-func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
+func (w *write) tookEffect(latest *kv.Record) (known bool, err error) {
 	if w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false, nil
 	}
 
 	// Step 1: The History lists the end of the chain, including the writes of earlier owners (mutant.HistoryForgotten).
 	// Most retries of an applied request are found here.
-	w.answer, known = latest.History.Find(w.Request)
+	w.outcome, known = latest.History.Find(w.Request)
 	if known {
 		return true, nil
 	}
@@ -58,10 +58,10 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 	mayHaveDroppedOut := truncated && (w.Retry || !given.IsZero())
 	mayBeDiscarded := !given.IsZero() && w.Conditional()
 	if w.traced == notTraced && (mayHaveDroppedOut || mayBeDiscarded) {
-		w.traced = w.trace(&latest, given)
+		w.traced = w.trace(latest, given)
 	}
 	if w.traced == tracedDone {
-		w.answer = *w.original
+		w.outcome = *w.original
 		return true, nil
 	}
 
@@ -69,7 +69,7 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 	// This attempt is a late copy, and must not make that answer false, even if its condition holds by now.
 	refused := inTable && own.IsZero()
 	if refused && !mutant.HistoryForgotten.On() {
-		return false, w.refusedBefore(&latest)
+		return false, w.refusedBefore(latest)
 	}
 
 	// Step 4: The request has not been found in the chain. Check whether an attempt has been assigned a version, and if
@@ -88,7 +88,7 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 			// The attempt is older than any History. Either it is the latest record, or a later write has overwritten
 			// it. In the second case it does not matter whether its record was stored, because a plain write reads
 			// nothing and can be ordered just before the write that replaced it.
-			w.answer = kv.Outcome{Version: earlier, Existed: latest.Exists()}
+			w.outcome = kv.Outcome{Version: earlier, Existed: latest.Exists()}
 			return true, nil
 		}
 	case w.traced == tracedNone && w.discarded(own, given):
@@ -116,7 +116,7 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 // earlierVersion returns the version that an earlier attempt of a plain write was assigned. The caller repeats the
 // write under that version instead of a new one. Replicas keep only the newest version, so the repetition cannot
 // overwrite a later write. The error is ErrUnknown if the request may have taken effect but no replica can tell.
-func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err error) {
+func (w *write) earlierVersion(latest *kv.Record) (v kv.Version, known bool, err error) {
 	if w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return kv.Version{}, false, nil
 	}
@@ -125,7 +125,7 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 	}
 	v, known = w.server.replica.Requests().Find(w.Request)
 	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
-		return kv.Version{}, false, w.refusedBefore(&latest)
+		return kv.Version{}, false, w.refusedBefore(latest)
 	}
 	// This server assigned the version as the owner, and no other owner has written the key since.
 	if known && w.keyRange.Gave(v) {
@@ -151,7 +151,7 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 //   - A replica knows a version of the request that is not newer than latest. A newer version is harmless: if its
 //     record had been committed, the election would have brought it to this store, and the old ballot can no longer
 //     commit it.
-func (w *write) maybeAppliedElsewhere(latest kv.Record) bool {
+func (w *write) maybeAppliedElsewhere(latest *kv.Record) bool {
 	if w.past == nil {
 		return false
 	}
@@ -171,7 +171,7 @@ func (w *write) maybeAppliedElsewhere(latest kv.Record) bool {
 // A key without a record has the zero version, which is older than any request. That proves something only if an
 // applied request would still have left a record. Replicas keep even a tombstone for TombstoneGrace, so predatedBy
 // reports false for requests that may be older than that.
-func (w *write) predatedBy(v kv.Version) bool {
+func (w *job) predatedBy(v kv.Version) bool {
 	cfg := w.server.Config
 	now := w.server.replica.Clock.Wall()
 	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)
@@ -188,7 +188,7 @@ func (w *write) predatedBy(v kv.Version) bool {
 // recordRefusal records in the request table that the request's condition did not hold, so that no later attempt is
 // applied. It reports false if an earlier attempt has been assigned a version, because that attempt may still take
 // effect.
-func (w *write) recordRefusal() bool {
+func (w *job) recordRefusal() bool {
 	if w.Request == (kv.RequestID{}) {
 		return true
 	}

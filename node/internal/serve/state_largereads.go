@@ -14,25 +14,18 @@ const (
 type largeReads struct {
 	mu      sync.Mutex
 	bytes   int
-	waiting []postponedRead
+	waiting []*job // have dropped their values, and read them again when memory is available
 }
 
-// postponedRead is a read that has dropped its value, and will read it again when memory is available.
-type postponedRead struct {
-	read  *batch // contains one operation
-	bytes int
-}
-
-// hold reserves memory for a value and reports true, if the value fits. Otherwise it gets a batch for the read from the
-// given function, queues that batch and reports false.
-func (l *largeReads) hold(bytes int, later func() *batch) bool {
+// hold reserves the heldBytes of a read and reports true, if they fit. Otherwise it queues the read and reports false.
+func (l *largeReads) hold(read *job) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) == 0 && l.fits(bytes) {
-		l.bytes += bytes
+	if len(l.waiting) == 0 && l.fits(read.heldBytes) {
+		l.bytes += read.heldBytes
 		return true
 	}
-	l.waiting = append(l.waiting, postponedRead{later(), bytes})
+	l.waiting = append(l.waiting, read)
 	return false
 }
 
@@ -48,14 +41,14 @@ func (l *largeReads) tryHold(bytes int) bool {
 }
 
 // release frees reserved memory. It returns the queued reads that now fit, and has already reserved their memory.
-func (l *largeReads) release(bytes int) (resume []*batch) {
+func (l *largeReads) release(bytes int) (resume []*job) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.bytes -= bytes
-	for len(l.waiting) > 0 && l.fits(l.waiting[0].bytes) {
-		l.bytes += l.waiting[0].bytes
-		resume = append(resume, l.waiting[0].read)
-		l.waiting[0] = postponedRead{}
+	for len(l.waiting) > 0 && l.fits(l.waiting[0].heldBytes) {
+		l.bytes += l.waiting[0].heldBytes
+		resume = append(resume, l.waiting[0])
+		l.waiting[0] = nil
 		l.waiting = l.waiting[1:]
 	}
 	return resume

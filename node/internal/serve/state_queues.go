@@ -5,60 +5,68 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 const (
-	maxQueued = 1 << 16 // programs in one queue
-	maxTurn   = 256     // programs in one turn
+	maxQueued = 1 << 16 // jobs in one queue
+	maxTurn   = 1024    // jobs that one turn chooses from
 )
 
-// queues holds the programs that are waiting. A queue exists only while a task is working on it.
+// queues holds the jobs that wait for a turn. A queue exists only while it has work, and is then either in the loop or
+// in a turn.
 type queues struct {
-	shards atomic.Pointer[[256]queueShard] // allocated for the first program, because most simulated servers see none
+	shards   atomic.Pointer[[64]queueShard] // allocated on first use, because most simulated servers see no write
+	watching atomic.Bool                    // a timer is about to call Server.failStuck
 }
 
 type queueShard struct {
-	count  atomic.Int32 // number of queues; lets single writes skip the lock when it is 0
-	mu     sync.Mutex
-	byName map[string]*queue
+	mu    sync.Mutex
+	byKey map[ring.ID]*queue // by the key's ring position
+	byTag map[string]*queue
+	busy  []*queue // the queues that have had to keep a job waiting, for takeStuck
 }
 
-// queue holds the programs of one hash tag, or of one key without a tag.
+// queue holds the jobs of one hash tag, or of one key.
 type queue struct {
 	shard   *queueShard
-	name    []byte // the key of the tag's journal, or the key without a tag
-	place   ring.ID
+	key     []byte  // the key, or the key of the tag's journal
+	place   ring.ID // of key
 	tagged  bool
-	waiting []*job   // guarded by shard.mu
-	latch   tagLatch // makes turns and single writes alternate on a key without a tag
+	waiting []*job  // guarded by shard.mu
+	first   [1]*job // backs waiting, because most queues get only one job
+	listed  bool    // in shard.busy; guarded by shard.mu
+	checks  int     // calls of takeStuck since the last turn began; guarded by shard.mu
 
-	// Only the task that works on the queue uses these.
-	alone     int   // the number of programs at the front that must each have a turn of their own
+	// Only the current turn uses the remaining fields.
+	alone     int   // the number of jobs at the front that must each have a turn of their own
 	conflicts int   // number of consecutive turns that had to be discarded
-	last      *turn // for a key without a tag, the turn that has committed but not ended yet
+	unended   *turn // a turn whose outcome the Runner has not been told yet
+
+	unwritten *turn      // a turn whose journal has committed, and whose keys the next turn must write
+	stalled   bool       // the next turn must write those keys before any program runs
+	finished  kv.Version // of the tag's journal, if all of its keys have been written and it must still be deleted
 }
 
-// shardIndex returns a byte of the ring position that is the same for all keys of a tag.
-func shardIndex(place ring.ID) byte { return place[5] }
-
-// add appends a program to the queue with that name. If the queue is new, add returns it, and the caller must work on
-// it until release succeeds. ok is false if the queue is full.
-func (qs *queues) add(name []byte, tagged bool, j *job) (created *queue, ok bool) {
+// add appends a job to its queue. If the queue is new, add returns it, and the caller must pass it to the loop. ok is
+// false if the queue is full.
+func (qs *queues) add(j *job) (created *queue, ok bool) {
 	if qs.shards.Load() == nil {
-		qs.shards.CompareAndSwap(nil, new([256]queueShard))
+		qs.shards.CompareAndSwap(nil, new([64]queueShard))
 	}
-	shard := &qs.shards.Load()[shardIndex(j.place)]
+	shards := qs.shards.Load()
+	shard := &shards[int(j.place[5])%len(shards)] // that byte of the position is the same for all keys of a tag
 	shard.mu.Lock()
 	defer shard.mu.Unlock()
-	q := shard.byName[string(name)]
+	q := shard.find(j)
 	if q == nil {
-		if shard.byName == nil {
-			shard.byName = make(map[string]*queue)
-		}
-		q = &queue{shard: shard, name: name, place: j.place, tagged: tagged}
-		shard.byName[string(name)], created = q, q
-		shard.count.Add(1)
+		q = shard.create(j)
+		created = q
+	} else if !q.listed {
+		q.listed = true
+		shard.busy = append(shard.busy, q)
 	}
 	if len(q.waiting) >= maxQueued {
 		return nil, false
@@ -67,35 +75,69 @@ func (qs *queues) add(name []byte, tagged bool, j *job) (created *queue, ok bool
 	return created, true
 }
 
-// latchOf returns the latch of a key without a tag, or nil if the key has no queue.
-func (qs *queues) latchOf(place ring.ID, key []byte) *tagLatch {
-	shards := qs.shards.Load()
-	if shards == nil || shards[shardIndex(place)].count.Load() == 0 {
+// find returns the queue of a job, or nil. The caller holds the lock.
+func (s *queueShard) find(j *job) *queue {
+	switch {
+	case mutant.TurnsOverlap.On():
 		return nil
+	case j.tagged:
+		return s.byTag[string(ring.Tag(j.Key))]
 	}
-	shard := &shards[shardIndex(place)]
-	shard.mu.Lock()
-	defer shard.mu.Unlock()
-	if q := shard.byName[string(key)]; q != nil {
-		return &q.latch
-	}
-	return nil
+	return s.byKey[j.place]
 }
 
-// take removes and returns the programs for the next turn.
-func (q *queue) take() (jobs []*job) {
-	n := maxTurn
-	if q.alone > 0 {
-		n, q.alone = 1, q.alone-1
+// create adds an empty queue for a job. The caller holds the lock.
+func (s *queueShard) create(j *job) *queue {
+	if s.byKey == nil {
+		s.byKey = make(map[ring.ID]*queue)
+		s.byTag = make(map[string]*queue)
 	}
+	q := &queue{shard: s, key: j.Key, place: j.place, tagged: j.tagged}
+	q.waiting = q.first[:0]
+	if !j.tagged {
+		s.byKey[j.place] = q
+		return q
+	}
+	q.key = kv.JournalOf(j.Key)
+	q.place = ring.BySlot.Of(q.key)
+	s.byTag[string(ring.Tag(q.key))] = q
+	return q
+}
+
+// take removes the jobs of the next turn. Those are the local reads, and the jobs that are like the first other job.
+// Each kind of job therefore gets its turn, however many jobs of other kinds arrive.
+func (q *queue) take() (reads, jobs []*job) {
 	q.shard.mu.Lock()
 	defer q.shard.mu.Unlock()
-	n = min(n, len(q.waiting))
-	jobs, q.waiting = q.waiting[:n:n], q.waiting[n:]
-	return jobs
+	q.checks = 0
+	n := min(len(q.waiting), maxTurn)
+	if q.alone > 0 || (n > 0 && q.waiting[0].kind == checkpointing) {
+		n = min(n, 1)
+		q.alone = max(q.alone-1, 0)
+	}
+	var left []*job
+	jobs = q.waiting[:0:n]
+	for _, j := range q.waiting[:n] {
+		switch {
+		case j.kind == localRead:
+			reads = append(reads, j)
+		case len(jobs) == 0 || j.joins(jobs[0]):
+			jobs = append(jobs, j)
+		default:
+			left = append(left, j)
+		}
+	}
+	q.waiting = q.waiting[n-len(left):]
+	copy(q.waiting, left)
+	return reads, slices.Clip(jobs)
 }
 
-// putBack puts programs back at the front of the queue.
+// joins reports whether a job can share a turn with the turn's first job.
+func (j *job) joins(first *job) bool {
+	return j.kind == first.kind && j.Level == first.Level && j.kind != transaction && j.kind != checkpointing
+}
+
+// putBack puts jobs back at the front of the queue.
 func (q *queue) putBack(jobs []*job) {
 	if len(jobs) > 0 {
 		q.shard.mu.Lock()
@@ -104,44 +146,56 @@ func (q *queue) putBack(jobs []*job) {
 	}
 }
 
-func (q *queue) empty() bool {
+// putLast puts jobs at the end of the queue.
+func (q *queue) putLast(jobs []*job) {
 	q.shard.mu.Lock()
 	defer q.shard.mu.Unlock()
-	return len(q.waiting) == 0
+	q.waiting = append(q.waiting, jobs...)
 }
 
-// release removes the queue if it is empty, and reports whether it did.
+// release removes the queue if it has no work left, and reports whether it did.
 func (q *queue) release() bool {
+	if q.unended != nil || q.unwritten != nil || !q.finished.IsZero() {
+		return false
+	}
 	q.shard.mu.Lock()
 	defer q.shard.mu.Unlock()
 	if len(q.waiting) > 0 {
 		return false
 	}
-	delete(q.shard.byName, string(q.name))
-	q.shard.count.Add(-1)
+	if q.listed {
+		q.shard.busy = slices.DeleteFunc(q.shard.busy, func(other *queue) bool { return other == q })
+	}
+	if q.tagged {
+		delete(q.shard.byTag, string(ring.Tag(q.key)))
+	} else {
+		delete(q.shard.byKey, q.place)
+	}
 	return true
 }
 
-// keyRound holds the queues of keys without a tag whose turns are to share one round of messages.
-type keyRound struct {
-	mu    sync.Mutex
-	todo  []*queue
-	ready []*turn // turns that have run and are waiting for their commit
-}
+// stuckChecks is the number of calls of takeStuck after which a queue without a new turn counts as stuck.
+const stuckChecks = 5
 
-// next adds t, unless it is nil, to the turns that are ready to commit. It returns the next queue to run, and the
-// number of other queues and turns that running it would delay. When no queue is left, it returns the ready turns
-// instead.
-func (r *keyRound) next(t *turn) (q *queue, left int, ready []*turn) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t != nil {
-		r.ready = append(r.ready, t)
+// takeStuck removes and returns the jobs that wait in stuck queues, except for programs. It also reports whether any queue
+// must be checked again.
+func (s *queueShard) takeStuck() (stuck []*job, busy bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, q := range s.busy {
+		q.checks++
+		if q.checks < stuckChecks {
+			continue
+		}
+		var programs []*job
+		for _, j := range q.waiting {
+			if j.Kind == kv.OpProgram {
+				programs = append(programs, j)
+			} else {
+				stuck = append(stuck, j)
+			}
+		}
+		q.waiting = programs
 	}
-	if len(r.todo) == 0 {
-		ready, r.ready = r.ready, nil
-		return nil, 0, ready
-	}
-	q, r.todo = r.todo[0], r.todo[1:]
-	return q, len(r.todo) + len(r.ready), nil
+	return stuck, len(s.busy) > 0
 }

@@ -67,16 +67,6 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 	return r, nil
 }
 
-// acknowledge passes the records that replicate has stored at a quorum to the watches of their keys. It omits
-// duplicates, because their records may have been overwritten without ever being visible.
-func acknowledge(watched watch.Writes, writes []write) {
-	for i := range writes {
-		if w := &writes[i]; w.stage == answered && w.acks > len(w.keyRange.Group)/2 && !w.duplicate {
-			watched.Acknowledge(&w.record)
-		}
-	}
-}
-
 // awaitChange waits until a record is stored under a watched key, or until this server's neighbors change, which may
 // change the keys that it owns. It reports whether one of those events has ended the wait.
 //

@@ -1,0 +1,151 @@
+package serve
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// cell holds the state of one key at the start of a turn, and what the turn does with the key.
+type cell struct {
+	kv.Record      // has Place and Key even if the key has no record
+	committed bool // the record is known to be committed and, if it has expired, a quorum knows that too
+	expired   bool // the value had expired when the turn read it
+
+	chain *commit      // the single-key writes of the turn, or nil
+	write *kv.Op       // the change by a program or a transaction, or nil
+	next  *kv.Record   // the record that results from write
+	table receiptTable // the decoded receipts, or nil until they are needed
+}
+
+// visible returns the record as a client sees it.
+func (c *cell) visible() kv.Record {
+	r := c.Record
+	if c.expired {
+		r.Tombstone, r.Value = true, nil
+	}
+	return r
+}
+
+// found reports whether the key had a value when the turn read it.
+func (c *cell) found() bool { return c.Exists() && !c.expired }
+
+// maxScanned is the number of cells up to which a linear search is cheaper than a map.
+const maxScanned = 8
+
+// find returns the cell of a key, or nil if the turn has not used the key.
+func (t *turn) find(key []byte) *cell {
+	if t.byKey != nil {
+		return t.byKey[string(key)]
+	}
+	for _, c := range t.cells {
+		if bytes.Equal(c.Key, key) {
+			return c
+		}
+	}
+	return nil
+}
+
+// use returns the cell of a key, and reads the key if the turn has not used it before. It keeps key.
+func (t *turn) use(place ring.ID, key []byte) (*cell, error) {
+	if c := t.find(key); c != nil {
+		return c, nil
+	}
+	c := t.newCell()
+	if err := t.load(c, place, key); err != nil {
+		return nil, err
+	}
+	t.keep(c)
+	return c, nil
+}
+
+// newCell returns an empty cell, which the caller fills and then passes to keep.
+func (t *turn) newCell() *cell {
+	if len(t.cells) > 0 {
+		return new(cell)
+	}
+	t.firstCell = cell{}
+	return &t.firstCell
+}
+
+// keep adds a cell to the turn.
+func (t *turn) keep(c *cell) {
+	t.cells = append(t.cells, c)
+	if t.byKey != nil {
+		t.byKey[string(c.Key)] = c
+	} else if len(t.cells) > maxScanned {
+		t.byKey = make(map[string]*cell)
+		for _, c := range t.cells {
+			t.byKey[string(c.Key)] = c
+		}
+	}
+}
+
+// load fills a cell with the newest record of a key. That is the record in the local store, unless the journal of the
+// previous turn has a newer one. If the local record is corrupt, load first restores it from the other replicas.
+func (t *turn) load(c *cell, place ring.ID, key []byte) error {
+	if !t.keyRange.Arc.Contains(place) {
+		return owner.ErrElecting // the keys of the tag are in two ranges
+	}
+	if t.previous != nil && !mutant.OverlapReadsStore.On() {
+		if before := t.previous.find(key); before != nil && before.next != nil {
+			return t.loadJournaled(c, before.next)
+		}
+	}
+	err := t.loadStored(c, place, key)
+	if errors.Is(err, kv.ErrCorrupt) {
+		c.Place, c.Key = place, key
+		return t.commitCell(c, kv.LevelQuorum)
+	}
+	return err
+}
+
+// loadStored fills a cell from the local store.
+func (t *turn) loadStored(c *cell, place ring.ID, key []byte) (err error) {
+	r := t.server.replica
+	if c.Record, err = r.ReadBy(t.keyRange.Ballot, place, key); err != nil {
+		t.keyRange.Node.Refused(t.keyRange, err)
+		return err
+	}
+	c.Place, c.Key = place, key
+	c.expired = c.Expires != 0 && r.Clock.Passed(c.Expires) && !mutant.ExpiryIgnored.On()
+	// The turn's queue keeps writes out, and the local store has every record that this owner has sent anywhere. A key
+	// without a record here therefore has none on any replica.
+	c.committed = c.Version.IsZero() || t.server.trusts(t.keyRange, &c.Record)
+	return nil
+}
+
+// loadJournaled fills a cell from a record that the previous turn has committed in its journal.
+func (t *turn) loadJournaled(c *cell, r *kv.Record) error {
+	if r.Expires != 0 && t.server.replica.Clock.Passed(r.Expires) {
+		// Only a gathered read can tell the replicas of the expiry, and that needs the record in their stores.
+		t.queue.stalled = true
+		return fmt.Errorf("%w: the key expired before it was written", kv.ErrCondition)
+	}
+	c.Record, c.committed = *r, true
+	return nil
+}
+
+// commitCell makes sure that the record of a cell is committed. A reply must not reveal a write that may still be lost,
+// and a journal must not build on one (mutant.ProgramReadsUnderway). It waits for a gathered read if necessary.
+func (t *turn) commitCell(c *cell, level kv.Level) error {
+	if c.committed || (mutant.ProgramReadsUnderway.On() && !c.Version.IsZero()) {
+		return nil
+	}
+	t.yield()
+	read, err := t.server.gatherOne(t.keyRange, level, c.Place, c.Key)
+	if err != nil {
+		return err
+	}
+	if err := t.loadStored(c, c.Place, c.Key); err != nil {
+		return err
+	}
+	c.committed = true
+	c.expired = c.Expires != 0 && !read.Found // the replicas know the time of the read, but no later one
+	return nil
+}

@@ -1,0 +1,270 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/internal/replica"
+	"github.com/chordkv/chord/node/internal/watch"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// commit is a list of records of one turn that have one outcome. It succeeds when enough replicas, including this
+// server, have stored all of them. The records are not atomic: if the commit fails, any of them may survive.
+type commit struct {
+	turn    *turn
+	records []kv.Record
+	need    int  // the number of replicas that must store the records
+	reserve bool // the records may use the reserve of a full store
+	// duplicate is true if the records belong to a write that has been attempted before, and uncertain is true if they
+	// follow from a committed journal. In both cases they may take effect even if every replica refuses this commit.
+	duplicate, uncertain bool
+
+	cells   []*cell // the keys before the commit, for rollBack
+	jobs    []*job  // the single-key writes that the commit answers
+	gone    []goneKey
+	done    func(c *commit, out *outbox, err error) // must not block if err is nil
+	watched watch.Writes
+	tally
+
+	oneRecord [1]kv.Record
+	oneJob    [1]*job
+	oneCell   [1]*cell
+}
+
+// tally counts the replicas' responses to a commit.
+type tally struct {
+	asked       int     // replicas that have been sent the records
+	acks        int     // replicas that have stored them
+	ownerStored bool    // the local store is one of those
+	ownerErr    error   // why it is not
+	refused     int     // replicas whose errors guarantee that they have not stored them
+	failures    []error // the errors of all replicas that have not acknowledged them
+	decided     bool    // the fields above no longer change
+}
+
+// goneKey is a key whose deletion or expiry must be reported through Events.Gone.
+type goneKey struct {
+	key     []byte
+	expired bool
+}
+
+// init prepares a commit without records.
+func (c *commit) init(t *turn, done func(c *commit, out *outbox, err error)) {
+	c.turn, c.done = t, done
+	c.records, c.jobs, c.cells = c.oneRecord[:0], c.oneJob[:0], c.oneCell[:0]
+	c.setLevel(kv.LevelQuorum)
+}
+
+// setLevel sets the number of replicas that must store the records.
+func (c *commit) setLevel(level kv.Level) {
+	s := c.turn.server
+	c.need = s.Need(level, s.Config.WriteQuorum, len(c.turn.keyRange.Group))
+	if mutant.AckEarly.On() {
+		c.need--
+	}
+}
+
+// noteGone arranges for a notification if next deletes a key, or is its first write after it has expired.
+func (c *commit) noteGone(previous, next *kv.Record) {
+	s := c.turn.server
+	if !previous.Exists() || !s.Events.TellsGone() {
+		return
+	}
+	expired := s.replica.Lapsed(*previous).Tombstone
+	if expired || next.Tombstone {
+		c.gone = append(c.gone, goneKey{next.Key, expired})
+	}
+}
+
+// begin must be called before any store gets the records. It makes reads distrust the local store, and delays the
+// watches of the keys.
+func (c *commit) begin() {
+	r := c.turn.server.replica
+	underway := &r.Requests().Underway
+	for i := range c.records {
+		underway.Begin(c.records[i].Place)
+	}
+	if watches := r.Watched.Load(); watches != nil {
+		c.watched = watches.BeginWrites(len(c.records), func(i int) []byte { return c.records[i].Key })
+	}
+}
+
+// succeeded reports whether enough replicas have stored the records. With fewer than a quorum, the next election could
+// miss them (mutant.AckEarly). The local store must be one of them, because turns and confirmed reads look only there
+// (mutant.AckOwnLate).
+func (c *commit) succeeded() bool { return c.acks >= c.need && c.ownerStored }
+
+// end passes the outcome on. err is nil if the commit has succeeded, and the result of failure otherwise.
+func (c *commit) end(out *outbox, err error) {
+	s, keyRange := c.turn.server, c.turn.keyRange
+	quorum := c.acks > len(keyRange.Group)/2
+	if err == nil && !quorum {
+		// A write at level one succeeds without a quorum, so the local store may now hold an uncommitted record.
+		keyRange.Node.Doubt(false)
+	}
+	underway := &s.replica.Requests().Underway
+	for i := range c.records {
+		underway.End(c.records[i].Place)
+		if err == nil && quorum && !c.duplicate { // a repeated record may have been overwritten without ever being visible
+			c.watched.Acknowledge(&c.records[i])
+		}
+	}
+	replica.WakeAll(c.watched.End())
+	if err == nil {
+		for _, g := range c.gone {
+			s.Events.Gone(g.key, g.expired)
+		}
+	}
+	c.done(c, out, err)
+}
+
+// failure returns the error of a commit that has not got enough acknowledgments. It may block.
+//
+// A client that is told that its write was not applied may rely on that, so the record must never become visible later.
+// But a record that is in even one store can still be committed by a read repair, by background repair or by the next
+// election. The owner therefore reports a definite failure only if it can prove that no store has a record of the
+// commit. In every other case the error includes ErrUnknown.
+func (c *commit) failure() error {
+	s, keyRange := c.turn.server, c.turn.keyRange
+	failed := errors.Join(c.failures...)
+
+	// Only an explicit refusal proves that a replica has not stored the records. After a timeout, it may have.
+	allRefused := c.refused == len(c.failures)
+	absent := false
+	switch {
+	case !allRefused:
+	case c.acks == 0:
+		// Several records may need several messages, and a refusal concerns only the last of those.
+		absent = len(c.records) == 1 || c.othersLack()
+	case c.acks == 1 && c.ownerStored && !c.duplicate && !c.uncertain:
+		// The next election could adopt the local copy (mutant.OwnStoreForgotten).
+		absent = c.rollBack() || mutant.OwnStoreForgotten.On()
+	}
+	if !absent && !c.ownerStored {
+		c.resign()
+	}
+	if !absent || c.duplicate || c.uncertain {
+		// Until repair has synchronized the replicas, reads must not trust the local store. See trusts.
+		keyRange.Node.Doubt(true)
+		return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w",
+			kv.ErrUnknown, kv.ErrConsistency, c.acks, c.need, failed)
+	}
+
+	// The request table still has the versions of these attempts, which would make a later attempt look like a duplicate.
+	requests := s.replica.Requests()
+	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
+	for i := range c.records {
+		switch r := &c.records[i]; {
+		case r.Request == (kv.RequestID{}):
+		case full && len(c.jobs) > 0:
+			// The client is about to be told that the write was not applied, so no late attempt may be applied either.
+			requests.RefuseAsFull(r.Request, r.Version)
+		default:
+			// The request may be retried under the same ID, and must then be executed as a new one.
+			requests.Forget(r.Request, r.Version)
+		}
+	}
+	return failed
+}
+
+// resign gives up the key range after the local store has failed to store records that other replicas may have. A near
+// read may have shown such a record to a client, and the next turn would not see it (mutant.UnstoredKept).
+//
+// The server resigns by promising a newer ballot, which makes its own store reject the current one. It must then be
+// elected again, and that election decides what has become of the records.
+func (c *commit) resign() {
+	if errors.Is(c.ownerErr, kv.ErrSuperseded) || mutant.UnstoredKept.On() {
+		return
+	}
+	s, keyRange := c.turn.server, c.turn.keyRange
+	if current := s.owner.Ranges.At(c.records[0].Place); current != nil && current.Ballot != keyRange.Ballot {
+		return // another commit has resigned, and the election is over
+	}
+	// The error can be ignored, because a store that cannot record a promise cannot serve operations either.
+	_ = s.replica.Promise(s.owner.NewBallot(keyRange.Node), []ring.Arc{keyRange.Arc})
+}
+
+// rollBack removes records that only the local store has accepted, and restores the previous ones. The usual cause is
+// that the other replicas are full. Without the rollback, the keys would be unreadable until those had space again,
+// because a read must first copy the newest record to a quorum.
+//
+// rollBack reports true only if the records are gone and have left no effect. The turn's queue keeps out everything that
+// could use or copy them, except background repair.
+func (c *commit) rollBack() bool {
+	r, by := c.turn.server.replica, c.turn.keyRange.Ballot
+	compares := r.Compares.Load()
+	// The low half of Compares counts the background repairs in progress, any of which may be sending a record. A repair
+	// that has already ended may have copied one, so the other replicas must confirm that they have none.
+	repairing := uint32(compares) > 0
+	if repairing || len(c.cells) == 0 || !c.othersLack() {
+		return false
+	}
+	stored := make(map[ring.ID]kv.Version, len(c.cells))
+	for i := range c.records {
+		stored[c.records[i].Place] = c.records[i].Version
+	}
+	var drop []kv.Entry
+	var restore []kv.Record
+	var replaces []kv.Version
+	for _, before := range c.cells {
+		if before.Version.IsZero() {
+			drop = append(drop, kv.Entry{Place: before.Place, Key: before.Key, Version: stored[before.Place]})
+			continue
+		}
+		restore = append(restore, before.Record)
+		replaces = append(replaces, stored[before.Place])
+	}
+	if len(drop) > 0 {
+		if n, err := r.DropBy(by, drop); err != nil || n < len(drop) {
+			return false
+		}
+	}
+	if len(restore) > 0 {
+		if done, err := r.ReplaceBy(by, restore, replaces); err != nil || slices.Contains(done, false) {
+			return false
+		}
+	}
+	return r.Compares.Load() == compares // a repair that began in the meantime may have read a record
+}
+
+// othersLack asks all other replicas, and reports whether each has confirmed that it has none of the records.
+func (c *commit) othersLack() bool {
+	s, keyRange := c.turn.server, c.turn.keyRange
+	others := keyRange.Group[1:]
+	lacking := 0
+	s.Runtime.Gather(len(others), func(i int) error {
+		return s.checkLacks(others[i], keyRange, c.records)
+	}, nil, func(_ int, err error) (enough bool) {
+		if err == nil {
+			lacking++
+		}
+		return false
+	})
+	return lacking == len(others)
+}
+
+// checkLacks returns an error unless a replica has, for each record, only an older version of its key.
+func (s *Server) checkLacks(m kv.Member, keyRange *owner.Range, records []kv.Record) error {
+	wants := make([]kv.Want, len(records))
+	for i := range records {
+		wants[i] = kv.Want{Key: records[i].Key, Bare: true}
+	}
+	for at := 0; at < len(wants); {
+		found, err := s.replica.FetchFrom(m, keyRange.Ballot, wants[at:])
+		if err != nil {
+			return err
+		}
+		for i := range found {
+			if !records[at+i].Version.Newer(found[i].Version) {
+				return kv.ErrUnknown
+			}
+		}
+		at += len(found)
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package serve
+
+import (
+	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// recoverJournal completes the transaction in the tag's journal, which is committed, and deletes the journal. An earlier
+// owner or a failed turn has left it. The journal's records have their final versions, so writing them again is
+// harmless.
+func (t *turn) recoverJournal() error {
+	if t.journal.Flags != redo.JournalFlags {
+		return t.recoverFormat7()
+	}
+	encoded := t.journal.Value
+	kind, segments, err := decodeHeader(encoded)
+	if err != nil {
+		return err
+	}
+	if kind == journalDiscarded {
+		return t.discard(segments, t.journal.Receipts)
+	}
+	if kind == journalStaged {
+		if encoded, err = t.readSegments(segments); err != nil {
+			return err
+		}
+	}
+	records, err := decodeRecords(encoded)
+	if err != nil {
+		return err
+	}
+	if err := t.replay(records); err != nil {
+		return err
+	}
+	return t.discard(segments, t.journal.Receipts)
+}
+
+// replay commits the records of a recovered journal. They may use the reserve of a full store, because the journal blocks
+// its tag, deletes included, until it is finished.
+func (t *turn) replay(records []kv.Record) error {
+	s := t.server
+	s.replica.Remember(records)
+	err := t.commitRecords(records, func(c *commit) {
+		c.reserve, c.uncertain = true, true
+		for i := range c.records {
+			r := &c.records[i]
+			stored, _, err := s.replica.Store.GetAt(r.Place, r.Key)
+			if err == nil && r.Version.Newer(stored.Version) {
+				c.noteGone(&stored, r)
+			}
+		}
+	})
+	if err == nil {
+		s.noteLogs(records)
+	}
+	return err
+}

@@ -1,0 +1,197 @@
+package serve
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// A journal that is too large for one record is staged in segments, which are records beside the journal's. The owner
+// commits these steps one after the other, each in as many batches as it needs:
+//
+//  1. The journal's record says that the segments are to be discarded. Any owner can therefore clean up after a failure.
+//  2. The segments.
+//  3. The journal's record says that the segments are to be applied. This commits the transaction.
+//  4. The keys. The clients are then answered.
+//  5. The journal's record says again that the segments are to be discarded.
+//  6. The tombstones of the segments, and then that of the journal.
+//
+// Other tags are served in the meantime.
+
+const (
+	maxSegmentBytes = 1 << 20
+	// The limits of one commit of steps 2, 4 and 6.
+	maxStepBytes   = 2 << 20
+	maxStepRecords = 4096
+)
+
+// segmentKey returns the key of a segment of the tag's journal.
+func (t *turn) segmentKey(i int) []byte {
+	return binary.BigEndian.AppendUint32(slices.Clip(t.queue.key), uint32(i))
+}
+
+// commitStaged commits the turn through a staged journal, and answers its jobs. It returns an error only if the jobs
+// have had no effect and have not been answered.
+func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
+	t.yield()
+	if p := t.previous; p != nil {
+		t.previous = nil
+		err := t.commitKeys(p, true)
+		p.keysWritten(t.out, err)
+		t.out.flush()
+		if err != nil {
+			return withoutEffect(err)
+		}
+	}
+	t.queue.finished = kv.Version{}
+	before := t.journal.Receipts
+	segments := slices.Collect(slices.Chunk(journal, min(maxSegmentBytes, t.server.Config.MaxValueBytes)))
+	err := t.stage(segments, before)
+	if err == nil && t.server.overdue(t.deadline()) {
+		err = kv.ErrOverdue
+	}
+	if err != nil {
+		_ = t.discardAfterFailure(len(segments), before) // otherwise the next operation on the tag does it
+		return withoutEffect(err)
+	}
+	if !mutant.StagedUncommitted.On() {
+		if err := t.setJournal(encodeSegments(journalStaged, len(segments)), receipts); err != nil {
+			t.reply(t.out, err)
+			return nil
+		}
+	}
+	err = t.commitKeys(t, false)
+	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
+		aborted := t.discard(len(segments), before)
+		if aborted == nil {
+			return err
+		}
+	}
+	t.keysWritten(t.out, err)
+	t.out.flush()
+	if err == nil {
+		_ = t.discard(len(segments), receipts) // otherwise the next operation on the tag does it
+	}
+	return nil
+}
+
+// stage commits the segments of a journal, which takes steps 1 and 2.
+func (t *turn) stage(segments [][]byte, receipts kv.Receipts) error {
+	if err := t.setJournal(encodeSegments(journalDiscarded, len(segments)), receipts); err != nil {
+		return err
+	}
+	ops := make([]kv.Op, len(segments))
+	for i, segment := range segments {
+		ops[i] = kv.Op{Kind: kv.OpPut, Key: t.segmentKey(i), Value: segment, Flags: redo.JournalFlags}
+	}
+	return t.writeSegments(ops, t.shrinks())
+}
+
+// discardAfterFailure is like discard, but does nothing if the store has another journal than the turn knows of.
+func (t *turn) discardAfterFailure(segments int, receipts kv.Receipts) error {
+	stored, err := t.server.replica.ReadBy(t.keyRange.Ballot, t.queue.place, t.queue.key)
+	if err != nil || stored.Version != t.journal.Version {
+		return err
+	}
+	return t.discard(segments, receipts)
+}
+
+// discard deletes the segments of the tag's journal and then the journal, which takes steps 5 and 6.
+func (t *turn) discard(segments int, receipts kv.Receipts) error {
+	if segments > 0 {
+		if err := t.setJournal(encodeSegments(journalDiscarded, segments), receipts); err != nil {
+			return err
+		}
+		ops := make([]kv.Op, segments)
+		for i := range ops {
+			ops[i] = kv.Op{Kind: kv.OpDelete, Key: t.segmentKey(i)}
+		}
+		if err := t.writeSegments(ops, true); err != nil {
+			return err
+		}
+	}
+	return t.setJournal(nil, receipts)
+}
+
+// writeSegments commits puts or deletes of segments.
+func (t *turn) writeSegments(ops []kv.Op, reserve bool) error {
+	s := t.server
+	records := make([]kv.Record, len(ops))
+	for i := range ops {
+		place := ring.BySlot.Of(ops[i].Key)
+		version, err := s.replica.Store.VersionAt(place, ops[i].Key)
+		if err != nil {
+			return err
+		}
+		latest := kv.Record{Place: place, Key: ops[i].Key, Version: version}
+		if _, err := s.build(&records[i], &ops[i], &latest, recordOptions{history: continueHistory}); err != nil {
+			return err
+		}
+	}
+	return t.commitRecords(records, func(c *commit) { c.reserve = reserve })
+}
+
+// readSegments returns the journal that the segments hold.
+func (t *turn) readSegments(segments int) (journal []byte, err error) {
+	for i := range segments {
+		var c cell
+		key := t.segmentKey(i)
+		if err := t.load(&c, ring.BySlot.Of(key), key); err != nil {
+			return nil, err
+		}
+		if !c.Exists() {
+			return nil, fmt.Errorf("%w: segment %d of the journal of a transaction is missing", kv.ErrCorrupt, i)
+		}
+		journal = append(journal, c.Value...)
+	}
+	return journal, nil
+}
+
+// commitKeys commits the keys of the turn p, whose journal has committed. Unless final is true, a full store can make it
+// fail without ErrUnknown, and no key has then changed.
+func (t *turn) commitKeys(p *turn, final bool) error {
+	cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
+	for len(cells) > 0 {
+		n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
+		err := t.commitNow(func(c *commit) {
+			p.addKeys(c, cells[:n])
+			c.uncertain = final
+			c.reserve = final || p.shrinks()
+		})
+		if err != nil {
+			return err
+		}
+		cells, final = cells[n:], true
+	}
+	return nil
+}
+
+// commitRecords commits records in steps of limited size. It calls prepare for each commit, which has its records.
+func (t *turn) commitRecords(records []kv.Record, prepare func(c *commit)) error {
+	for len(records) > 0 {
+		n := stepLength(len(records), func(i int) int { return records[i].Size() })
+		err := t.commitNow(func(c *commit) {
+			c.records = records[:n:n]
+			prepare(c)
+		})
+		if err != nil {
+			return err
+		}
+		records = records[n:]
+	}
+	return nil
+}
+
+// stepLength returns how many of n records the next commit takes.
+func stepLength(n int, size func(i int) int) (length int) {
+	for bytes := 0; length < min(n, maxStepRecords) && bytes < maxStepBytes; length++ {
+		bytes += size(length)
+	}
+	return length
+}

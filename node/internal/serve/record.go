@@ -1,0 +1,76 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// recordOptions says what a new record keeps for the recognition of retries.
+type recordOptions struct {
+	history  historyRule
+	receipts kv.Receipts
+}
+
+// historyRule says which History a new record gets.
+type historyRule uint8
+
+const (
+	// keepHistory appends the write to the key's History, and starts one if there is none.
+	keepHistory historyRule = iota
+	// continueHistory is like keepHistory, but starts a History only for a value with pages or blocks.
+	continueHistory
+	// briefHistory reduces the History to this one write. It is for pages and journals, which are written often, and
+	// whose writers never need an old outcome.
+	briefHistory
+)
+
+// build evaluates a write against latest, the newest record of its key, and sets next to the record that replaces it.
+// The new version is newer than that of latest, or else the replicas would ignore it (mutant.VersionBelow).
+func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how recordOptions) (outcome kv.Outcome, err error) {
+	s.replica.Requests().Outcomes.Add(latest)
+	visible := s.replica.Lapsed(*latest)
+	*next = kv.Record{
+		Place: latest.Place, Key: latest.Key, Request: op.Request,
+		Tombstone: op.Kind == kv.OpDelete, Manifest: op.Kind == kv.OpManifest,
+		Flags: op.Flags, Form: op.Form, Receipts: how.receipts,
+	}
+	outcome = kv.Outcome{Request: op.Request, Existed: visible.Exists()}
+	if err := op.CheckCondition(&visible); err != nil {
+		return outcome, err
+	}
+	if next.Value, outcome.Number, err = op.Combine(&visible); err != nil {
+		return outcome, err
+	}
+	if op.Kind.Builds() && visible.Exists() {
+		next.Flags, next.Form = visible.Flags, visible.Form
+	}
+	if n := len(next.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(next.Key) {
+		return outcome, fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
+	}
+	began := s.Turn(next.Place)
+	if next.Version, err = s.nextVersion(latest.Version, op.Deadline); err != nil {
+		return outcome, err
+	}
+	outcome.Version = next.Version
+	next.Expires = op.Expiry(next.Version)
+	if op.KeepsExpiry() && !next.Tombstone && visible.Exists() {
+		next.Expires = visible.Expires
+	}
+	_, paged := next.Pages()
+	switch {
+	case how.history == briefHistory:
+		next.History = kv.HistoryOf(outcome)
+	case latest.History != "":
+		next.History = latest.History.With(outcome)
+	case how.history == keepHistory || paged || next.Manifest:
+		previous := kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: visible.Exists()}
+		next.History = next.History.With(previous).With(outcome)
+	}
+	if next.History == "" {
+		s.Gave(began, next, kv.NoteGiven, kv.Version{})
+	} else {
+		s.Gave(began, next, kv.NoteBuilt, latest.Version)
+	}
+	return outcome, nil
+}

@@ -1,0 +1,60 @@
+package serve
+
+import (
+	"sync"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// batch is a list of commits that share their messages to the replicas; see batch.go.
+type batch struct {
+	server  *Server
+	round   *round // the loop waits for this round until all commits are decided; may be nil
+	commits []*commit
+
+	mu        sync.Mutex // also guards the tallies of the commits
+	undecided int
+}
+
+// count adds a replica's response to the tallies. own is true if the replica is this server. count returns the commits
+// that the response has decided, in their original order, and whether they are the last ones.
+func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided []*commit, last bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, sp := range spans {
+		for _, c := range sp.commits {
+			if !c.decided {
+				c.add(answers[i].Err, own)
+			}
+		}
+	}
+	for _, c := range b.commits {
+		if c.decided || (!c.succeeded() && c.acks+len(c.failures) < c.asked) {
+			continue
+		}
+		if decided == nil {
+			decided = make([]*commit, 0, b.undecided)
+		}
+		c.decided = true
+		decided = append(decided, c)
+	}
+	b.undecided -= len(decided)
+	return decided, len(decided) > 0 && b.undecided == 0
+}
+
+// add counts one response.
+func (t *tally) add(err error, own bool) {
+	if err == nil {
+		t.acks++
+		t.ownerStored = t.ownerStored || own || mutant.AckOwnLate.On()
+		return
+	}
+	if kv.Refusal(err) {
+		t.refused++
+	}
+	if own {
+		t.ownerErr = err
+	}
+	t.failures = append(t.failures, err)
+}
