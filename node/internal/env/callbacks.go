@@ -32,6 +32,9 @@ func callbacksOf(peers kv.Peers) callbacks {
 	if !ok {
 		return nil
 	}
-	c, _ := offer.Callbacks(peers).(callbacks)
-	return c
+	offered := offer.Callbacks(peers)
+	if offered == nil {
+		return nil
+	}
+	return offered.(callbacks) // the compiler cannot compare the two sides, and a mismatch must not go unnoticed
 }

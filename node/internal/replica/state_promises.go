@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 
@@ -187,7 +188,9 @@ func (d *Promises) saved(change uint64, err error) (over []waiter, more bool) {
 
 // find returns the index of the promise that ends at a ring position, or the index where it would be inserted.
 func find(table []kv.Promise, through ring.ID) (i int, found bool) {
-	return slices.BinarySearchFunc(table, through, func(d kv.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
+	// slices.BinarySearchFunc would copy a whole promise for each comparison.
+	i = sort.Search(len(table), func(i int) bool { return table[i].Arc.Through.Compare(through) >= 0 })
+	return i, i < len(table) && table[i].Arc.Through == through
 }
 
 // covering returns the index of the promise that covers a ring position. The table must not be empty.

@@ -50,20 +50,26 @@ type batcher[C batchCall, R batchReply] struct {
 	liveness  *liveness     // shared with the other users of the link
 	emptyCall func() C      // returns a call for use as a ping
 
-	mu       sync.Mutex // guards the fields below; never held while blocking
-	closed   bool
-	running  bool          // a goroutine is opening the stream or sending on it
-	watched  bool          // a liveness check is scheduled
-	timed    bool          // a check for expired calls is scheduled
-	conn     *countedConn  // see setOutlet
-	out      *outlet[C, R] // nil unless the stream is open
-	lastSeq  uint64
-	pace     Pace            // the most urgent pace among the calls in queue
-	awaited  uint64          // the first Gathered call in the last message that had any; 0 once the peer has replied to one
+	mu      sync.Mutex // guards the fields below; never held while blocking
+	closed  bool
+	running bool          // a goroutine is opening the stream or sending on it
+	watched bool          // a liveness check is scheduled
+	timed   bool          // a check for expired calls is scheduled
+	conn    *countedConn  // see setOutlet
+	out     *outlet[C, R] // nil unless the stream is open
+	pendingCalls[C, R]
+}
+
+// pendingCalls holds the calls of a batcher that have no result yet.
+type pendingCalls[C batchCall, R batchReply] struct {
 	queue    []*waiter[C, R] // calls that have not been sent, including abandoned ones
 	bytes    int             // total size of the calls in queue
+	pace     Pace            // the most urgent pace among the calls in queue
 	dequeued chan struct{}   // closed when the queue has space again; nil if no caller is blocked
-	sent     map[uint64]*waiter[C, R]
+
+	sent    map[uint64]*waiter[C, R]
+	lastSeq uint64
+	awaited uint64 // the first Gathered call in the last message that had any; 0 once the peer has replied to one
 }
 
 // waiter tracks one call. Its state changes only under the batcher's lock. The goroutine that marks it as answered must
@@ -118,7 +124,7 @@ func newBatcher[C batchCall, R batchReply](
 	ctx, cancel := context.WithCancel(context.Background())
 	return &batcher[C, R]{
 		addr: addr, liveness: peer, open: open, ctx: ctx, cancel: cancel,
-		wake: make(chan struct{}, 1), sent: make(map[uint64]*waiter[C, R]),
+		wake: make(chan struct{}, 1), pendingCalls: pendingCalls[C, R]{sent: make(map[uint64]*waiter[C, R])},
 		waiters: sync.Pool{New: func() any { return &waiter[C, R]{done: make(chan struct{}, 1)} }},
 	}
 }

@@ -1,0 +1,110 @@
+package rpc_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// callbacks is the part of the result of Peers.Callbacks that these tests use.
+type callbacks interface {
+	StartExchange(ctx context.Context, to node.Member, parts []node.Part, done func([]node.PartAnswer))
+	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, answer func(int, node.Result, error))
+}
+
+func TestCallbacksDoNotBypassAWrapper(t *testing.T) {
+	peers := newPeers(t)
+	wrapper := struct{ *rpc.Peers }{peers}
+	if wrapper.Callbacks(wrapper) != nil || peers.Callbacks(peers) == nil {
+		t.Error("only a Peers that is not wrapped may offer callbacks")
+	}
+}
+
+// recordingReplica is a server that remembers the order of the versions that it has stored.
+type recordingReplica struct {
+	stub
+	mu     sync.Mutex
+	stored []node.Version
+}
+
+func (r *recordingReplica) Exchange(_ context.Context, _ node.Member, parts []node.Part) []node.PartAnswer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	answers := make([]node.PartAnswer, len(parts))
+	for i, part := range parts {
+		for _, record := range part.Records {
+			answers[i].Versions = append(answers[i].Versions, record.Version)
+		}
+		r.stored = append(r.stored, answers[i].Versions...)
+	}
+	return answers
+}
+
+// StartExchange stores records in order, whether or not they fit in one message.
+func TestStartExchange(t *testing.T) {
+	for _, size := range []int{1, 400 << 10} {
+		bubble(t, func(t *testing.T) {
+			replica, peers := new(recordingReplica), newPeers(t)
+			s := serve(t, replica, rpc.ServerOptions{})
+			var records []node.Record
+			var want []node.Version
+			for i := range 7 {
+				want = append(want, node.Version{Time: uint64(1 + i), Origin: 1})
+				records = append(records, node.Record{Key: key(i), Value: make([]byte, size), Version: want[i]})
+			}
+			done := make(chan []node.PartAnswer)
+			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr},
+				[]node.Part{{Records: records}}, func(answers []node.PartAnswer) { done <- answers })
+			if a := (<-done)[0]; a.Err != nil || !slices.Equal(a.Versions, want) || !slices.Equal(replica.stored, want) {
+				t.Errorf("values of %d bytes: got %v, %v, and %v were stored", size, a.Versions, a.Err, replica.stored)
+			}
+		})
+	}
+}
+
+// StartAll transfers programs and replies of any size.
+func TestStartAllWithLargePrograms(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const large = 2 << 20
+		s := serve(t, &stub{serve: func(context.Context, node.Op) (node.Result, error) {
+			return node.Result{Value: make([]byte, large)}, nil
+		}}, rpc.ServerOptions{})
+		peers := newPeers(t)
+		for _, op := range []node.Op{program(1, 0), program(large, 0)} {
+			done := make(chan node.Answer)
+			peers.Callbacks(peers).(callbacks).StartAll(t.Context(), time.Second, s.node(), []node.Op{op},
+				func(_ int, r node.Result, err error) { done <- node.Answer{Result: r, Err: err} })
+			if a := <-done; a.Err != nil || len(a.Result.Value) != large {
+				t.Errorf("a program of %d bytes: got %d bytes, %v", len(op.Value), len(a.Result.Value), a.Err)
+			}
+		}
+	})
+}
+
+// Large replies cannot slow down the owner's loop, so the server must limit how many of them wait for memory.
+func TestWaitingLargeRepliesAreLimited(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const size, programs = 1 << 20, 20
+		owner := &answersTogether{reply: make([]byte, size)}
+		s := serve(t, owner, rpc.ServerOptions{MaxUnread: 4 * size})
+		delivered := 0
+		ops := slices.Repeat([]node.Op{program(1, 0)}, programs)
+		for _, a := range doAll(within(t, time.Minute), newPeers(t), s.node(), ops...) {
+			if a.Err == nil {
+				delivered++
+			} else if !errors.Is(a.Err, node.ErrUnknown) {
+				t.Error(a.Err)
+			}
+		}
+		if delivered < 4 || delivered == programs {
+			t.Errorf("%d of %d replies were delivered", delivered, programs)
+		}
+	})
+}
