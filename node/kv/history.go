@@ -107,19 +107,20 @@ func (h History) Follows(v Version) bool {
 
 // With returns the history with the given outcome appended. If the history is full, the oldest outcome is discarded.
 func (h History) With(o Outcome) History {
-	if h == "" {
-		h = "\x00"
+	var flags byte
+	if h != "" {
+		flags, h = h[0], h[1:]
 	}
-	if len(h) == 1+MaxOutcomes*outcomeBytes {
-		h = History([]byte{h[0] | historyLost}) + h[1+outcomeBytes:]
+	if len(h) == MaxOutcomes*outcomeBytes {
+		flags, h = flags|historyLost, h[outcomeBytes:]
 	}
-	b := append(make([]byte, 0, len(h)+outcomeBytes), h...)
-	b = append(b, o.Request[:]...)
-	b = binary.BigEndian.AppendUint64(b, o.Version.Time)
-	b = binary.BigEndian.AppendUint64(b, o.Version.Origin)
-	b = binary.BigEndian.AppendUint64(b, uint64(o.Number))
+	var last [outcomeBytes]byte
+	copy(last[:], o.Request[:])
+	binary.BigEndian.PutUint64(last[16:], o.Version.Time)
+	binary.BigEndian.PutUint64(last[24:], o.Version.Origin)
+	binary.BigEndian.PutUint64(last[32:], uint64(o.Number))
 	if o.Existed {
-		return History(append(b, outcomeExisted))
+		last[40] = outcomeExisted
 	}
-	return History(append(b, 0))
+	return History([]byte{flags}) + h + History(last[:])
 }

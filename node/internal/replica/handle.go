@@ -41,6 +41,30 @@ func (r *Replica) Remember(records []kv.Record) {
 		if records[i].History != "" {
 			r.Requests().Outcomes.Add(&records[i])
 		}
+		if BusyKey(&records[i]) && !mutant.RequestsLeft.On() {
+			r.rememberOverwritten(records[i].History)
+		}
+	}
+}
+
+// BusyKey reports whether a record has a full History that spans less than a second. An owner may have omitted the records
+// of the earlier writes in that History.
+func BusyKey(record *kv.Record) bool {
+	h := record.History
+	return h.Len() == kv.MaxOutcomes && record.Version.Millis()-h.At(0).Version.Millis() < 1000
+}
+
+// rememberOverwritten records the requests of a full History, back to the first one that is already known.
+func (r *Replica) rememberOverwritten(h kv.History) {
+	for i := kv.MaxOutcomes - 2; i >= 0; i-- {
+		o := h.At(i)
+		if o.Request == (kv.RequestID{}) {
+			continue
+		}
+		if known, _ := r.Requests().Find(o.Request); known == o.Version {
+			return
+		}
+		r.Requests().Add(o.Request, o.Version)
 	}
 }
 

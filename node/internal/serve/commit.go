@@ -26,6 +26,7 @@ type commit struct {
 
 	cells   []*cell // the keys before the commit, for rollBack
 	jobs    []*job  // the single-key writes that the commit answers
+	omitted int     // the number of those writes that the last record stands for, besides its own; see extend
 	gone    []goneKey
 	done    func(c *commit, out *outbox, err error) // must not block if err is nil
 	watched watch.Writes
@@ -158,16 +159,19 @@ func (c *commit) failure() error {
 	// The request table still has the versions of these attempts, which would make a later attempt look like a duplicate.
 	requests := s.replica.Requests()
 	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
-	for i := range c.records {
-		switch r := &c.records[i]; {
-		case r.Request == (kv.RequestID{}):
-		case full && len(c.jobs) > 0:
+	for _, j := range c.jobs {
+		switch {
+		case j.Request == (kv.RequestID{}):
+		case full:
 			// The client is about to be told that the write was not applied, so no late attempt may be applied either.
-			requests.RefuseAsFull(r.Request, r.Version)
+			requests.RefuseAsFull(j.Request, j.outcome.Version)
 		default:
 			// The request may be retried under the same ID, and must then be executed as a new one.
-			requests.Forget(r.Request, r.Version)
+			requests.Forget(j.Request, j.outcome.Version)
 		}
+	}
+	for i := range c.records { // the keys of a transaction have requests too
+		requests.Forget(c.records[i].Request, c.records[i].Version)
 	}
 	return failed
 }

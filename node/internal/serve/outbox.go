@@ -9,7 +9,7 @@ import (
 )
 
 // answerBuffer is the number of answers that a buffer in answerBuffers has room for.
-const answerBuffer = 16
+const answerBuffer = 128
 
 var answerBuffers = sync.Pool{New: func() any { return new([answerBuffer]kv.Answer) }}
 
@@ -68,7 +68,7 @@ func (o *outbox) add(j *job, a kv.Answer) {
 		j.holds = nil
 		t.partDone(o)
 	}
-	if j.from != o.to {
+	if j.from != o.to || len(o.answers) == answerBuffer {
 		o.deliver()
 		o.to = j.from
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -128,9 +129,26 @@ func (t *turn) writeOne(j *job, space *space) error {
 	if !w.duplicate {
 		c.chain.noteGone(latest, &w.record)
 	}
-	c.chain.records = append(c.chain.records, w.record)
+	c.chain.extend(&w.record)
 	c.chain.jobs = append(c.chain.jobs, j)
 	return nil
+}
+
+// extend adds the next record of a key to its commit.
+//
+// A record that is overwritten in the same commit is needed only as evidence for retries. On a busy key, the next record
+// has that evidence in its History, so most records are not sent. Replica.Remember reads the History instead, but
+// servers that know only data format 7 do not.
+func (c *commit) extend(next *kv.Record) {
+	n := len(c.records)
+	covered := n > 0 && c.omitted < kv.MaxOutcomes-2 && replica.BusyKey(&c.records[n-1]) && replica.BusyKey(next)
+	if covered && c.turn.server.writesFormat8() {
+		c.records[n-1] = *next
+		c.omitted++
+		return
+	}
+	c.records = append(c.records, *next)
+	c.omitted = 0
 }
 
 // checkRefusal returns refusal, the error of a condition that does not hold for the record of a cell, once that record
