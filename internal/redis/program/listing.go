@@ -154,6 +154,13 @@ func (s selection) hasType(form node.Form) bool {
 // page examines about count records from a cursor on, or all of them if count is 0. It returns the names of the
 // selected keys, and the next cursor, which is 0 at the end.
 func (b *batch) page(cursor uint64, count int, wanted selection) (names [][]byte, next uint64, err error) {
+	// The owner's loop may run this batch before the stores have the keys of the previous one.
+	if owner, ok := b.tag.(interface{ WriteJournaled() error }); ok {
+		b.wait(func() { b.readErr = owner.WriteJournaled() })
+		if b.readErr != nil {
+			return nil, 0, b.readErr
+		}
+	}
 	prefix := []byte(b.current.step.Prefix)
 	gets, next, err := b.candidates(prefix, cursor, count, wanted)
 	if err != nil {

@@ -17,10 +17,11 @@ type cell struct {
 	committed bool // the record is known to be committed and, if it has expired, a quorum knows that too
 	expired   bool // the value had expired when the turn read it
 
-	chain *commit      // the single-key writes of the turn, or nil
-	write *kv.Op       // the change by a program or a transaction, or nil
-	next  *kv.Record   // the record that results from write
-	table receiptTable // the decoded receipts, or nil until they are needed
+	refused bool         // a single-key write has been refused because of the record
+	chain   *commit      // the single-key writes of the turn, or nil
+	write   *kv.Op       // the change by a program or a transaction, or nil
+	next    *kv.Record   // the record that results from write
+	table   receiptTable // the decoded receipts, or nil until they are needed
 }
 
 // visible returns the record as a client sees it.
@@ -49,6 +50,12 @@ func (t *turn) find(key []byte) *cell {
 		}
 	}
 	return nil
+}
+
+// changed reports whether the turn's journal has a record of a key.
+func (t *turn) changed(key []byte) bool {
+	c := t.find(key)
+	return c != nil && c.next != nil
 }
 
 // use returns the cell of a key, and reads the key if the turn has not used it before. It keeps key.
@@ -92,10 +99,8 @@ func (t *turn) load(c *cell, place ring.ID, key []byte) error {
 	if !t.keyRange.Arc.Contains(place) {
 		return owner.ErrElecting // the keys of the tag are in two ranges
 	}
-	if t.previous != nil && !mutant.OverlapReadsStore.On() {
-		if before := t.previous.find(key); before != nil && before.next != nil {
-			return t.loadJournaled(c, before.next)
-		}
+	if t.previous != nil && t.previous.changed(key) && !mutant.OverlapReadsStore.On() {
+		return t.loadJournaled(c, t.previous.find(key).next)
 	}
 	err := t.loadStored(c, place, key)
 	if errors.Is(err, kv.ErrCorrupt) {

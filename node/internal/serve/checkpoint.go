@@ -22,9 +22,10 @@ const idleCheckpoint = time.Second
 func hasLog(r *kv.Record) bool { return r.Form != kv.Plain && redo.HasLog(r.Value) }
 
 // needsCheckpoint reports whether a job must wait for a checkpoint of a record. If a checkpoint has failed, the job
-// proceeds with the log, which every client of this release can read.
+// proceeds with the log, which every client of this release can read. So do the Runner's own reads, which are not in the
+// queue of the key's tag.
 func (j *job) needsCheckpoint(r *kv.Record) bool {
-	return hasLog(r) && !j.checkpointed && !mutant.LogShown.On()
+	return hasLog(r) && !j.checkpointed && !j.own && !mutant.LogShown.On()
 }
 
 // checkpoint schedules a checkpoint of a key for the given job. The caller must pass that job to postpone.

@@ -45,6 +45,7 @@ type tally struct {
 	ownerErr    error   // why it is not
 	refused     int     // replicas whose errors guarantee that they have not stored them
 	failures    []error // the errors of all replicas that have not acknowledged them
+	early       bool    // the turn has stopped waiting, because a majority has the records; see committed
 	decided     bool    // the fields above no longer change
 }
 
@@ -100,28 +101,41 @@ func (c *commit) begin() {
 // (mutant.AckOwnLate).
 func (c *commit) succeeded() bool { return c.acks >= c.need && c.ownerStored }
 
+// committed reports whether a commit of single-key writes that needs more replicas than a majority has reached that
+// majority. Its turn then ends, so that one replica that hangs cannot block the writes that do not need it.
+func (c *commit) committed() bool {
+	return len(c.jobs) > 0 && c.ownerStored && c.acks > len(c.turn.keyRange.Group)/2
+}
+
 // end passes the outcome on. err is nil if the commit has succeeded, and the result of failure otherwise.
 func (c *commit) end(out *outbox, err error) {
-	s, keyRange := c.turn.server, c.turn.keyRange
-	quorum := c.acks > len(keyRange.Group)/2
-	if err == nil && !quorum {
-		// A write at level one succeeds without a quorum, so the local store may now hold an uncommitted record.
-		keyRange.Node.Doubt(false)
+	if !c.early {
+		quorum := c.acks > len(c.turn.keyRange.Group)/2
+		if err == nil && !quorum {
+			// A write at level one succeeds without a quorum, so the local store may now hold an uncommitted record.
+			c.turn.keyRange.Node.Doubt(false)
+		}
+		c.publish(err == nil, quorum)
 	}
+	c.done(c, out, err)
+}
+
+// publish undoes begin. If the records have been stored, it also reports them to the watches and to Events.Gone.
+func (c *commit) publish(stored, quorum bool) {
+	s := c.turn.server
 	underway := &s.replica.Requests().Underway
 	for i := range c.records {
 		underway.End(c.records[i].Place)
-		if err == nil && quorum && !c.duplicate { // a repeated record may have been overwritten without ever being visible
+		if stored && quorum && !c.duplicate { // a duplicate may have been overwritten without ever being visible
 			c.watched.Acknowledge(&c.records[i])
 		}
 	}
 	replica.WakeAll(c.watched.End())
-	if err == nil {
+	if stored {
 		for _, g := range c.gone {
 			s.Events.Gone(g.key, g.expired)
 		}
 	}
-	c.done(c, out, err)
 }
 
 // failure returns the error of a commit that has not got enough acknowledgments. It may block.

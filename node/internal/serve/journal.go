@@ -54,6 +54,7 @@ func (t *turn) openJournal() error {
 	if p := t.previous; p != nil && (err != nil || t.journal == nil || p.keyRange.Ballot != t.keyRange.Ballot) {
 		t.previous = nil
 		p.keysWritten(t.out, cmp.Or(err, error(owner.ErrElecting)))
+		t.endNow(p)
 	}
 	switch {
 	case err != nil || t.journal == nil || !t.journal.Exists() || t.previous != nil:
@@ -147,7 +148,8 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 	if err := s.space(t.keyRange, kv.LevelQuorum).checkJournal(&put, &t.journal.Record); err != nil {
 		return err
 	}
-	if t.format8 && len(value) > kv.MaxTxnBytes(s.Config.MaxValueBytes) {
+	large := len(value) > kv.MaxTxnBytes(s.Config.MaxValueBytes) || len(t.records) > maxStepRecords
+	if t.format8 && large {
 		return t.commitStaged(value, receipts)
 	}
 	if mutant.Unjournaled.On() {

@@ -12,8 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A journal that is too large for one record is staged in segments, which are records beside the journal's. The owner
-// commits these steps one after the other, each in as many batches as it needs:
+// A journal that is too large for one record, or has too many keys for one commit, is staged in segments, which are records beside the journal's. The owner commits these steps one after the other, each in as many batches as it needs:
 //
 //  1. The journal's record says that the segments are to be discarded. Any owner can therefore clean up after a failure.
 //  2. The segments.
@@ -40,13 +39,9 @@ func (t *turn) segmentKey(i int) []byte {
 // have had no effect and have not been answered.
 func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 	t.yield()
-	if p := t.previous; p != nil {
-		t.previous = nil
-		err := t.commitKeys(p, true)
-		p.keysWritten(t.out, err)
-		t.out.flush()
-		if err != nil {
-			return withoutEffect(err)
+	if t.previous != nil {
+		if err := t.writePrevious(); err != nil {
+			return err
 		}
 	}
 	t.queue.finished = kv.Version{}
@@ -79,6 +74,16 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 		_ = t.discard(len(segments), receipts) // otherwise the next operation on the tag does it
 	}
 	return nil
+}
+
+// writePrevious commits the keys of the previous turn, on which this turn's programs have built, and answers its jobs.
+func (t *turn) writePrevious() error {
+	p := t.previous
+	t.previous = nil
+	err := t.commitKeys(p, true)
+	p.keysWritten(t.out, err)
+	t.out.flush()
+	return withoutEffect(err)
 }
 
 // stage commits the segments of a journal, which takes steps 1 and 2.

@@ -62,9 +62,8 @@ func (t *turn) runPrograms() {
 	}
 	if p := t.previous; p != nil {
 		// The programs are about to build on the previous turn's journal, so it can no longer be aborted.
-		p.round, p.out = t.round, t.out
 		p.outcome = nil
-		p.end()
+		t.endNow(p)
 	}
 	err := t.checkRunnable()
 	if err == nil {
@@ -174,7 +173,7 @@ func (t *turn) commitPrograms() error {
 	case !writes:
 		// The replies reveal stored values, so they must wait until a quorum has confirmed the ballot, as for any read
 		// (mutant.ProgramUnconfirmed).
-		t.whenConfirmed(t.reply)
+		t.whenConfirmed(t.jobs[0], t.reply)
 		return nil
 	case journaled:
 		receipts, err := t.newReceipts(t.journal)
@@ -296,6 +295,15 @@ func (t *turn) reply(out *outbox, err error) {
 			out.succeed(j, kv.Result{Value: t.batch.Replies[i].Value, Acks: acks, Fresh: true})
 		}
 	}
+}
+
+// endNow ends an earlier turn on the task of this turn, before the Runner is called again.
+func (t *turn) endNow(earlier *turn) {
+	if t.queue.unended == earlier {
+		t.queue.unended = nil
+	}
+	earlier.round, earlier.out = t.round, t.out
+	earlier.end()
 }
 
 // end reports the outcome of the commit to the Runner, and deletes the blobs that no receipt refers to. If the outcome

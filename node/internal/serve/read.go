@@ -69,6 +69,8 @@ func (t *turn) readAll(reads []*job) {
 		var err error
 		f.Record, err = s.replica.ReadBy(t.keyRange.Ballot, j.place, j.Key)
 		switch {
+		case hasLog(&f.Record) && t.previous != nil && t.previous.changed(j.Key):
+			later = append(later, j) // that change may be the checkpoint
 		case err == nil && j.needsCheckpoint(&f.Record):
 			t.checkpoint(j.Key, j)
 			later = append(later, j)
@@ -96,8 +98,14 @@ func (t *turn) readAll(reads []*job) {
 // gatherAll answers the turn's jobs with gathered reads. The turn lasts until they have ended, so that no write can be
 // in flight or be rolled back while a read copies a record to other replicas.
 func (t *turn) gatherAll() {
+	var later []*job
 	for _, j := range t.jobs {
 		record, _ := t.server.replica.ReadBy(t.keyRange.Ballot, j.place, j.Key) // the gathered read reports any error
+		if j.needsCheckpoint(&record) {
+			t.checkpoint(j.Key, j)
+			later = append(later, j)
+			continue
+		}
 		held := j.mayHold(record.Value)
 		if held {
 			j.holds = t
@@ -105,6 +113,7 @@ func (t *turn) gatherAll() {
 			t.gathers = append(t.gathers, j)
 		}
 	}
+	t.postpone(later)
 }
 
 // mayHold reports whether a read may keep the value that it has read from the local store, and counts a large value

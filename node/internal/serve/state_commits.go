@@ -18,8 +18,9 @@ type batch struct {
 }
 
 // count adds a replica's response to the tallies. own is true if the replica is this server. count returns the commits
-// that the response has decided, in their original order, and whether they are the last ones.
-func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided []*commit, last bool) {
+// that the response has decided, in their original order, and whether they are the last ones. It also returns the
+// commits that are not decided, but no longer have to keep their turns waiting.
+func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided, early []*commit, last bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, sp := range spans {
@@ -30,7 +31,14 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 		}
 	}
 	for _, c := range b.commits {
-		if c.decided || (!c.succeeded() && c.acks+len(c.failures) < c.asked) {
+		if c.decided {
+			continue
+		}
+		if !c.succeeded() && c.acks+len(c.failures) < c.asked {
+			if !c.early && c.committed() {
+				c.early = true
+				early = append(early, c)
+			}
 			continue
 		}
 		if decided == nil {
@@ -40,7 +48,7 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 		decided = append(decided, c)
 	}
 	b.undecided -= len(decided)
-	return decided, len(decided) > 0 && b.undecided == 0
+	return decided, early, len(decided) > 0 && b.undecided == 0
 }
 
 // add counts one response.

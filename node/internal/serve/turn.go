@@ -196,6 +196,9 @@ func (t *turn) partDone(out *outbox) {
 // withoutEffect converts an error that occurred before the commit. The sender must not conclude from that error that
 // its operation may have been applied, or that this server is down.
 func withoutEffect(err error) error {
+	if errors.Is(err, kv.ErrUnknown) && errors.Is(err, kv.ErrSuperseded) {
+		return owner.ErrElecting
+	}
 	if errors.Is(err, kv.ErrUnknown) || errors.Is(err, kv.ErrUnreachable) {
 		return errlike.New(kv.ErrConsistency, "a write that had to precede the operation failed: %v", err)
 	}

@@ -36,6 +36,16 @@ func (v view) Get(key []byte) (r kv.Result, err error) {
 	return r, nil
 }
 
+// WriteJournaled makes sure that the stores have all keys of the previous turn. Get does not need that, but the Runner
+// calls it before it lists the keys in the stores.
+func (v view) WriteJournaled() error {
+	if v.previous == nil {
+		return nil
+	}
+	v.yield()
+	return v.writePrevious()
+}
+
 // open returns the committed cell of a key that a program or a transaction uses.
 func (t *turn) open(key []byte) (*cell, error) {
 	s, q := t.server, t.queue

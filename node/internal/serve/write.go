@@ -72,7 +72,7 @@ func (t *turn) writeAll() {
 	}
 	t.postpone(later)
 	if len(refused) > 0 {
-		t.whenConfirmed(func(out *outbox, err error) { refuseAll(out, refused, err) })
+		t.whenConfirmed(refused[0], func(out *outbox, err error) { refuseAll(out, refused, err) })
 	}
 }
 
@@ -119,6 +119,12 @@ func (t *turn) writeOne(j *job, space *space) error {
 		return t.checkRefusal(c, err)
 	case err != nil:
 		return err
+	case c.refused:
+		// The key must stay unchanged until the refusal has been confirmed. No replica gets this version.
+		if !w.duplicate {
+			t.server.replica.Requests().Forget(j.Request, w.record.Version)
+		}
+		return errLater
 	}
 	if c.chain == nil {
 		c.chain = t.newCommit(answerWrites)
@@ -164,6 +170,7 @@ func (t *turn) checkRefusal(c *cell, refusal error) error {
 	if c.Version != version {
 		return errLater
 	}
+	c.refused = true
 	return refusal
 }
 
@@ -180,7 +187,9 @@ func answerWrites(c *commit, out *outbox, err error) {
 			Acks: c.acks, Replaced: j.replaced, Fresh: !c.duplicate,
 		})
 	}
-	c.turn.partDone(out)
+	if !c.early {
+		c.turn.partDone(out)
+	}
 }
 
 // refuseAll answers writes whose conditions did not hold. err is the outcome of the confirmation of their ballot.
