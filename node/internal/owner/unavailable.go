@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,6 +38,9 @@ func (n *Node) closedAt(id ring.ID) error {
 	why := errors.Join(errorsAt(n.closed(), id)...)
 	if closed := closedIn(why); len(closed) > 0 {
 		return n.withReopenTime(closed[0])
+	}
+	if kv.Dead(why) { // the error is about a replica, and the caller must not conclude that this server is down
+		return fmt.Errorf("%w: %w", kv.ErrConsistency, why)
 	}
 	return cmp.Or(why, error(ErrElecting))
 }
