@@ -124,9 +124,9 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			return nil
 		}
 		changed, rejected := r.Promises.Change([]ring.Arc{result.Arc}, checkPromised, func(promise *kv.Promise) {
-			// If this server is new to the replica set, it has missed the earlier requests, so it counts as a witness only
-			// for later ones. The same applies if the quorum shrinks, because a smaller quorum need not overlap the quorums
-			// of earlier writes. See witness.go.
+			// If this server is new to the replica set, it has missed the earlier requests, so it counts as a witness
+			// only for later ones. The same applies if the quorum shrinks, because a smaller quorum need not overlap
+			// the quorums of earlier writes. See witness.go.
 			newcomer := !kv.Has(promise.Group, r.Self()) || (len(result.Before) > 0 && !kv.Has(result.Before, r.Self()))
 			smallerQuorum := len(result.Group)/2 < len(promise.Group)/2
 			if result.Filled != promise.Filled && !result.Filled.IsZero() && (newcomer || smallerQuorum) {

@@ -47,8 +47,8 @@ func (r *Replica) Remember(records []kv.Record) {
 	}
 }
 
-// BusyKey reports whether a record has a full History that spans less than a second. An owner may have omitted the records
-// of the earlier writes in that History.
+// BusyKey reports whether a record has a full History that spans less than a second. An owner may have omitted the
+// records of the earlier writes in that History.
 func BusyKey(record *kv.Record) bool {
 	h := record.History
 	return h.Len() == kv.MaxOutcomes && record.Version.Millis()-h.At(0).Version.Millis() < 1000

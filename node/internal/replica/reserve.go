@@ -17,8 +17,8 @@ func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
 	if !errors.Is(err, kv.ErrStoreFull) {
 		return versions, err
 	}
-	// A store with a memory limit manages its reserve inside Apply, so there is normally nothing more to try. The keys of
-	// a journal are the exception. They are no larger than the journal, which blocks its tag until they are stored.
+	// A store with a memory limit manages its reserve inside Apply, so there is normally nothing more to try. The keys
+	// of a journal are the exception. They are no larger than the journal, which blocks its tag until they are stored.
 	if r.Store.Stats().MemoryLimit > 0 && !r.Journaled(records[0].Key) {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (r *Replica) ApplyInReserve(by kv.Ballot, records []kv.Record) ([]kv.Versio
 	return r.replaceOlder(records)
 }
 
-// replaceOlder stores the records that are newer than the stored records of their keys. It returns the versions that are
-// stored afterward.
+// replaceOlder stores the records that are newer than the stored records of their keys. It returns the versions that
+// are stored afterward.
 func (r *Replica) replaceOlder(records []kv.Record) ([]kv.Version, error) {
 	versions := make([]kv.Version, len(records))
 	// Bound: each iteration stores a record of every key, unless there is a concurrent write of that key.

@@ -11,9 +11,10 @@ import (
 )
 
 // The Runner can commit changes to a large collection as a log in the collection's head, and write the pages much
-// later (see package redo). Clients of older releases cannot read such a head. The owner therefore has the Runner remove
-// the log, which is called a checkpoint, before any operation other than a program uses the key (mutant.LogShown). No
-// client thus learns the version of a head with a log, so a checkpoint never makes a compare-and-set fail.
+// later (see package redo). Clients of older releases cannot read such a head. The owner therefore has the Runner
+// remove the log, which is called a checkpoint, before any operation other than a program uses the key
+// (mutant.LogShown). No client thus learns the version of a head with a log, so a checkpoint never makes a
+// compare-and-set fail.
 
 // idleCheckpoint is the interval at which the owner looks for logs that have stopped growing.
 const idleCheckpoint = time.Second
@@ -22,8 +23,8 @@ const idleCheckpoint = time.Second
 func hasLog(r *kv.Record) bool { return r.Form != kv.Plain && redo.HasLog(r.Value) }
 
 // needsCheckpoint reports whether a job must wait for a checkpoint of a record. If a checkpoint has failed, the job
-// proceeds with the log, which every client of this release can read. So do the Runner's own reads, which are not in the
-// queue of the key's tag.
+// proceeds with the log, which every client of this release can read. So do the Runner's own reads, which are not in
+// the queue of the key's tag.
 func (j *job) needsCheckpoint(r *kv.Record) bool {
 	return hasLog(r) && !j.checkpointed && !j.own && !mutant.LogShown.On()
 }

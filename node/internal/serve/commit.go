@@ -170,7 +170,8 @@ func (c *commit) failure() error {
 			kv.ErrUnknown, kv.ErrConsistency, c.acks, c.need, failed)
 	}
 
-	// The request table still has the versions of these attempts, which would make a later attempt look like a duplicate.
+	// The request table still has the versions of these attempts, which would make a later attempt look like a
+	// duplicate.
 	requests := s.replica.Requests()
 	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
 	for _, j := range c.jobs {
@@ -211,13 +212,13 @@ func (c *commit) resign() {
 // that the other replicas are full. Without the rollback, the keys would be unreadable until those had space again,
 // because a read must first copy the newest record to a quorum.
 //
-// rollBack reports true only if the records are gone and have left no effect. The turn's queue keeps out everything that
-// could use or copy them, except background repair.
+// rollBack reports true only if the records are gone and have left no effect. The turn's queue keeps out everything
+// that could use or copy them, except background repair.
 func (c *commit) rollBack() bool {
 	r, by := c.turn.server.replica, c.turn.keyRange.Ballot
 	compares := r.Compares.Load()
-	// The low half of Compares counts the background repairs in progress, any of which may be sending a record. A repair
-	// that has already ended may have copied one, so the other replicas must confirm that they have none.
+	// The low half of Compares counts the background repairs in progress, any of which may be sending a record. A
+	// repair that has already ended may have copied one, so the other replicas must confirm that they have none.
 	repairing := uint32(compares) > 0
 	if repairing || len(c.cells) == 0 || !c.othersLack() {
 		return false

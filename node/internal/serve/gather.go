@@ -76,8 +76,8 @@ func (s *Server) finishGathered(reads []quorumRead, need int) {
 	out.flush()
 }
 
-// gatherOne runs a gathered read of a key for a turn, and waits for its result, which has no value. Afterward, the local
-// store has the record that the read has found.
+// gatherOne runs a gathered read of a key for a turn, and waits for its result, which has no value. Afterward, the
+// local store has the record that the read has found.
 func (s *Server) gatherOne(keyRange *owner.Range, level kv.Level, place ring.ID, key []byte) (kv.Result, error) {
 	get := &job{Op: &kv.Op{Kind: kv.OpGet, Key: key, Level: level, Bare: true}, server: s, place: place, keyRange: keyRange}
 	need := s.readNeed(get)

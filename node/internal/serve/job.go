@@ -25,8 +25,8 @@ type job struct {
 	kind     jobKind
 	tagged   bool // the job waits in the queue of its key's hash tag, and not in the queue of its key
 
-	// own is true if the owner has issued the operation itself, for a program. The operation fails if the ballot changes,
-	// because another owner may then have changed the keys that the program has read.
+	// own is true if the owner has issued the operation itself, for a program. The operation fails if the ballot
+	// changes, because another owner may then have changed the keys that the program has read.
 	own          bool
 	checkpointed bool // the job has waited for a checkpoint, and does not ask for another
 	stuckFirst   bool // the operation is a first attempt that checkArrival has turned into a retry

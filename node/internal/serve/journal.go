@@ -252,7 +252,8 @@ func (t *turn) addKeys(c *commit, cells []*cell) {
 			c.noteGone(&key.Record, key.next)
 		}
 	}
-	// The requests enter the request table only now. An entry there proves that the journal has committed; see doneBefore.
+	// The requests enter the request table only now. An entry there proves that the journal has committed; see
+	// doneBefore.
 	t.server.replica.Remember(c.records[from:])
 }
 
@@ -308,8 +309,8 @@ func (t *turn) finishJournal() {
 	c.reserve = true
 }
 
-// keysWritten answers the jobs of a turn whose journal has committed. err is the outcome of the commit of its keys. After
-// a failure, the journal remains and will be applied later.
+// keysWritten answers the jobs of a turn whose journal has committed. err is the outcome of the commit of its keys.
+// After a failure, the journal remains and will be applied later.
 func (t *turn) keysWritten(out *outbox, err error) {
 	if err != nil {
 		t.reply(out, fmt.Errorf("%w: %w", kv.ErrUnknown, err))

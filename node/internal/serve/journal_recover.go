@@ -5,8 +5,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// recoverJournal completes the transaction in the tag's journal, which is committed, and deletes the journal. An earlier
-// owner or a failed turn has left it. The journal's records have their final versions, so writing them again is
+// recoverJournal completes the transaction in the tag's journal, which is committed, and deletes the journal. An
+// earlier owner or a failed turn has left it. The journal's records have their final versions, so writing them again is
 // harmless.
 func (t *turn) recoverJournal() error {
 	if t.journal.Flags != redo.JournalFlags {
@@ -35,8 +35,8 @@ func (t *turn) recoverJournal() error {
 	return t.discard(segments, t.journal.Receipts)
 }
 
-// replay commits the records of a recovered journal. They may use the reserve of a full store, because the journal blocks
-// its tag, deletes included, until it is finished.
+// replay commits the records of a recovered journal. They may use the reserve of a full store, because the journal
+// blocks its tag, deletes included, until it is finished.
 func (t *turn) replay(records []kv.Record) error {
 	s := t.server
 	s.replica.Remember(records)

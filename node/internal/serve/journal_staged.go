@@ -12,7 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A journal that is too large for one record, or has too many keys for one commit, is staged in segments, which are records beside the journal's. The owner commits these steps one after the other, each in as many batches as it needs:
+// A journal that is too large for one record, or has too many keys for one commit, is staged in segments, which are
+// records beside the journal's. The owner commits these steps one after the other, each in as many batches as it needs:
 //
 //  1. The journal's record says that the segments are to be discarded. Any owner can therefore clean up after a failure.
 //  2. The segments.
@@ -158,8 +159,8 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 	return journal, nil
 }
 
-// commitKeys commits the keys of the turn p, whose journal has committed. Unless final is true, a full store can make it
-// fail without ErrUnknown, and no key has then changed.
+// commitKeys commits the keys of the turn p, whose journal has committed. Unless final is true, a full store can make
+// it fail without ErrUnknown, and no key has then changed.
 func (t *turn) commitKeys(p *turn, final bool) error {
 	cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
 	for len(cells) > 0 {

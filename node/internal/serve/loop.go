@@ -20,8 +20,8 @@ import (
 // share the next batch. There are two exceptions, so that the loop neither stalls nor stays on one processor:
 //
 //   - If a full round is waiting, it starts at once, on another task.
-//   - If a round takes long, because of a script, a disk or a replica, the loop stops waiting for it, and takes back the
-//     turns that have not begun.
+//   - If a round takes long, because of a script, a disk or a replica, the loop stops waiting for it, and takes back
+//     the turns that have not begun.
 //
 // See docs/decisions/0037-the-owners-loop.md.
 
@@ -70,8 +70,8 @@ func (s *Server) watchQueues() {
 	}
 }
 
-// failStuck fails the operations that have waited for ReplicaTimeout behind one turn, because of a long script or a disk
-// that hangs. Programs stay in their queues, because their senders have timeouts of their own.
+// failStuck fails the operations that have waited for ReplicaTimeout behind one turn, because of a long script or a
+// disk that hangs. Programs stay in their queues, because their senders have timeouts of their own.
 func (s *Server) failStuck() {
 	s.queues.watching.Store(false)
 	out := outbox{server: s}

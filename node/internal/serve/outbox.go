@@ -41,8 +41,8 @@ func (o *outbox) fail(j *job, err error) {
 		o.add(j, kv.Answer{Err: err})
 		return
 	}
-	// Senders take ErrInvalid and ErrCondition as proof that no attempt of a request has had an effect. The first attempt
-	// of a retried program may still be in flight.
+	// Senders take ErrInvalid and ErrCondition as proof that no attempt of a request has had an effect. The first
+	// attempt of a retried program may still be in flight.
 	retriedWrite := j.Retry && j.Floor != 0
 	claimsNoEffect := errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)
 	if retriedWrite && claimsNoEffect && !errors.Is(err, kv.ErrUnknown) {

@@ -14,8 +14,8 @@ import (
 
 // A program is a list of Redis commands, such as LPOP or a script, that runs at the owner of its keys. A turn passes
 // all waiting programs of its queue to the kv.Runner, and commits their writes and their receipts together: in the
-// key's record if they have used one key, and otherwise in the tag's journal (journal.go). retry_program.go explains why
-// a retried program takes effect only once.
+// key's record if they have used one key, and otherwise in the tag's journal (journal.go). retry_program.go explains
+// why a retried program takes effect only once.
 
 // runner holds the arguments of SetRunner.
 type runner struct {
@@ -45,8 +45,8 @@ const (
 	// maxConflicts is how many consecutive turns may be discarded because their keys have changed since they were read.
 	// The queue keeps writes out, so the only causes are expiry and missing pages.
 	maxConflicts = 8
-	// maxExpiryConflicts is how many of those turns may be discarded because of straddlesExpiry. Without a limit, a long
-	// program could never finish on a tag whose keys keep expiring.
+	// maxExpiryConflicts is how many of those turns may be discarded because of straddlesExpiry. Without a limit, a
+	// long program could never finish on a tag whose keys keep expiring.
 	maxExpiryConflicts = 2
 )
 

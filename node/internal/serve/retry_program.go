@@ -55,8 +55,8 @@ func (s *Server) receiptClock() (now, cutoff int64) {
 	return now, now - s.receiptRetention().Milliseconds()
 }
 
-// inheritReceipts returns the receipts for a record that replaces latest and does not commit programs. They are those of
-// latest, unless all of them are older than receiptRetention.
+// inheritReceipts returns the receipts for a record that replaces latest and does not commit programs. They are those
+// of latest, unless all of them are older than receiptRetention.
 func (s *Server) inheritReceipts(latest *kv.Record) kv.Receipts {
 	if latest.Receipts == "" || mutant.ReceiptsDropped.On() {
 		return ""

@@ -30,9 +30,10 @@ import (
 // All attempts of a request wait in the same queue, and a turn takes only one of them. No other attempt can therefore
 // change the evidence while it is being examined.
 
-// tookEffect reports whether an earlier attempt of a write with a History or a condition has taken effect, and if so, sets w.outcome to the
-// original outcome. If tookEffect returns false and no error, it is safe to execute the request. latest is the key's
-// record in the local store. In the steps below, the chain is the sequence of writes that led to that record.
+// tookEffect reports whether an earlier attempt of a write with a History or a condition has taken effect, and if so,
+// sets w.outcome to the original outcome. If tookEffect returns false and no error, it is safe to execute the request.
+// latest is the key's record in the local store. In the steps below, the chain is the sequence of writes that led to
+// that record.
 //
 // The error is ErrUnknown if the request may have taken effect but no replica can tell. If an earlier attempt was
 // rejected, the error repeats that rejection.

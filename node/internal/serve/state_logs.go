@@ -12,8 +12,8 @@ type activeLogs struct {
 	grown map[string]bool // true if the log has grown since the last call of takeIdle
 }
 
-// add records that the log of a key has grown. It reports true if there was no key, and the caller must then arrange for
-// a call of takeIdle.
+// add records that the log of a key has grown. It reports true if there was no key, and the caller must then arrange
+// for a call of takeIdle.
 func (l *activeLogs) add(key []byte) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -27,8 +27,8 @@ func (l *activeLogs) add(key []byte) (first bool) {
 	return first
 }
 
-// takeIdle removes and returns the keys whose logs have not grown since its previous call. If more is true, keys remain,
-// and the caller must arrange for another call.
+// takeIdle removes and returns the keys whose logs have not grown since its previous call. If more is true, keys
+// remain, and the caller must arrange for another call.
 func (l *activeLogs) takeIdle() (idle []string, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -177,8 +177,8 @@ func (q *queue) release() bool {
 // stuckChecks is the number of calls of takeStuck after which a queue without a new turn counts as stuck.
 const stuckChecks = 5
 
-// takeStuck removes and returns the jobs that wait in stuck queues, except for programs. It also reports whether any queue
-// must be checked again.
+// takeStuck removes and returns the jobs that wait in stuck queues, except for programs. It also reports whether any
+// queue must be checked again.
 func (s *queueShard) takeStuck() (stuck []*job, busy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 )
 
 // turn executes jobs of one queue, and has exclusive use of the queue's keys while it does. It reads the keys from the
-// local store, computes the new records in memory, and leaves them to its round. No job is answered before those records
-// have committed or, if there are none, before a quorum has confirmed that this server is still the owner.
+// local store, computes the new records in memory, and leaves them to its round. No job is answered before those
+// records have committed or, if there are none, before a quorum has confirmed that this server is still the owner.
 //
 // All reads of a turn and its commits use one ballot. Otherwise a server that lost the key range and regained it could
 // commit on the basis of stale reads (mutant.BallotPerCommit).

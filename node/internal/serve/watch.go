@@ -14,8 +14,8 @@ import (
 // newest state.
 func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send func(kv.Result) error) error {
 	op := kv.Op{Kind: kv.OpGet, Key: key}
-	// These variables describe what the client knows: lapsed is true if it knows that its latest version has expired, and
-	// gone is true if it knows that the key has no value.
+	// These variables describe what the client knows: lapsed is true if it knows that its latest version has expired,
+	// and gone is true if it knows that the key has no value.
 	lapsed, gone := false, false
 	w := s.replica.Watches().Add(string(key))
 	defer s.replica.Watches().Remove(string(key), w)

@@ -142,9 +142,9 @@ func (t *turn) writeOne(j *job, space *space) error {
 
 // extend adds the next record of a key to its commit.
 //
-// A record that is overwritten in the same commit is needed only as evidence for retries. On a busy key, the next record
-// has that evidence in its History, so most records are not sent. Replica.Remember reads the History instead, but
-// servers that know only data format 7 do not.
+// A record that is overwritten in the same commit is needed only as evidence for retries. On a busy key, the next
+// record has that evidence in its History, so most records are not sent. Replica.Remember reads the History instead,
+// but servers that know only data format 7 do not.
 func (c *commit) extend(next *kv.Record) {
 	n := len(c.records)
 	covered := n > 0 && c.omitted < kv.MaxOutcomes-2 && replica.BusyKey(&c.records[n-1]) && replica.BusyKey(next)
