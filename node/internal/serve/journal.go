@@ -115,7 +115,8 @@ func (t *turn) mustFinishJournal() bool {
 	}
 	switch kind := t.jobs[0].kind; {
 	case t.previous == nil:
-		return kind == singleWrite
+		// The reads that wait for a checkpoint look in the store, so the checkpoint must not go through the journal.
+		return kind == singleWrite || kind == checkpointing
 	case kind != program || t.previous.jobs[0].kind != program || t.previous.bytes > maxOverlapBytes:
 		return true
 	}

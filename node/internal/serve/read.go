@@ -87,6 +87,9 @@ func (t *turn) readAll(reads []*job) {
 	case len(t.jobs) == 0 || gathered[0].joins(t.jobs[0]):
 		t.jobs = append(t.jobs, gathered...)
 	default:
+		for _, j := range gathered {
+			j.checkpointed = false // the jobs before it may start another log
+		}
 		t.queue.putLast(gathered)
 	}
 	if len(later) > 0 {
