@@ -81,6 +81,9 @@ func (c *command) checkRuns() {
 
 // checkOutcome checks the error, if any, with which a program has ended.
 func (c *command) checkOutcome() {
+	if c.large && errors.Is(c.Err, node.ErrInvalid) && c.all.r.s.hasDowngrades() {
+		return
+	}
 	for _, never := range []error{errReply, node.ErrCorrupt, node.ErrInvalid, node.ErrApart, program.ErrMalformed, program.ErrPanic} {
 		if errors.Is(c.Err, never) {
 			c.fail(CheckValue, "%v failed: %v", c, c.Err)

@@ -88,6 +88,7 @@ type command struct {
 	rand     *Rand
 	what     string // describes the command in reports
 
+	large bool          // its program writes more than a journal of data format 7 can hold
 	reply []byte        // of its program, if the client got one
 	runs  []*programRun // of its program, except those that certainly had no effect
 	// effects returns what a run with the given replies has used up: the numbers that it drew from a sequence, or the

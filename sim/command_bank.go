@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/chordkv/chord/internal/redis/program"
@@ -38,9 +39,14 @@ func (b *bank) act(c *command) {
 	switch draw := c.rand.IntN(20); {
 	case draw < 5:
 		c.what = "a transfer in MULTI"
-		b.increment(c, home, program.Program{Steps: []program.Step{
+		steps := []program.Step{
 			redisCall("incr", keys[0]), redisCall("decrby", keys[2], amount), redisCall("incrby", keys[3], amount), redisCall("incr", keys[1]),
-		}})
+		}
+		if limit := b.all.r.s.Node.MaxValueBytes; draw == 0 && limit <= maxPaddedValueBytes {
+			c.what, c.large = "a large transfer", true
+			steps = slices.Insert(steps, 2, b.pad(limit*3/4))
+		}
+		b.increment(c, home, program.Program{Steps: steps})
 	case draw < 8:
 		c.what = "a transfer in a script"
 		step := script(transferScript, append(keys, b.name+":newest", b.name+":deleted"), amount, b.name+":ticket-"+strconv.Itoa(c.Number))
@@ -56,6 +62,16 @@ func (b *bank) act(c *command) {
 	default:
 		b.read(c)
 	}
+}
+
+// maxPaddedValueBytes is the largest Config.MaxValueBytes at which some transfers are large enough for a staged
+// journal. Above it, they would take too much time.
+const maxPaddedValueBytes = 64 << 10
+
+// pad returns a step that overwrites three keys with values of the given size.
+func (b *bank) pad(bytes int) program.Step {
+	const source = "for _, key in ipairs(KEYS) do redis.call('set', key, string.rep('x', ARGV[1])) end return 0"
+	return script(source, []string{b.name + ":pad-0", b.name + ":pad-1", b.name + ":pad-2"}, bytes)
 }
 
 // transferWatched computes the new balances at the client, so only WATCH keeps the total right.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/node"
 )
 
 // hash is a hash or a sorted set that is large enough for pages. One field counts the changes. Each change moves
@@ -36,7 +38,10 @@ func (h *hash) act(c *command) {
 	case draw < 5:
 		h.readCount(c)
 		return
-	case draw < 8:
+	case draw < 6:
+		h.getHead(c)
+		return
+	case draw < 9:
 		transfers = wideChange
 	}
 	c.what = fmt.Sprintf("a change of %d fields", 2*transfers)
@@ -48,6 +53,18 @@ func (h *hash) act(c *command) {
 		}
 	}
 	h.increment(c, h.name, program.Program{Steps: steps})
+}
+
+// getHead reads the collection's record with a single operation, before which the owner must checkpoint its log. A
+// fault may prevent the checkpoint, and the owner then returns the log.
+func (h *hash) getHead(c *command) {
+	c.what = "a get of the head"
+	s := &h.all.r.s
+	faultless := len(s.Faults)+len(s.Churn) == 0 && s.Network.Loss == 0
+	found := c.do(node.Op{Kind: node.OpGet, Key: []byte(h.name)}, false)
+	if found && faultless && redo.HasLog(c.Result.Value) {
+		c.fail(CheckValue, "%v returned a log, which older clients cannot read", c)
+	}
 }
 
 func (h *hash) readCount(c *command) {

@@ -3,11 +3,13 @@ package sim_test
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -60,12 +62,17 @@ func TestCommandsUseJournalsAndPages(t *testing.T) {
 	skipUnderRace(t)
 	s := shippedScenario(t, "commands")
 	s.Faults, s.Churn, s.Duration = nil, nil, 40*time.Second
+	logged := make(map[string]bool)
 	seen := make(map[string]bool)
 	written := make(map[string]node.Version)
 	note := func(r *node.Record) {
 		page, before := bytes.HasPrefix(r.Key, []byte("\x00chord.page\x00")), written[string(r.Key)]
+		journal, log := node.IsJournal(r.Key) && !r.Tombstone, r.Form != node.Plain && redo.HasLog(r.Value)
 		for what, happened := range map[string]bool{
-			"a journal":                 node.IsJournal(r.Key) && !r.Tombstone,
+			"a segment of a journal":    journal && !bytes.HasSuffix(r.Key, []byte("}")),
+			"a log":                     log,
+			"a checkpoint":              logged[string(r.Key)] && !log && !r.Tombstone,
+			"a journal":                 journal,
 			"receipts in a journal":     node.IsJournal(r.Key) && r.Receipts != "",
 			"receipts in a key":         !node.IsJournal(r.Key) && r.Receipts != "",
 			"a large reply":             bytes.HasPrefix(r.Key, []byte("\x00chord.reply\x00")),
@@ -75,17 +82,24 @@ func TestCommandsUseJournalsAndPages(t *testing.T) {
 		} {
 			seen[what] = seen[what] || happened
 		}
-		written[string(r.Key)] = r.Version
+		written[string(r.Key)], logged[string(r.Key)] = r.Version, log
 	}
-	runScenario(t, s, sim.Observer{Prepare: func(o *sim.Options) {
-		check := o.Heeded
-		o.Heeded = func(h *sim.Host, by node.Ballot, records []node.Record, wants []node.Want, err error) {
-			check(h, by, records, wants, err)
-			for i := range records {
-				note(&records[i])
-			}
+	observer := observeRecords(func(records []node.Record) {
+		for i := range records {
+			note(&records[i])
 		}
-	}})
+		const overlap = "a journal together with the keys of the previous one"
+		seen[overlap] = seen[overlap] || overlaps(records)
+	})
+	// In some runs, no queue grows long enough for pages and then shrinks again.
+	for s.Seed = 1; s.Seed <= 5; s.Seed++ {
+		clear(written)
+		clear(logged)
+		runScenario(t, s, observer)
+		if !slices.Contains(slices.Collect(maps.Values(seen)), false) {
+			break
+		}
+	}
 	if len(seen) == 0 {
 		t.Fatal("no replica stored anything")
 	}
@@ -93,6 +107,45 @@ func TestCommandsUseJournalsAndPages(t *testing.T) {
 		if !happened {
 			t.Errorf("no replica stored %s", what)
 		}
+	}
+}
+
+// observeRecords returns an observer that calls f with the records of every message that a replica gets.
+func observeRecords(f func(records []node.Record)) sim.Observer {
+	return sim.Observer{Prepare: func(o *sim.Options) {
+		check := o.Heeded
+		o.Heeded = func(h *sim.Host, by node.Ballot, records []node.Record, wants []node.Want, err error) {
+			check(h, by, records, wants, err)
+			f(records)
+		}
+	}}
+}
+
+// overlaps reports whether a message has both a journal and a key of a bank with the same hash tag.
+func overlaps(records []node.Record) bool {
+	return slices.ContainsFunc(records, func(journal node.Record) bool {
+		return node.IsJournal(journal.Key) && !journal.Tombstone && slices.ContainsFunc(records, func(r node.Record) bool {
+			return bytes.Contains(r.Key, []byte(":bank:")) && bytes.Equal(ring.Tag(r.Key), ring.Tag(journal.Key))
+		})
+	})
+}
+
+// The servers write format 7 only during the fault.
+func TestDowngradeFault(t *testing.T) {
+	skipUnderRace(t)
+	s := shippedScenario(t, "commands")
+	s.Faults, s.Churn, s.Duration = []sim.Fault{{Kind: "downgrade", At: 5 * time.Second, For: 5 * time.Second}}, nil, 15*time.Second
+	var formats []uint64 // the flags of the journals, without repetitions
+	var newest node.Version
+	runScenario(t, s, observeRecords(func(records []node.Record) {
+		for _, r := range records {
+			if node.IsJournal(r.Key) && string(ring.Tag(r.Key)) == "tag-0" && !r.Tombstone && r.Version.Newer(newest) {
+				formats, newest = slices.Compact(append(formats, r.Flags)), r.Version
+			}
+		}
+	}))
+	if want := []uint64{redo.JournalFlags, 0, redo.JournalFlags}; !slices.Equal(formats, want) {
+		t.Errorf("the journals had the flags %v in turn, want %v", formats, want)
 	}
 }
 

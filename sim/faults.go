@@ -13,6 +13,7 @@ type faultState struct {
 	slow       []*slowness
 	slowDisks  []*slowness
 	stalls     []*slowness
+	downgrades []*slowness
 	loss       []*override
 	duplicate  []*override
 	late       []*override
@@ -75,7 +76,7 @@ func (r *runner) inject(f Fault, rng *Rand) {
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
 		FaultLate: r.delayRequests, FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
-		FaultRolling: r.rollingRestart, FaultRollback: r.rollBack,
+		FaultRolling: r.rollingRestart, FaultRollback: r.rollBack, faultDowngrade: r.downgrade,
 	}
 	end := r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
 	unbearable := 1

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -33,15 +34,39 @@ func (r *runner) installRunner(h *Host) {
 		})
 	}
 	sizes := smallSizes
+	logs := func() bool { return r.dataFormat(h) >= redo.Format }
 	redis := program.NewRunner(program.Config{
-		Sizes: &sizes, Scripts: r.commands.scripts, Logs: func() bool { return true },
+		Sizes: &sizes, Scripts: r.commands.scripts, Logs: logs,
 		Cleanup: func(c *collection.Cleanup) { inBackground(c.Delay, c.Run) },
 		Free: func(key, replaced []byte) {
 			inBackground(0, func(ring collection.Ring) { _ = collection.Free(key, replaced, ring) }) // a failure only wastes space
 		},
 	})
-	h.process.SetDataFormat(func() int { return redo.Format })
+	h.process.SetDataFormat(func() int { return r.dataFormat(h) })
 	h.process.SetRunner(r.commands.observed(h, redis.Run), nil)
+}
+
+// downgrade makes hosts write data format 7, or all hosts if none is given. In chordd, too, the servers of a ring
+// change the format at different times.
+func (r *runner) downgrade(_ Fault, hosts []*Host, _ *Rand) func() {
+	d := &slowness{hosts: hosts}
+	r.faults.downgrades = append(r.faults.downgrades, d)
+	return func() {
+		r.faults.downgrades = slices.DeleteFunc(r.faults.downgrades, func(other *slowness) bool { return other == d })
+	}
+}
+
+// dataFormat returns the data format that a host writes now.
+func (r *runner) dataFormat(h *Host) int {
+	affects := func(d *slowness) bool { return len(d.hosts) == 0 || slices.Contains(d.hosts, h) }
+	if slices.ContainsFunc(r.faults.downgrades, affects) {
+		return redo.Format - 1
+	}
+	return redo.Format
+}
+
+func (s *Scenario) hasDowngrades() bool {
+	return slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == faultDowngrade })
 }
 
 // numberBytes is the length of the prefix that identifies a simulated program. Two pops would otherwise look the same

@@ -285,6 +285,8 @@ const (
 	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
 	FaultLate      = "late"  // client operations are delivered up to two minutes late
 
+	faultDowngrade = "downgrade" // servers write data format 7, as in a ring that is being upgraded or downgraded
+
 	FaultRolling  = "rolling"  // servers restart in turn, each when the previous one reports that its replicas are in sync
 	FaultRollback = "rollback" // when the fault ends, servers restart with the disks that they had when it began
 

@@ -292,6 +292,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultDisk:      append(who, "factor"),
 		FaultFull:      who,
 		FaultStall:     who,
+		faultDowngrade: who,
 		FaultScramble:  {"shape"},
 		FaultPause:     who,
 		FaultCrash:     append(who, "return"),
@@ -301,7 +302,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	}
 	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
 		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble,
-		FaultRolling, FaultRollback) {
+		FaultRolling, FaultRollback, faultDowngrade) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -354,9 +355,9 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		if f.For != 0 {
 			v.bad(path+".for", "a scramble has no duration, because the servers have to repair the ring themselves")
 		}
-	case FaultStall:
+	case FaultStall, faultDowngrade:
 		if !s.hasCommands() {
-			v.bad(path, "a stall has no effect unless the workload has Redis commands, such as op: queue")
+			v.bad(path, "a %s has no effect unless the workload has Redis commands, such as op: queue", f.Kind)
 		}
 	case FaultClock:
 		if f.Offset == 0 && f.Drift == 0 {

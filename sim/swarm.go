@@ -14,8 +14,9 @@ import (
 // entries. Rates, durations and probabilities are scaled up or down by a factor of up to three. Most variants also vary
 // the finger table's base and the number of candidates for each finger. A variant has three or more servers, with 1, 2
 // or 8 virtual nodes each, and some variants have the successor lists, routing table and gossip of chordd. If the
-// scenario has repeated partitions, a variant may also get the partial network faults that the scenario lacks. The
-// result is an ordinary scenario, so its YAML shows which values were chosen.
+// scenario has repeated partitions, a variant may also get the partial network faults that the scenario lacks. If it
+// has Redis commands, a variant may write the previous data format. The result is an ordinary scenario, so its YAML
+// shows which values were chosen.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
@@ -68,7 +69,24 @@ func Swarm(s Scenario, seed uint64) Scenario {
 		s.Node.FingerCandidates, s.Node.FingerBase = 1+r.IntN(s.Node.Successors), 2<<r.IntN(4)
 	}
 	s.Faults = append(s.Faults, returnFaults(&s)...)
+	s.Faults = append(s.Faults, downgrades(&s)...)
 	return s
+}
+
+// downgrades draws the data format of a scenario with Redis commands. A quarter of the variants write format 7
+// throughout, and another quarter switch between the formats.
+func downgrades(s *Scenario) []Fault {
+	if !s.hasCommands() || s.hasDowngrades() || s.Checks.Serves > 0 {
+		return nil
+	}
+	r, period := NewRand(s.Seed, "swarm-format", 0), max(s.Duration/20, time.Second)
+	switch r.IntN(4) {
+	case 0:
+		return []Fault{{Kind: faultDowngrade}}
+	case 1:
+		return []Fault{{Kind: faultDowngrade, Every: period, For: stretched(r, period), Share: 0.5}}
+	}
+	return nil
 }
 
 // drawRing draws the ring's size and its number of virtual nodes per server. The total number of virtual nodes, on

@@ -3,7 +3,7 @@
 name: commands
 nodes: 7
 placement: slot
-node: {successors: 4, grace: 5s}
+node: {successors: 4, grace: 5s, max-value-bytes: 32768} # small values, so that some journals are staged
 network: {latency: {model: exponential, mean: 10ms}}
 disk: {sync-latency: 2ms}
 gossip: {on: true}
