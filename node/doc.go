@@ -5,7 +5,7 @@
 // The methods of Process fall into four groups:
 //
 //   - The embedding program calls Create, Bootstrap, Join, Leave, Do and Lookup.
-//   - The network layer delivers incoming RPCs. It calls Serve, ServeAll and the handler of each [Peers] method.
+//   - The network layer delivers incoming RPCs. It calls Serve, Submit and the handler of each [Peers] method.
 //   - The gossip layer reports membership changes through the methods whose names start with "Hear".
 //   - Status reports the server's state.
 //

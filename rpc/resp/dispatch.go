@@ -113,8 +113,8 @@ func (x *dispatch) run(g *group) {
 // runSeparately runs each step of a failed program as a program of its own, in order, and returns the new groups. A
 // full store, for example, admits a pop but not the push that was pipelined with it.
 //
-// In a single-shard database a program holds a whole pipeline, which usually fails only because it is too large for the
-// journal. It is therefore split in halves, which takes far fewer round trips.
+// In a single-shard database a program holds a whole pipeline, which usually fails only because it exceeds a size
+// limit. It is therefore split in halves, which takes far fewer round trips.
 func (x *dispatch) runSeparately(failed *group) (groups []*group) {
 	size := 1
 	if x.s.singleShard() {

@@ -23,6 +23,6 @@
 //   - disposable.go: the tombstones that may be purged early.
 //   - pace.go: the throttling of background transfers.
 //   - note.go: trace events for the consistency checker.
-//   - state_latch.go: the latch that orders plain writes against conditional operations and elections.
+//   - state_latch.go: the latch with which an election waits for the writes in flight.
 //   - addrset.go, state_lapsing.go: sets of addresses, without and with expiry.
 package env
