@@ -15,7 +15,7 @@ import (
 // A journal that is too large for one record, or has too many keys for one commit, is staged in segments, which are
 // records beside the journal's. The owner commits these steps one after the other, each in as many batches as it needs:
 //
-//  1. The journal's record says that the segments are to be discarded. Any owner can therefore clean up after a failure.
+//  1. The journal's record says that the segments are to be discarded. Any owner can then clean up after a failure.
 //  2. The segments.
 //  3. The journal's record says that the segments are to be applied. This commits the transaction.
 //  4. The keys. The clients are then answered.
