@@ -37,15 +37,19 @@ func startDoors(t *testing.T, n int) (doors []*Door) {
 	return doors
 }
 
-// checkShares fails unless each server has completed at least half as much as any other.
-func checkShares(t *testing.T, what string, done []atomic.Int64) {
+// checkShares fails unless each server has completed at least half as much as any other. The count of the busiest
+// server is first divided by advantage.
+func checkShares(t *testing.T, what string, done []atomic.Int64, advantage int64) {
 	t.Helper()
 	counts := make([]int64, len(done))
 	for i := range done {
 		counts[i] = done[i].Load()
 	}
 	t.Logf("%s by server: %v", what, counts)
-	if least := slices.Min(counts); least == 0 || 2*least < slices.Max(counts) {
+	slices.Sort(counts)
+	least := counts[0]
+	counts[len(counts)-1] /= advantage
+	if least == 0 || 2*least < slices.Max(counts) {
 		t.Errorf("%s are not shared fairly", what)
 	}
 }
@@ -99,7 +103,8 @@ func TestSharedKeysAreFair(t *testing.T) {
 				})
 			}
 			all.Wait()
-			checkShares(t, workload.name, done)
+			// The owner's own clients save a round trip, so they can take part in every turn instead of every second one.
+			checkShares(t, workload.name, done, 2)
 			want := strconv.FormatInt(total.Load(), 10)
 			got := map[string]string{
 				"queue operations": first.ask("llen", "queue"), "hash operations": first.ask("hget", "hash", "sum"), "scripts": first.ask("get", "{t}to"),
@@ -141,7 +146,7 @@ func TestBlockedClientsTakeTurns(t *testing.T) {
 				producer.ask("lpush", "queue", "job")
 				time.Sleep(100 * time.Millisecond)
 			}
-			checkShares(t, "jobs", done)
+			checkShares(t, "jobs", done, 1)
 			stop()
 		}
 	})

@@ -76,8 +76,8 @@ func (t *turn) newCell() *cell {
 	if len(t.cells) > 0 {
 		return new(cell)
 	}
-	t.firstCell = cell{}
-	return &t.firstCell
+	t.inline.cell = cell{}
+	return &t.inline.cell
 }
 
 // keep adds a cell to the turn.

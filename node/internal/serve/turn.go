@@ -44,11 +44,15 @@ type turn struct {
 	checkpoints  []*job // that postpone must put into the queue
 	checkpointed []*job // the jobs that wait for them
 
-	// Most turns have one key and one commit, which then need no allocations of their own.
-	firstCell   cell
-	firstCommit commit
-	oneCell     [1]*cell
-	oneCommit   [1]*commit
+	inline inlineParts
+}
+
+// inlineParts is storage inside a turn. Most turns have one key and one commit, which then need no allocations.
+type inlineParts struct {
+	cell    cell
+	commit  commit
+	cells   [1]*cell
+	commits [1]*commit
 }
 
 // runTurn runs the next turn of a queue. It returns the turn if it waits for something that its round must start.
@@ -63,7 +67,7 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 		return nil
 	}
 	t := &turn{server: s, queue: q, round: r, out: out}
-	t.cells, t.commits = t.oneCell[:0], t.oneCommit[:0]
+	t.cells, t.commits = t.inline.cells[:0], t.inline.commits[:0]
 	t.parts.Store(1)
 	t.run()
 	waits := len(t.commits)+len(t.confirms)+len(t.gathers) > 0
@@ -167,7 +171,7 @@ func (t *turn) yield() {
 
 // newCommit returns a commit that the turn waits for. done receives its outcome.
 func (t *turn) newCommit(done func(c *commit, out *outbox, err error)) *commit {
-	c := &t.firstCommit
+	c := &t.inline.commit
 	if len(t.commits) > 0 {
 		c = new(commit)
 	}
