@@ -163,6 +163,8 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 // it fail without ErrUnknown, and no key has then changed.
 func (t *turn) commitKeys(p *turn, final bool) error {
 	cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
+	// In the order of the stores, each commit touches only a small part of them.
+	slices.SortFunc(cells, func(a, b *cell) int { return a.Place.Compare(b.Place) })
 	for len(cells) > 0 {
 		n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
 		err := t.commitNow(func(c *commit) {
