@@ -34,13 +34,10 @@ type Batcher struct {
 type request struct {
 	done chan struct{} // buffered
 
-	mu  sync.Mutex
-	ctx context.Context // of the caller
-	// revisable is set for an attempt that must stop as soon as its caller gives up; see Revise.
-	revisable bool
-	cancel    context.CancelFunc // of the batch; set if the request is revisable and has been sent
-	ops       []node.Op          // the caller's, so they are read only until the request is abandoned
-	answers   []node.Answer      // Index is unanswered until the response has arrived
+	mu        sync.Mutex
+	ctx       context.Context // of the caller
+	ops       []node.Op       // the caller's, so they are read only until the request is abandoned
+	answers   []node.Answer   // Index is unanswered until the response has arrived
 	pending   int
 	abandoned bool // the caller has stopped waiting
 
@@ -54,8 +51,13 @@ const unanswered = -1
 // Do executes an operation as part of a batch and returns the result. It does not retry.
 func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	r := b.newRequest()
-	r.op[0], r.revisable = op, op.Kind == node.OpProgram && revisions(ctx) != nil
-	b.execute(ctx, r, r.op[:], r.answer[:])
+	r.op[0] = op
+	r.init(ctx, r.op[:], r.answer[:])
+	if op.Kind == node.OpProgram && revisions(ctx) != nil {
+		b.executeAlone(r)
+	} else {
+		b.execute(r)
+	}
 	result, err := r.answer[0].Result, r.answer[0].Err
 	b.recycle(r)
 	return result, err
@@ -67,7 +69,8 @@ func (b *Batcher) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 		return nil
 	}
 	r, answers := b.newRequest(), make([]node.Answer, len(ops))
-	b.execute(ctx, r, ops, answers)
+	r.init(ctx, ops, answers)
+	b.execute(r)
 	b.recycle(r)
 	return answers
 }
@@ -90,21 +93,42 @@ func (b *Batcher) recycle(r *request) {
 	}
 }
 
-// execute submits a request and waits until its answers are set.
-func (b *Batcher) execute(ctx context.Context, r *request, ops []node.Op, answers []node.Answer) {
+func (r *request) init(ctx context.Context, ops []node.Op, answers []node.Answer) {
 	r.ctx, r.ops, r.answers, r.pending = ctx, ops, answers, len(ops)
 	for i := range answers {
 		answers[i].Index = unanswered
 	}
+}
+
+// execute adds a request to the next batch, and waits until its answers are set.
+func (b *Batcher) execute(r *request) {
 	if leads := b.enqueue(r); leads {
 		// Other connections are likely to submit now, especially those that became readable in the same poll. Yielding
 		// lets them join this batch, and costs little if there are none.
 		runtime.Gosched()
-		b.send(b.dequeueAll())
+		requests := b.dequeueAll()
+		ctx, cancel := batchContext(requests)
+		b.send(ctx, cancel, requests)
 	}
+	r.wait()
+}
+
+// executeAlone executes a request that must stop as soon as its caller gives up; see [Revise]. Such a request cannot
+// share a batch, because the operations of a batch share one deadline and are canceled together.
+func (b *Batcher) executeAlone(r *request) {
+	requests := []*request{r}
+	ctx, release := batchContext(requests)
+	defer release()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	b.send(ctx, cancel, requests)
+	r.wait()
+}
+
+func (r *request) wait() {
 	select {
 	case <-r.done:
-	case <-ctx.Done():
+	case <-r.ctx.Done():
 		r.abandon()
 	}
 }
@@ -132,9 +156,8 @@ type answerSlot struct {
 	i int
 }
 
-// send starts the operations of all requests that are not abandoned yet.
-func (b *Batcher) send(requests []*request) {
-	ctx, cancel := batchContext(requests)
+// send starts the operations of all requests that are not abandoned yet. It calls cancel after the last response.
+func (b *Batcher) send(ctx context.Context, cancel context.CancelFunc, requests []*request) {
 	n := 0
 	for _, r := range requests {
 		n += len(r.ops)
@@ -143,7 +166,7 @@ func (b *Batcher) send(requests []*request) {
 	for _, r := range requests {
 		r.mu.Lock()
 		if !r.abandoned {
-			ops, r.cancel = append(ops, r.ops...), cancel
+			ops = append(ops, r.ops...)
 			for i := range r.ops {
 				slots = append(slots, answerSlot{r, i})
 			}
@@ -160,13 +183,11 @@ func (b *Batcher) send(requests []*request) {
 	})
 }
 
-// batchContext returns the context of a batch, which has the latest deadline of its requests. The long deadline of a
-// revisable request counts only if there are no others, because their writes must not outlive their commands.
+// batchContext returns the context of a batch, which has the latest deadline of its requests.
 func batchContext(requests []*request) (context.Context, context.CancelFunc) {
-	latest, revisable := requests[0], false
-	for _, r := range requests {
-		revisable = revisable || r.revisable
-		if latest.revisable && !r.revisable || latest.revisable == r.revisable && endsLater(r.ctx, latest.ctx) {
+	latest := requests[0]
+	for _, r := range requests[1:] {
+		if endsLater(r.ctx, latest.ctx) {
 			latest = r
 		}
 	}
@@ -177,8 +198,6 @@ func batchContext(requests []*request) (context.Context, context.CancelFunc) {
 		return context.WithCancel(context.Background())
 	case shared == nil:
 		return context.WithDeadline(context.Background(), end)
-	case revisable:
-		return context.WithCancel(shared)
 	}
 	return shared, func() {}
 }
@@ -207,8 +226,7 @@ func (r *request) deliver(i int, result *node.Result, err error) {
 	}
 }
 
-// abandon fails the unanswered operations with the error of the caller's context. For a revisable request it also
-// cancels the batch. The other operations of that batch then fail as after a timeout, and Keys retries them.
+// abandon fails the unanswered operations with the error of the caller's context.
 func (r *request) abandon() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -217,9 +235,6 @@ func (r *request) abandon() {
 		return
 	}
 	r.abandoned = true
-	if r.revisable && r.cancel != nil {
-		r.cancel()
-	}
 	for i := range r.answers {
 		if r.answers[i].Index != unanswered {
 			continue
