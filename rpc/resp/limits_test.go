@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -23,6 +27,43 @@ func allocatedBy(f func()) int {
 	f()
 	runtime.ReadMemStats(&after)
 	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+// heldBy returns by how many bytes the live heap grows at most while f runs. It samples the heap with a garbage
+// collection after about every step bytes of allocation.
+func heldBy(step int, f func()) int {
+	live := func() int64 {
+		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(sample)
+		return int64(sample[0].Value.Uint64())
+	}
+	runtime.GC()
+	runtime.GC() // the second collection empties the pools
+	before := live()
+	defer debug.SetGCPercent(debug.SetGCPercent(max(1, 100*step/int(before))))
+	var peak atomic.Int64
+	var done atomic.Bool
+	var record func(*[32]byte)
+	record = func(sentinel *[32]byte) {
+		if !done.Load() {
+			peak.Store(max(peak.Load(), live()))
+			runtime.SetFinalizer(sentinel, record)
+		}
+	}
+	runtime.SetFinalizer(new([32]byte), record)
+	f()
+	done.Store(true)
+	return int(max(peak.Load(), live()) - before)
+}
+
+// cpuTime returns the CPU time that the process has used, or 0 if the system does not report it. Unlike virtual time it
+// passes while a command computes, and unlike real time it does not pass while other processes run.
+func cpuTime() (total time.Duration) {
+	for _, line := range cpuLines() {
+		seconds, _ := time.ParseDuration(fmt.Sprint(line[1], "s"))
+		total += seconds
+	}
+	return total
 }
 
 // repeatInScript runs its arguments as a command ARGV[1] times, with a different new key each time. A script can pass
@@ -48,7 +89,17 @@ const (
 	// maxAllocated is a multiple of the budget, because garbage counts too, and a command that waits for memory runs
 	// several times. Without the budget, 300 copies of one value would exceed it.
 	maxAllocated = 28 * limitedBudget
+	// maxHeld limits the live heap, which also contains the request, the stored values and recent garbage.
+	maxHeld = 4 * limitedBudget
 )
+
+// maxComputed returns the CPU time that a request may use. The race detector makes code up to 20 times slower.
+func maxComputed() time.Duration {
+	if raced.Enabled {
+		return 20 * limitedTimeout
+	}
+	return limitedTimeout
+}
 
 // expensiveRequests returns the requests that run a sample alone, and repeatedly in a transaction and a script.
 func expensiveRequests(s sample, sha string) [3]func() string {
@@ -98,7 +149,7 @@ func checkLimits(t *testing.T, s sample) {
 	exchange := serveOnce(t, door.Config{Open: d.Session, Timeout: limitedTimeout, Memory: memory, ErrorPrefix: "-ERR "})
 	c := d.talk(t)
 	sha := strings.Fields(c.ask("script", "load", "return redis.call('get', KEYS[1]):rep(100)"))[1]
-	for _, build := range expensiveRequests(s, sha) {
+	fill := func() {
 		for _, kind := range keyTypes {
 			long := longString
 			if kind == 's' {
@@ -108,10 +159,22 @@ func checkLimits(t *testing.T, s sample) {
 				fillKey(c, kind, "{t}"+string(kind), 200, long)
 			}
 		}
-		request, reply, began := build(), "", time.Now()
+	}
+	for _, build := range expensiveRequests(s, sha) {
+		fill()
+		request, reply, began, cpuBefore := build(), "", time.Now(), cpuTime()
 		allocated := allocatedBy(func() { reply = exchange(request) })
-		if took := time.Since(began); allocated > maxAllocated || took > limitedTimeout {
-			t.Errorf("%.60q: allocated %d MiB, took %v, and replied %.100q", request, allocated>>20, took, reply)
+		waited, computed := time.Since(began), cpuTime()-cpuBefore
+		if allocated > maxAllocated || waited > limitedTimeout || computed > maxComputed() {
+			t.Errorf("%.60q: allocated %d MiB, waited %v, computed %v, and replied %.100q",
+				request, allocated>>20, waited, computed, reply)
+		}
+		if allocated > maxHeld { // measuring what is live takes a second, slower run
+			fill()
+			held := heldBy(limitedBudget, func() { exchange(request) })
+			if held > maxHeld {
+				t.Errorf("%.60q: held %d MiB at once", request, held>>20)
+			}
 		}
 		if strings.Contains(reply, "wrong number of arg") || strings.Contains(reply, "syntax error") {
 			t.Errorf("%.60q: the sample is invalid: %.200q", request, reply)
