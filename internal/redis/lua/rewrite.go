@@ -30,6 +30,7 @@ type tooDeep struct{ line int }
 type rewriter struct {
 	depth     int
 	functions int // function expressions seen so far
+	cost      compileCost
 }
 
 // helper is the name of one of our functions in a rewritten script: a string constant that none can have by chance.
@@ -101,12 +102,13 @@ func (w *rewriter) block(stmts []ast.Stmt) []ast.Stmt {
 	if stmts == nil {
 		return nil
 	}
-	out := make([]ast.Stmt, 0, len(stmts))
+	out, locals := make([]ast.Stmt, 0, len(stmts)), w.cost.locals
 	for _, s := range stmts {
 		w.enter(s)
 		out = append(out, w.stmt(s)...)
 		w.depth--
 	}
+	w.cost.locals = locals
 	return out
 }
 
@@ -122,6 +124,7 @@ func (w *rewriter) stmt(s ast.Stmt) []ast.Stmt {
 	case *ast.AssignStmt:
 		return w.assignment(s)
 	case *ast.LocalAssignStmt:
+		w.cost.locals += len(s.Names)
 		// Only in "local function f" does the body see f. The parser gives "local f = function" the same tree, except
 		// that it sets no last line.
 		if s.LastLine() != 0 {
@@ -135,7 +138,11 @@ func (w *rewriter) stmt(s ast.Stmt) []ast.Stmt {
 		s.Stmts = w.block(s.Stmts)
 	case *ast.IfStmt:
 		s.Condition, s.Then, s.Else = w.expr(s.Condition), w.block(s.Then), w.block(s.Else)
-	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
+	case *ast.GenericForStmt:
+		w.cost.locals += len(s.Names)
+		defer func(n int) { w.cost.locals -= n }(len(s.Names))
+		return []ast.Stmt{w.loop(s)}
+	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt:
 		return []ast.Stmt{w.loop(s)}
 	case *ast.FuncDefStmt:
 		return w.definition(s)
@@ -169,6 +176,7 @@ func (w *rewriter) assignment(s *ast.AssignStmt) []ast.Stmt {
 	line := s.Line()
 	w.exprs(s.Rhs)
 	for _, target := range s.Lhs {
+		w.cost.count(target)
 		if field, ok := target.(*ast.AttrGetExpr); ok {
 			field.Object, field.Key = single(w.expr(field.Object)), single(w.expr(field.Key))
 		}
@@ -239,13 +247,18 @@ func (w *rewriter) exprs(list []ast.Expr) {
 
 func (w *rewriter) function(f *ast.FunctionExpr) {
 	w.functions++
+	outer := w.cost
+	w.cost.constants = nil
+	w.cost.locals += len(f.ParList.Names)
 	f.Stmts = w.block(f.Stmts)
+	w.cost.constants, w.cost.locals = outer.constants, outer.locals
 }
 
 // expr returns what an expression becomes.
 func (w *rewriter) expr(e ast.Expr) ast.Expr {
 	w.enter(e)
 	defer func() { w.depth-- }()
+	w.cost.count(e)
 	switch e := e.(type) {
 	case *ast.AttrGetExpr:
 		e.Object, e.Key = w.expr(e.Object), w.expr(e.Key)
@@ -311,6 +324,9 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	var rest ast.Expr
 	highest := 0 // of the constant keys
 	for i, f := range e.Fields {
+		if f.Key != nil {
+			w.cost.count(f.Key)
+		}
 		switch key := f.Key.(type) {
 		case nil, *ast.StringExpr:
 		case *ast.NumberExpr:
