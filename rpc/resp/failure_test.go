@@ -184,7 +184,7 @@ func TestFailedRenameRestoresDestination(t *testing.T) {
 		{"delete fails", "set to old", "rename from to", "ping", node.ErrMinority, "-" + string(failures[door.Minority]), "mget from to", "*2 $3 new $3 old"},
 		{"source changes", "ping", "renamenx from to", "append from er", nil, ":1", "mget from to", "*2 $-1 $5 newer"},
 		{"copy was modified", "ping", "rename from to", "del from\r\nappend to !", nil, half, "get to", "$4 new!"},
-		{"old pages are gone", "rpush to " + strings.Repeat("x", 40_000), "rename from to", "rename from other", nil, "-" + string(errLostDestination), "exists to", ":0"},
+		{"old pages are gone", "rpush to " + strings.Repeat("x", 40_000), "rename from to", "rename from other", nil, "-" + string(errLostDestination), "get to", "$3 new"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

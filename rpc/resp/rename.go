@@ -24,7 +24,7 @@ var (
 const (
 	errBusySource      redis.Error = "UNAVAILABLE the source kept changing, and nothing was applied; give both keys the same hash tag to rename a busy key"
 	errHalfRenamed     redis.Error = "UNKNOWN the rename did not finish, and the destination may hold a copy of the source"
-	errLostDestination redis.Error = "UNKNOWN the source was not renamed, but the large value at the destination was deleted"
+	errLostDestination redis.Error = "UNKNOWN the source was not renamed, but a copy of it has replaced the large value at the destination"
 )
 
 const (
@@ -43,15 +43,43 @@ const (
 // renaming is one attempt of a RENAME or RENAMENX whose keys cannot change atomically. It writes the destination first,
 // and then deletes the source if that has not changed, so a crash in between loses no data. If it does not delete the
 // source, it restores the destination, if necessary after the client has got its reply.
+//
+// An undo writes back exactly what the copy replaced, and only if the copy is still the latest version. It therefore
+// never removes another client's write, including the copy of a concurrent rename.
 type renaming struct {
 	keys   *door.Keys
 	ifNone bool // RENAMENX
 
-	copy    *node.Op     // the put of the destination, if it may have been applied
+	from    []byte
+	version node.Version // of the source, as it was copied
+
+	copy    *sentWrite   // the put of the destination, if it may have been applied
 	written node.Version // of the copy; zero if the outcome of the put is unknown
 	before  node.Result  // what the copy replaced
-	removal *node.Op     // the delete of the source, while its outcome is unknown
-	removed time.Time    // when that delete was first sent
+	removal *sentWrite   // the delete of the source, if its outcome is unknown
+}
+
+// sentWrite identifies a write, so that its outcome can be requested later.
+type sentWrite struct {
+	kind    node.Kind
+	key     []byte
+	request node.RequestID
+	sent    time.Time
+}
+
+func newSentWrite(kind node.Kind, key []byte) *sentWrite {
+	w := &sentWrite{kind: kind, key: key, sent: time.Now()}
+	rand.Read(w.request[:]) // never fails
+	return w
+}
+
+// outcome returns the result of the write, or fails with [door.Refused] if the write was not applied. It retries the
+// request with a condition that cannot hold, because no write may begin after its command has timed out.
+func (w *sentWrite) outcome(ctx context.Context, keys *door.Keys) (node.Result, error) {
+	return keys.Do(ctx, node.Op{
+		Kind: w.kind, Key: w.key, If: node.IfVersion, Version: node.Version{Time: 1},
+		Request: w.request, Retry: true, Age: node.Elapsed(w.sent, time.Now()),
+	})
 }
 
 func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
@@ -108,16 +136,9 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 }
 
 func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
-	from := append([]byte(s.prefix()), args[1]...)
+	r.from = append([]byte(s.prefix()), args[1]...)
 	source, err := s.copyValue(ctx, args, func(source *node.Result, key []byte, put node.Op) error {
-		// This check spares the destination of a busy source most of the copies that would have to be undone.
-		now, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: from, Bare: true})
-		if err != nil {
-			return err
-		}
-		if !now.Found || now.Version != source.Version {
-			return errSourceChanged
-		}
+		r.version = source.Version
 		return r.write(ctx, key, put)
 	})
 	if err != nil {
@@ -126,32 +147,48 @@ func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
 	if !source.Found {
 		return redis.ErrNoKey
 	}
-	removal := node.Op{Kind: node.OpDelete, Key: from, If: node.IfVersion, Version: source.Version}
-	rand.Read(removal.Request[:]) // never fails
-	r.removed = time.Now()
-	_, err = r.keys.Do(ctx, removal)
+	removal := newSentWrite(node.OpDelete, r.from)
+	op := node.Op{Kind: node.OpDelete, Key: r.from, If: node.IfVersion, Version: r.version, Request: removal.request}
+	_, err = r.keys.Do(ctx, op)
 	switch door.FailureOf(err) {
 	case door.Refused:
 		return errSourceChanged
 	case door.Unknown:
-		r.removal = &removal
+		r.removal = removal
+	}
+	return err
+}
+
+// checkSource fails with errSourceChanged unless the source still has the version that was copied.
+func (r *renaming) checkSource(ctx context.Context) error {
+	now, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: r.from, Bare: true})
+	if err == nil && (!now.Found || now.Version != r.version) {
+		return errSourceChanged
 	}
 	return err
 }
 
 // write stores the copy of the source, and remembers what it replaces.
 func (r *renaming) write(ctx context.Context, key []byte, put node.Op) error {
+	var last *sentWrite
 	result, err := r.keys.Update(ctx, key, func(old *node.Result) (*node.Op, error) {
-		if r.before = *old; r.ifNone && old.Found {
+		// The source is checked after the destination was read, so that an outdated copy cannot replace the result of
+		// a rename that has finished in the meantime.
+		if err := r.checkSource(ctx); err != nil {
+			return nil, err
+		}
+		if r.ifNone && old.Found {
 			return nil, errDestinationExists
 		}
+		r.before, last = *old, newSentWrite(node.OpPut, key)
+		put.Request = last.request
 		return &put, nil
 	})
 	if err == nil {
 		r.written = result.Version
 	}
 	if err == nil || errors.Is(err, node.ErrUnknown) {
-		put.Key, r.copy = key, &put
+		r.copy = last
 	}
 	return err
 }
@@ -163,63 +200,62 @@ func (r *renaming) restorable() bool {
 	return !b.Found || !b.Manifest && (b.Form == node.Plain || !collection.Large(b.Value))
 }
 
-// undo removes the copy, and restores the old value of the destination if it can. It fails with [door.Refused] if
-// another client has written the destination since.
+// undo restores the destination. It fails with [door.Refused] if another client has written the destination since.
+// If the old value is not restorable, the copy stays: that value may have been the result of a concurrent rename of the
+// same source, and the copy is then all that is left of the data.
 func (r *renaming) undo(ctx context.Context) error {
-	if r.copy == nil {
+	if r.copy == nil || !r.restorable() {
 		return nil
 	}
 	op := node.Op{Kind: node.OpDelete}
-	if b := &r.before; b.Found && r.restorable() {
+	if b := &r.before; b.Found {
 		op = node.Op{Kind: node.OpPut, Value: b.Value, Form: b.Form, Flags: b.Flags, Expires: b.Expires, Shrinks: true}
 		if b.Expires == 0 {
 			op.TTL = node.Forever
 		}
 	}
-	op.Key, op.If, op.Version = r.copy.Key, node.IfVersion, r.written
+	op.Key, op.If, op.Version = r.copy.key, node.IfVersion, r.written
 	_, err := r.keys.Do(ctx, op)
 	return err
 }
 
 // undoLater settles a rename that has failed at a given time, in the background.
 func (r *renaming) undoLater(failed time.Time) {
-	if r.copy == nil || time.Since(failed) > maxUndoTime {
+	if r.copy == nil || !r.restorable() || time.Since(failed) > maxUndoTime {
 		return
 	}
 	time.AfterFunc(undoPause, func() {
 		ctx, cancel := context.WithTimeout(door.Own(context.Background()), undoTimeout)
 		defer cancel()
 		err := r.settle(ctx)
-		final := err == nil || door.FailureOf(err) == door.Refused || errors.Is(err, node.ErrForgotten) || errors.Is(err, rpc.ErrClosed)
+		final := err == nil || door.FailureOf(err) == door.Refused || errors.Is(err, errSourceChanged) ||
+			errors.Is(err, node.ErrForgotten) || errors.Is(err, rpc.ErrClosed)
 		if !final {
 			r.undoLater(failed)
 		}
 	})
 }
 
-// settle finds the outcome of an unknown write, and then undoes the rename unless the source was deleted.
+// settle undoes a rename whose client has got its reply. It never deletes the source, and it leaves the copy if the
+// source has changed, because the client may have seen the copy and deleted the source itself.
 func (r *renaming) settle(ctx context.Context) error {
 	if r.removal != nil {
-		r.removal.Retry, r.removal.Age = true, time.Since(r.removed)
-		_, err := r.keys.Do(ctx, *r.removal)
-		if errors.Is(err, node.ErrForgotten) { // then only a source that is unchanged shows the outcome
-			again := *r.removal
-			again.Request, again.Retry, again.Age = node.RequestID{}, false, 0
-			_, err = r.keys.Do(ctx, again)
-			return err
-		}
-		if door.FailureOf(err) != door.Refused {
+		_, err := r.removal.outcome(ctx, r.keys)
+		mayHaveFailed := door.FailureOf(err) == door.Refused || errors.Is(err, node.ErrForgotten)
+		if !mayHaveFailed {
 			return err
 		}
 		r.removal = nil
 	}
 	if r.written.IsZero() {
-		now, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: r.copy.Key})
-		isCopy := now.Found && now.Version != r.before.Version && now.Form == r.copy.Form && bytes.Equal(now.Value, r.copy.Value)
-		if err != nil || !isCopy {
+		result, err := r.copy.outcome(ctx, r.keys)
+		if err != nil {
 			return err
 		}
-		r.written = now.Version
+		r.written = result.Version
+	}
+	if err := r.checkSource(ctx); err != nil {
+		return err
 	}
 	return r.undo(ctx)
 }

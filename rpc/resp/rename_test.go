@@ -80,7 +80,7 @@ func (r *cutOff) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 }
 
-// After an unknown outcome, the value ends up under exactly one name.
+// After an unknown outcome, the rename is undone unless that could lose data or a later write.
 func TestUnknownRenameSettles(t *testing.T) {
 	for _, test := range []struct {
 		kind            node.Kind
@@ -90,8 +90,16 @@ func TestUnknownRenameSettles(t *testing.T) {
 		{node.OpPut, false, "ping", "*2 $3 new $3 old"},
 		{node.OpPut, true, "ping", "*2 $3 new $3 old"},
 		{node.OpPut, true, "set to own", "*2 $3 new $3 own"},
-		{node.OpDelete, false, "ping", "*2 $-1 $3 new"},
-		{node.OpDelete, false, "append from er", "*2 $5 newer $3 old"},
+		{node.OpPut, true, "rename from to", "*2 $-1 $3 new"},
+		{node.OpPut, false, "rename from to", "*2 $-1 $3 new"},
+		{node.OpPut, true, "set to new", "*2 $3 new $3 new"},
+		{node.OpPut, false, "set to new", "*2 $3 new $3 new"},
+		{node.OpPut, true, "del from", "*2 $-1 $3 new"},
+		{node.OpDelete, false, "ping", "*2 $3 new $3 old"},
+		{node.OpDelete, false, "del to", "*2 $3 new $-1"},
+		{node.OpDelete, false, "del from", "*2 $-1 $3 new"},
+		{node.OpDelete, false, "append from er", "*2 $5 newer $3 new"},
+		{node.OpDelete, true, "ping", "*2 $-1 $3 new"},
 		{node.OpDelete, true, "set from next", "*2 $4 next $3 new"},
 	} {
 		inBubble(t, func(t *testing.T) {
@@ -110,5 +118,51 @@ func TestUnknownRenameSettles(t *testing.T) {
 				t.Errorf("%+v: got %s", test, got)
 			}
 		})
+	}
+}
+
+// interleaved is a ring that calls meanwhile before its first operation of one kind on one key.
+type interleaved struct {
+	door.Ring
+	kind      node.Kind
+	key       string
+	meanwhile func()
+	done      atomic.Bool
+}
+
+func (r *interleaved) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	first := op.Kind == r.kind && string(op.Key) == r.key && r.done.CompareAndSwap(false, true)
+	if first {
+		r.meanwhile()
+	}
+	return r.Ring.Do(ctx, op)
+}
+
+// A rename that loses against an identical rename preserves the winner's result, whether or not it is stored in pages.
+func TestConcurrentIdenticalRenames(t *testing.T) {
+	for _, element := range []string{"small", strings.Repeat("x", 40_000)} {
+		for _, test := range []struct{ name, before, meanwhile, want string }{
+			{"winner copies first", "copy from to", "del from", ":1"},
+			{"winner copies last", "ping", "rename from to", ":1"},
+			{"winner has a newer source", "ping", "rpush from more\r\nrename from to", ":2"},
+		} {
+			inBubble(t, func(t *testing.T) {
+				p := doortest.New(t)
+				winner := newDoor(t, p, Config{}).talk(t)
+				r := &interleaved{Ring: p, kind: node.OpDelete, key: "from"}
+				if test.want == ":2" {
+					r.kind, r.key = node.OpGet, "to"
+				}
+				r.meanwhile = func() { winner.say(test.meanwhile + "\r\n") }
+				winner.ask("rpush", "from", element)
+				winner.say(test.before + "\r\n")
+				reply := New(Config{Keys: door.NewKeys(r), MaxValue: 1 << 20}).talk(t).sendWithin(time.Second, "rename from to")
+				time.Sleep(undoPause + undoTimeout)
+				got, first := winner.ask("llen", "to"), winner.ask("lindex", "to", "0")
+				if !strings.HasPrefix(reply, "-") || got != test.want || !strings.HasSuffix(first, element) {
+					t.Errorf("%s, %d bytes: after %q, LLEN is %s and LINDEX %.20q", test.name, len(element), reply, got, first)
+				}
+			})
+		}
 	}
 }
