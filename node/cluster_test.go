@@ -41,6 +41,7 @@ type cluster struct {
 	peers   func(w *wire) node.Peers       // wraps the network of each server; may be nil
 	timed   bool                           // the servers use the time on which a majority agrees; see keepTime
 	settled func()                         // called when the replicas of a key range are in sync; may be nil
+	cache   node.Cache                     // Events.Cache of the servers; may be nil
 	notes   *node.Notes                    // Events.Notes of the servers
 	gone    func(key string, expired bool) // called when an owner reports a deleted or expired key; may be nil
 
@@ -161,6 +162,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 		Violation:   func(n ring.Ref, err error) { c.t.Errorf("violation at %v: %v", n, err) },
 		Outdated:    func(ring.Ref, ring.Arc) { c.outdated.Add(1) },
 		Notes:       c.notes,
+		Cache:       c.cache,
 		Retain:      c.retain,
 		Gone:        func(key []byte, expired bool) { c.gone(string(key), expired) },
 		GoneMatters: func() bool { return c.gone != nil },

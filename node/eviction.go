@@ -34,9 +34,9 @@ func (p *Process) ExpireSome() (more bool) {
 	return p.replica.ExpireSome()
 }
 
-// PurgeEvicted purges the tombstones of an in-memory cache without waiting for Config.TombstoneGrace, and returns their
-// number. It does nothing unless Events.Cache is the server's own eviction, which then rejects the retries that those
-// tombstones would have stopped.
+// PurgeEvicted purges the oldest tombstones of an in-memory cache without waiting for Config.TombstoneGrace, and
+// returns their number. It does nothing unless Events.Cache is the server's own eviction. A retry that such a tombstone
+// may have stopped then fails with ErrForgotten.
 func (p *Process) PurgeEvicted(ctx context.Context) int {
 	if p.owner == nil {
 		return 0

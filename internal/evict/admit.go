@@ -47,22 +47,15 @@ type claim struct {
 	db *database // nil if the operation needs no space
 	request
 	decision
+	waits bool // there is no decision yet
 }
 
-// claimOf records the use of an operation's keys, and returns the space that the operation needs. If the claim has an
-// error, the operation must be rejected.
-func (c *Cache) claimOf(op *node.Op) claim {
-	if repeats, err := c.checkRetry(op); repeats {
-		return claim{decision: decision{err: err}}
-	}
-	return c.spaceFor(op)
-}
-
-func (c *Cache) spaceFor(op *node.Op) (cl claim) {
+// claimOf records the use of an operation's keys, and returns the space that the operation needs.
+func (c *Cache) claimOf(op *node.Op) (cl claim) {
 	if op.Kind == node.OpTxn {
 		parts, _ := op.Parts() // the owner rejects an invalid transaction
 		for i := range parts {
-			if part := c.spaceFor(&parts[i]); part.db != nil {
+			if part := c.claimOf(&parts[i]); part.db != nil {
 				cl.db, cl.bytes = part.db, cl.bytes+part.bytes
 			}
 		}
@@ -117,11 +110,26 @@ func (cl claim) release() {
 	}
 }
 
+// releaseAll releases the claims of the operations that have ended. It takes a budget's lock only once for
+// consecutive operations in one database.
+func releaseAll(claims []claim, answers []node.Answer) {
+	var sum claim
+	for i := range answers {
+		cl := &claims[answers[i].Index]
+		if cl.reserved > 0 && cl.db != sum.db {
+			sum.release()
+			sum = claim{db: cl.db}
+		}
+		sum.reserved += cl.reserved
+	}
+	sum.release()
+}
+
 // Admit implements node.Cache.
 func (c *Cache) Admit(ctx context.Context, op *node.Op) (done func(), err error) {
 	cl := c.claimOf(op)
 	if cl.db == nil {
-		return func() {}, cl.err
+		return func() {}, nil
 	}
 	if !c.decideNow(&cl, op.Key) {
 		cl.decision = cl.db.await(ctx, cl.request, 1)
@@ -152,7 +160,7 @@ func (g *group) accepts(cl *claim) bool {
 func (c *Cache) AdmitAll(ctx context.Context, ops []node.Op, answer func([]node.Answer), serve node.ServeFunc) {
 	var claims []claim // nil if no operation needs space
 	for i := range ops {
-		if cl := c.claimOf(&ops[i]); cl.db != nil || cl.err != nil {
+		if cl := c.claimOf(&ops[i]); cl.db != nil {
 			if claims == nil {
 				claims = make([]claim, len(ops))
 			}
@@ -163,12 +171,25 @@ func (c *Cache) AdmitAll(ctx context.Context, ops []node.Op, answer func([]node.
 		serve(ctx, ops, answer)
 		return
 	}
+	admitted := true
+	for i := range claims {
+		cl := &claims[i]
+		cl.waits = !c.decideNow(cl, ops[i].Key)
+		admitted = admitted && !cl.waits && cl.err == nil
+	}
+	if admitted { // the usual case needs no copies of the operations
+		serve(ctx, ops, func(answers []node.Answer) {
+			releaseAll(claims, answers)
+			answer(answers)
+		})
+		return
+	}
 	var now group
 	var later []*group
 	var refused []node.Answer
 	for i := range ops {
 		switch cl := &claims[i]; {
-		case !c.decideNow(cl, ops[i].Key):
+		case cl.waits:
 			if len(later) == 0 || !later[len(later)-1].accepts(cl) {
 				later = append(later, new(group))
 			}
@@ -211,9 +232,9 @@ func (g *group) startLater(ctx context.Context, answer func([]node.Answer), serv
 // start executes the group's operations, and releases the space of each when it has ended.
 func (g *group) start(ctx context.Context, answer func([]node.Answer), serve node.ServeFunc) {
 	serve(ctx, g.ops, func(answers []node.Answer) {
+		releaseAll(g.claims, answers)
 		answers = slices.Clone(answers)
 		for i := range answers {
-			g.claims[answers[i].Index].release()
 			answers[i].Index = g.indexes[answers[i].Index]
 		}
 		answer(answers)

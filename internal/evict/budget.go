@@ -28,8 +28,9 @@ var (
 	errTooLarge       = fmt.Errorf("%w: %s", node.ErrStoreFull, tooLarge)
 	errCrowded        = fmt.Errorf("%w: the last eighth of --max-memory is reserved for databases without an --evict bound", node.ErrStoreFull)
 
-	// A cache is never full. A sender retries after errTooSlow until its own timeout.
-	errTooSlow   = errlike.New(node.ErrNotReady, "the database has reached its --evict bound, and eviction has not freed space in time")
+	// A cache is never full. A sender retries after errTooSlow until its own timeout. ErrNoRoute tells it that
+	// nothing was applied, without marking the owner as failed.
+	errTooSlow   = errlike.New(node.ErrNoRoute, "the database has reached its --evict bound, and eviction has not freed space in time")
 	errNeverFits = fmt.Errorf("%w: %s", node.ErrInvalid, tooLarge)
 )
 

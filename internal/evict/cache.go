@@ -21,13 +21,13 @@ type Server interface {
 	Placement() ring.Placement
 	// OwnedArcs returns the key ranges that the server owns.
 	OwnedArcs() []ring.Arc
-	// ServeAll executes operations on keys that the server owns; see node.Process.ServeAll.
+	// ServeAll executes operations on keys that the server owns; see node.Process.Submit. answer does not block.
 	ServeAll(ctx context.Context, ops []node.Op, answer func([]node.Answer))
 	// Free deletes the pages or blocks of a value that the operation has deleted.
 	Free(ctx context.Context, op node.Op, r node.Result)
 	// Expire removes one batch of expired values from the store, and reports whether there may be more.
 	Expire() (more bool)
-	// Purge purges the tombstones for which [Cache.Disposable] is true, and returns their number.
+	// Purge purges the oldest tombstones for which [Cache.Disposable] is true, and returns their number.
 	Purge(ctx context.Context) int
 	// Sweep deletes those of the pages that no collection can refer to; see collection.Sweep.
 	Sweep(ctx context.Context, pages *collection.PageSet)
@@ -51,9 +51,8 @@ type Cache struct {
 	peers     agreement
 	ownership chan struct{} // signals that the owned key ranges may have changed
 
-	memory  *memory
-	purges  bool // the store is in memory, and a database has an allkeys policy
-	retries retries
+	memory *memory
+	purges bool // the store is in memory, and a database has an allkeys policy
 }
 
 var _ node.Cache = (*Cache)(nil)
@@ -64,6 +63,7 @@ type database struct {
 	*index
 	budget  budget
 	evicted atomic.Int64
+	sampled []candidate // the evictor reuses this buffer in every round
 
 	differing atomic.Int64 // neighbors with a different setting
 	logged    string       // the state that agreed has logged last
@@ -135,7 +135,6 @@ func (c *Cache) Run(ctx context.Context) {
 	}
 	for {
 		c.adjust()
-		c.retries.forgetOld()
 		if !pause(ctx, tick, c.ownership) {
 			break
 		}

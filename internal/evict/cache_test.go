@@ -97,7 +97,6 @@ func (s *fakeServer) Purge(context.Context) int {
 		return 0
 	}
 	all, _ := s.records.Tombstones(math.MaxUint64, node.Entry{}, math.MaxInt)
-	s.Disposing()
 	n, _ := s.records.Drop(slices.DeleteFunc(all, func(e node.Entry) bool { return !s.Disposable(e.Key) }))
 	return n
 }

@@ -56,16 +56,17 @@ func (c *Cache) freeSome(ctx context.Context, d *database, bytes int64) bool {
 func (d *database) sampleFor(bytes int64) (sample []candidate, expected int, expired bool) {
 	average := max(d.used.Load()/max(d.candidates.Load(), 1), 1)
 	expected = int(min(bytes/average+1, maxVictims))
-	sample, expired = d.sample(sampled*max(expected, sampled), time.Now().UnixMilli())
-	return sample, expected, expired
+	d.sampled, expired = d.sample(d.sampled, sampled*max(expected, sampled), time.Now().UnixMilli())
+	return d.sampled, expected, expired
 }
 
 // choose returns conditional deletes that free about the given number of bytes, which should take the expected number
 // of keys. They free less if the sample is not enough.
 func (c *Cache) choose(d *database, sample []candidate, expected int, bytes int64) (deletes []node.Op) {
-	slices.SortFunc(sample, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
 	// If the worst keys are smaller than the average, another sample is better than the good keys of this one.
-	for i := 0; i < min(len(sample), 2*expected) && bytes > 0; i++ {
+	sample = lowest(sample, 2*expected)
+	deletes = make([]node.Op, 0, min(len(sample), expected))
+	for i := 0; i < len(sample) && bytes > 0; i++ {
 		victim := &sample[i]
 		key := []byte(victim.key)
 		r, ok, err := c.store.GetAt(victim.place, key)
@@ -77,6 +78,34 @@ func (c *Cache) choose(d *database, sample []candidate, expected int, bytes int6
 		}
 	}
 	return deletes
+}
+
+// lowest reorders a sample, and returns the n candidates with the lowest scores in ascending order. It uses
+// quickselect, because only a small part of the sample has to be sorted.
+func lowest(sample []candidate, n int) []candidate {
+	for low, high := 0, len(sample)-1; low < n && n <= high; {
+		pivot, i, j := sample[(low+high)/2].score, low, high
+		for i <= j {
+			for sample[i].score < pivot {
+				i++
+			}
+			for sample[j].score > pivot {
+				j--
+			}
+			if i <= j {
+				sample[i], sample[j] = sample[j], sample[i]
+				i, j = i+1, j-1
+			}
+		}
+		if n <= j {
+			high = j
+		} else {
+			low = i
+		}
+	}
+	sample = sample[:min(n, len(sample))]
+	slices.SortFunc(sample, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
+	return sample
 }
 
 // evict executes deletes, frees the pages and blocks of the deleted values, and returns the number of evicted keys.

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -205,10 +206,10 @@ type candidate struct {
 	score uint64
 }
 
-// sample returns n random candidates that have not expired at the given time, or all of them if there are fewer. It
-// also reports whether it has passed over an expired key.
-func (x *index) sample(n int, nowMillis int64) (list []candidate, expired bool) {
-	list = make([]candidate, 0, min(int64(n), x.candidates.Load()))
+// sample overwrites buffer with n random candidates that have not expired at the given time, or with all of them if
+// there are fewer. It also reports whether it has passed over an expired key.
+func (x *index) sample(buffer []candidate, n int, nowMillis int64) (list []candidate, expired bool) {
+	list = slices.Grow(buffer[:0], int(min(int64(n), x.candidates.Load())))
 	now, first := x.clock.Load(), rand.IntN(shards)
 	// Taking whole shards is as random as taking single keys, but would hold a large shard's lock for too long.
 	each := max(n/16, 1)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 )
 
@@ -116,16 +116,22 @@ func (c *Cache) Evicts(key, value []byte) bool {
 	return c.purges && d != nil && d.budget.isCache && d.budget.active.Load()
 }
 
-// Disposable reports whether the tombstone of a key may be purged before --tombstone-grace has passed. The tombstone of
-// a page does not name its database, so all pages qualify once the server has a cache. That is safe because pages are
-// written conditionally, and a condition does not distinguish a tombstone from a missing record.
+// Caches reports whether a record belongs to a database whose tombstones may be purged early.
+func (c *Cache) Caches(key, value []byte) bool {
+	d := c.chargedTo(key, value)
+	return c.purges && d != nil && d.budget.isCache
+}
+
+// Disposable reports whether the tombstone of a key may be purged before --tombstone-grace has passed. Three kinds of
+// internal keys do not name their database, and qualify once the server has a cache:
+//
+//   - Pages and stored replies. A late retry can at most recreate a record that nothing refers to, which is then swept
+//     or expires.
+//   - Journals. The server keeps those that hold the receipts of other databases.
 func (c *Cache) Disposable(key []byte) bool {
-	if !c.purges {
-		return false
+	switch keyspace.KindOf(key) {
+	case keyspace.Page, keyspace.Reply, keyspace.Journal:
+		return c.purges
 	}
-	if _, page := collection.OfPage(key); page {
-		return true
-	}
-	d := c.databaseOf(key)
-	return d != nil && d.budget.isCache
+	return c.Caches(key, nil)
 }

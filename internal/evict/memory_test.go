@@ -2,11 +2,15 @@ package evict
 
 import (
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 )
 
@@ -20,7 +24,7 @@ func TestWritesWaitForTombstones(t *testing.T) {
 		for i := 0; err == nil; i++ {
 			err = s.do(put(1, i, 1000))
 		}
-		if !errors.Is(err, errTooSlow) || errors.Is(err, node.ErrStoreFull) || records.Writable() != nil {
+		if !errors.Is(err, errTooSlow) || errors.Is(err, node.ErrStoreFull) || kv.Dead(err) || records.Writable() != nil {
 			t.Errorf("the cache: %v; the store: %v", err, records.Writable())
 		}
 		s.change(func() { s.replicaDown = false })
@@ -43,31 +47,44 @@ func TestCacheGivesWay(t *testing.T) {
 	})
 }
 
-// After an early purge, no repetition of an earlier write can bring a key back.
-func TestRetriesAfterEarlyPurge(t *testing.T) {
+// A purge concerns the retries of caches only, although it also removes the internal tombstones of other databases.
+func TestWhatAPurgeConcerns(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		s := start(t, "1=1MiB,2=1MiB,volatile-lru", store.NewMemoryIn(store.NewCapacity(64*mebibyte)))
-		attempt := func(db int, request byte, age time.Duration) error {
-			op := put(db, 0, 1)
-			op.Request[0], op.Retry, op.Age = request, age > 0, age
-			return s.do(op)
-		}
-		if err := attempt(1, 1, time.Second); err != nil {
-			t.Errorf("a retry before the purge: %v", err)
-		}
-		s.Purge(t.Context())
-		if err := attempt(1, 1, 0); !errors.Is(err, node.ErrForgotten) {
-			t.Errorf("the first attempt, which its retry has overtaken: %v", err)
-		}
-		if err := errors.Join(attempt(1, 2, 0), attempt(0, 3, time.Second), attempt(2, 4, time.Second)); err != nil {
-			t.Errorf("a new write, and retries in other databases: %v", err)
-		}
-		time.Sleep(time.Minute)
-		if err := attempt(1, 5, time.Minute); !errors.Is(err, node.ErrForgotten) {
-			t.Errorf("the retry of a write from before the purge: %v", err)
-		}
-		if err := attempt(1, 6, time.Second); err != nil {
-			t.Errorf("the retry of a later write: %v", err)
+		for _, tt := range []struct {
+			key                string
+			caches, disposable bool
+		}{
+			{string(put(0, 0, 1).Key), false, false},
+			{string(put(1, 0, 1).Key), true, true},
+			{string(put(2, 0, 1).Key), false, false},
+			{keyspace.PagePrefix + "{t}0123456789abcdef", false, true},
+			{keyspace.JournalPrefix + "{t}", false, true},
+			{keyspace.ReplyPrefix + "{t}012345678", false, true},
+			{keyspace.AccessPrefix + "revoked", false, false},
+		} {
+			caches, disposable := s.Caches([]byte(tt.key), nil), s.Disposable([]byte(tt.key))
+			if caches != tt.caches || disposable != tt.disposable {
+				t.Errorf("%q: Caches is %t, and Disposable is %t", tt.key, caches, disposable)
+			}
 		}
 	})
+}
+
+func TestLowest(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		sample, n := make([]candidate, random.IntN(40)), random.IntN(45)
+		var want []uint64
+		for i := range sample {
+			sample[i].score = random.Uint64N(20)
+			want = append(want, sample[i].score)
+		}
+		slices.Sort(want)
+		want = want[:min(n, len(want))]
+		got := lowest(sample, n)
+		if !slices.EqualFunc(got, want, func(c candidate, score uint64) bool { return c.score == score }) {
+			t.Fatalf("got %v, want the scores %v", got, want)
+		}
+	}
 }

@@ -70,7 +70,7 @@ func (s evictingServer) OwnedArcs() []ring.Arc { return s.p.core.OwnedArcs() }
 func (s evictingServer) Go(f func()) { s.p.live.Go(f) }
 
 func (s evictingServer) ServeAll(ctx context.Context, ops []node.Op, answer func([]node.Answer)) {
-	s.p.core.ServeAll(ctx, ops, answer)
+	s.p.core.Submit(ctx, ops, answer)
 }
 
 func (s evictingServer) Free(ctx context.Context, op node.Op, r node.Result) {

@@ -69,7 +69,7 @@ var ours = []struct {
 	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
 	{"internal/journal", []string{"ring", "node"}},
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat", "internal/keyspace"}},
-	{"internal/evict", []string{"ring", "node", "rpc", "internal/errlike", "internal/redis", "internal/typed"}},
+	{"internal/evict", []string{"ring", "node", "rpc", "internal/errlike", "internal/keyspace", "internal/redis", "internal/typed"}},
 	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace", "internal/redo", "internal/dataformat"}},
 	{"internal/kube", []string{"proto", "internal/host"}},
 	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace", "internal/redo", "internal/dataformat"}},

@@ -5,11 +5,11 @@ package env
 type Disposer interface {
 	// Evicts reports whether a record belongs to a database that evicts keys to keep an in-memory store from filling.
 	Evicts(key, value []byte) bool
-	// Disposable reports whether the tombstone of a key may be purged early.
+	// Caches reports whether a record belongs to a database whose tombstones may be purged early.
+	Caches(key, value []byte) bool
+	// Disposable reports whether the tombstone of a key may be purged early, as far as the key shows. Besides the keys of
+	// caches, that includes the internal keys that do not name their database.
 	Disposable(key []byte) bool
-	// Disposing is called before tombstones are purged early. The cache must then reject the retries of earlier writes
-	// to disposable keys, because the owner could no longer tell whether those writes were applied.
-	Disposing()
 }
 
 // Disposer returns the server's Disposer, or nil.

@@ -195,4 +195,6 @@ const (
 	StagedUncommitted
 	// LogShown: an owner returns the head of a collection with its log.
 	LogShown
+	// PurgeUnfenced: an owner purges the tombstones of a cache early although it wrote them under its current ballot.
+	PurgeUnfenced
 )

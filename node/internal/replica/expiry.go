@@ -61,7 +61,7 @@ func (r *Replica) ExpireSome() (more bool) {
 
 // mayPurge reports whether this server may drop a record at the owner's request. The stored record must have exactly
 // version v, must be a tombstone or have expired, and must be older than the grace period by this server's own clock.
-// The tombstone of a cache may be younger; mayPurge then notifies the env.Disposer.
+// The tombstone of a cache may be younger; mayPurge then records its version for PurgedSince.
 func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	rec, ok, err := r.Store.GetAt(at.Place, at.Key)
 	rec = r.Lapsed(rec)
@@ -75,11 +75,10 @@ func (r *Replica) mayPurge(at kv.Record, v kv.Version) bool {
 	if v.Time < cutoff {
 		return r.Config.TombstoneGrace > 0
 	}
-	cache := r.Disposer()
-	if cache == nil || !cache.Disposable(at.Key) {
+	if !r.Disposable(at.Place, at.Key) {
 		return false
 	}
-	cache.Disposing()
+	hlc.Raise(&r.purged, v.Time)
 	return true
 }
 

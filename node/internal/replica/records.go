@@ -52,6 +52,7 @@ func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 			return 0, kv.Superseded(promise.Promised)
 		}
 	}
+	r.notePurged(entries)
 	return r.Store.Drop(entries)
 }
 

@@ -22,6 +22,7 @@ type Replica struct {
 	Promises         Promises
 	unsynced         unsynced
 	memory           memorySpan
+	purged           atomic.Uint64                 // the newest Version.Time of a disposable tombstone that this server has dropped
 	inMemory         bool                          // the store never waits for a disk, so unsynced stays empty
 	answeredRequests atomic.Pointer[requests]      // nil until first used; see Requests
 	Watched          atomic.Pointer[watch.Watches] // nil until first used; see Watches

@@ -131,6 +131,7 @@
 //	retry_trace.go     searching the replicas' outcome logs
 //	retry_txn.go       the decision for a transaction
 //	retry_program.go   the decision for a program
+//	retry_purged.go    the evidence that a cache has purged early
 //	receipts.go        the table of receipts, and its encoding
 //	receipts_blobs.go  replies that are too large for a receipt
 //

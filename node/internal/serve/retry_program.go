@@ -112,6 +112,10 @@ func (t *turn) deduplicate() error {
 			// The network has duplicated the request, and the sender has already been told that it had no effect.
 			t.out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))
 		default:
+			if err := t.checkPurged(j); err != nil {
+				t.out.fail(j, err)
+				continue
+			}
 			fresh = append(fresh, j)
 			if seen != nil {
 				seen[j.Request] = true
@@ -184,6 +188,9 @@ func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 	before := table.blobs()
 	now, cutoff := t.server.receiptClock()
 	table.dropSilent(cutoff)
+	if c == t.journal {
+		table = t.markCached(table, now)
+	}
 	for _, j := range t.jobs {
 		table.raiseFloor(j.Request, j.Floor)
 	}

@@ -73,6 +73,11 @@ func (w *write) tookEffect(latest *kv.Record) (known bool, err error) {
 		return false, w.refusedBefore(latest)
 	}
 
+	// A cache may have purged the History that listed the request. For a plain write, earlierVersion checks that.
+	if w.Conditional() && (w.Retry || !given.IsZero()) && w.mayBePurged(oldestListed(latest), w.Age) {
+		return false, errForgotten
+	}
+
 	// Step 4: The request has not been found in the chain. Check whether an attempt has been assigned a version, and if
 	// so, whether it is known what became of that version.
 	var unexplained bool
@@ -128,6 +133,9 @@ func (w *write) earlierVersion(latest *kv.Record) (v kv.Version, known bool, err
 	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Version{}, false, w.refusedBefore(latest)
 	}
+	if w.mayHaveVanished(latest, v) {
+		return kv.Version{}, false, errForgotten
+	}
 	// This server assigned the version as the owner, and no other owner has written the key since.
 	if known && w.keyRange.Gave(v) {
 		return v, true, nil
@@ -156,11 +164,7 @@ func (w *write) maybeAppliedElsewhere(latest *kv.Record) bool {
 	if w.past == nil {
 		return false
 	}
-	accounted := latest.Version // the caller has checked every write from this version on
-	if latest.History.Len() > 0 {
-		accounted = latest.History.At(0).Version
-	}
-	if w.unwitnessed && !w.predatedBy(accounted) {
+	if w.unwitnessed && !w.predatedBy(oldestListed(latest)) {
 		return true
 	}
 	return !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
@@ -171,8 +175,11 @@ func (w *write) maybeAppliedElsewhere(latest *kv.Record) bool {
 //
 // A key without a record has the zero version, which is older than any request. That proves something only if an
 // applied request would still have left a record. Replicas keep even a tombstone for TombstoneGrace, so predatedBy
-// reports false for requests that may be older than that.
+// reports false for requests that may be older than that, or than an early purge.
 func (w *job) predatedBy(v kv.Version) bool {
+	if w.mayBePurged(v, w.Age) {
+		return false
+	}
 	cfg := w.server.Config
 	now := w.server.replica.Clock.Wall()
 	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)

@@ -274,6 +274,10 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 	w.record.Version = v
 	w.record.Expires = w.Expiry(v)
 	w.outcome = kv.Outcome{Version: v, Existed: latest.Exists() && (latest.Expires == 0 || !s.replica.Lapsed(*latest).Tombstone)}
+	if known && latest.Version.Newer(v) && w.cached() {
+		// If the old record were sent again, it could reach a replica after the tombstone that replaced it was purged.
+		w.record = *latest
+	}
 	if !known {
 		s.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	}
