@@ -214,6 +214,49 @@ func TestWriteThatOnlyTheOwnerLacks(t *testing.T) {
 	})
 }
 
+// If only the owner has stored a write, and cannot remove it again, the write may still take effect.
+func TestRollbackThatFails(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("k")
+		r.put(owner, "k", "old")
+		time.Sleep(delay) // until all replicas have the value
+		r.reject.Store(new(func(addr string, record *node.Record) error {
+			switch {
+			case addr != owner.addr:
+				return node.ErrStoreFull
+			case string(record.Value) == "old":
+				return node.ErrStore
+			}
+			return nil
+		}))
+		_, err := owner.Serve(r.t.Context(), putOp("k", "new"))
+		wantIs(r.t, "the write", err, node.ErrUnknown)
+		r.reject.Store(nil)
+		r.wantValue(owner, "k", "new")
+	})
+}
+
+// Attempts of one request that wait for the same turn have one outcome, even if a write between them changes the key.
+func TestAttemptsInOneTurn(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("k")
+		replace := request(put("k", "replaced", node.IfPresent), 1)
+		answers := owner.DoBatch(r.t.Context(), []node.Op{replace, putOp("k", "created"), replace})
+		for _, i := range []int{0, 2} {
+			if err := answers[i].Err; !errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrUnknown) {
+				r.t.Errorf("operation %d: got %v, want %v", i, err, node.ErrCondition)
+			}
+		}
+		push := r.begin("push k once")
+		for _, a := range owner.DoBatch(r.t.Context(), []node.Op{push, push}) {
+			if a.Err != nil {
+				r.t.Errorf("program %d: %v", a.Index, a.Err)
+			}
+		}
+		r.wantValue(owner, "k", "created once")
+	})
+}
+
 // largeProgram returns a program whose journal is staged. It pushes a long word to the keys 0, 1 and 2 of a tag.
 func largeProgram(tag string) string {
 	return fmt.Sprintf("push %s0 %s; push %[1]s1 %[2]s; push %[1]s2 %[2]s", tag, strings.Repeat("x", loopValueBytes*3/4))

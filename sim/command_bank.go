@@ -15,7 +15,7 @@ type bank struct{ *sequence }
 
 const accounts = 4
 
-// transferScript also deletes keys, because an owner may apply the deletes of a transaction after its puts. Each run
+// transferScript also deletes keys, because a journal holds deletes in another form than puts. Each run
 // creates a ticket, deletes the previous ticket, and stores the name of that one in KEYS[6].
 const transferScript = `
 local previous = redis.call('getset', KEYS[5], ARGV[2])

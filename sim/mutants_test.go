@@ -66,15 +66,15 @@ var mutants = []mutant{
 	{node: "outvoted-kept", seed: 1, check: checkAside},
 	{node: "ack-early", scenario: "leaving", seed: 1, check: sim.CheckAck},
 	{node: "ack-own-late", scenario: "slow-disk", seed: 1, check: sim.CheckAck},
-	{node: "retry-anew", scenario: "repeated", seed: 16, check: sim.CheckOnce},
+	{node: "retry-anew", scenario: "repeated", seed: 1, check: sim.CheckOnce},
 	{node: "read-unrepaired", scenario: "hot-key", seed: 1, check: sim.CheckSpread},
 	{node: "repair-never", scenario: "crashes", seed: 1, check: sim.CheckHeal},
 	{node: "tombstone-early", scenario: "leaving", seed: 1, check: sim.CheckAck},
-	{node: "history-forgotten", scenario: "conditions", seed: 8, check: sim.CheckCount},
-	{node: "tombstone-unconfirmed", scenario: "unconfirmed", seed: 14, check: sim.CheckHeal},
+	{node: "history-forgotten", scenario: "conditions", seed: 9, check: sim.CheckCount},
+	{node: "tombstone-unconfirmed", scenario: "unconfirmed", seed: 30, check: sim.CheckHeal},
 	{node: "expiry-ignored", scenario: "expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "expiry-lost", scenario: "expiry", seed: 1, check: sim.CheckExpiry},
-	{node: "clock-forgotten", scenario: "clocks-back-at-start", seed: 1, check: sim.CheckClock},
+	{node: "clock-forgotten", scenario: "clocks-back-at-start", seed: 3, check: sim.CheckClock},
 	{node: "leave-bare", scenario: "leaving", seed: 1, check: sim.CheckHandOver},
 	{node: "read-unsynced", scenario: "slow-sync", seed: 1, check: sim.CheckSpread},
 	{node: "read-unsynced", scenario: "crash-during-sync", seed: 1, check: sim.CheckAnswers},
@@ -83,15 +83,15 @@ var mutants = []mutant{
 	{node: "retry-anew", scenario: "rough", seed: 1, check: sim.CheckAnswers},
 	{node: "version-below", scenario: "rough", seed: 2, check: sim.CheckAnswers},
 	{node: "ack-early", scenario: "rough", seed: 1, check: sim.CheckAnswers},
-	{node: "read-alone", scenario: "rough", seed: 2, check: sim.CheckAnswers},
-	{node: "read-unrepaired", scenario: "rough", seed: 1, check: sim.CheckAnswers},
-	{node: "requests-left", scenario: "rough", seed: 9, check: sim.CheckAnswers},
-	{node: "newcomers-witness", scenario: "rough", seed: 3, check: sim.CheckAnswers},
+	{node: "read-alone", scenario: "rough", seed: 3, check: sim.CheckAnswers},
+	{node: "read-unrepaired", scenario: "rough", seed: 4, check: sim.CheckAnswers},
+	{node: "requests-left", scenario: "rough", seed: 2, check: sim.CheckAnswers},
+	{node: "newcomers-witness", scenario: "rough", seed: 10, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
-	{sender: "sender-forgets-unknown", scenario: "commands", seed: 1, check: sim.CheckRefused},
+	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
 	{sender: "sender-resends-anew", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "deadline-ignored", scenario: "late-requests", seed: 1, check: sim.CheckLate},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 5, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
 	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
@@ -104,35 +104,40 @@ var mutants = []mutant{
 	{node: "synced-unrecorded", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
 	{node: "synced-uninherited", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
 	{node: "outdated-votes", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
-	{node: "refill-unconfirmed", scenario: "old-disk-deposed", seed: 1, check: sim.CheckAnswers},
+	{node: "refill-unconfirmed", scenario: "old-disk-deposed", seed: 2, check: sim.CheckAnswers},
 	{node: "settled-alone", scenario: "rolling-empty", seed: 1, check: sim.CheckHeal},
 
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 18, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 8, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
-	// Journals.
-	{node: "unjournaled", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	// Journals. A simulated message delivers all records of a commit or none, so the mutants that show only when a
+	// replica has a part of them are left to the tests of package node.
+	{node: "unjournaled", scenario: "mid-commit", seed: 1, check: sim.CheckStale},
 	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
-	{node: "tag-open", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
 	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
-	{node: "near-halfway", scenario: "one-full", seed: 5, check: sim.CheckAtomic},
 
 	// Programs.
 	{node: "receipts-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "receipts-ignored", scenario: "failover", seed: 1, check: sim.CheckOnce},
+	{node: "receipts-ignored", scenario: "failover", seed: 3, check: sim.CheckQueue},
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "messages-overlap", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "canceled-unwritten", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
+	{node: "canceled-unwritten", scenario: "busy-tag", seed: 3, check: sim.CheckOnce},
 	{node: "program-reads-underway", scenario: "commands", seed: 6, check: sim.CheckQueue},
-	{node: "retry-unrecorded", scenario: "late-pops", seed: 4, check: sim.CheckOnce},
+	{node: "retry-unrecorded", scenario: "late-pops", seed: 5, check: sim.CheckOnce},
 	{node: "abort-keeps-receipts", scenario: "filling", seed: 1, check: sim.CheckOnce},
-	{node: "program-unconfirmed", scenario: "deposed", seed: 1, check: sim.CheckStale},
+	{node: "program-unconfirmed", scenario: "deposed", seed: 7, check: sim.CheckStale},
 	{node: "ballot-per-commit", scenario: "regained", seed: 3, check: sim.CheckOnce},
+
+	// The owner's loop.
+	{node: "turns-overlap", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
+	{node: "overlap-reads-store", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
+	{node: "staged-uncommitted", scenario: "mid-commit", seed: 11, check: sim.CheckOnce},
+	{node: "log-shown", scenario: "logs", seed: 1, check: sim.CheckValue},
 }
 
 // take takes the safeguards of a mutant away until the test ends.

@@ -9,6 +9,7 @@ duration: 2m
 heal: 2m
 node: {successors: 4}
 network: {latency: {model: exponential, mean: 2ms}}
+gossip: {on: true} # enables near reads, which do not wait for the owner
 disk: {sync-latency: 200ms}
 faults:
   - {kind: crash, at: 5s, every: 10s, for: 1s, share: 1}

@@ -1,5 +1,5 @@
-# One replica is full, so owners apply the deletes of a transaction after its puts. Meanwhile other servers read single
-# keys from the replicas, without the owner.
+# One replica is full, so it falls behind while transactions go on. Meanwhile other servers read single keys from the
+# replicas, without the owner.
 name: one-full
 nodes: 5
 placement: slot
