@@ -143,9 +143,9 @@ func TestJournalDoesNotReviveADeletedKey(t *testing.T) {
 	})
 }
 
-// The owner dies after each record that it sends for a transaction, and so both between and within its batches. The next
-// owner shows all of the transaction or nothing, applies a retry once, and leaves no journal or segment behind. It can do
-// so whichever data format it writes itself.
+// The owner dies after each record that it sends for a transaction, and so both between and within its batches. The
+// next owner shows all of the transaction or nothing, applies a retry once, and leaves no journal or segment behind. It
+// can do so whichever data format it writes itself.
 func TestOwnerDiesDuringATransaction(t *testing.T) {
 	const small = "push {t}0 x; push {t}1 x; push {t}2 x"
 	cases := []struct {
@@ -211,8 +211,8 @@ func (r *loopRing) cutAfter(n int) *atomic.Bool {
 }
 
 // A server that knows only data format 7 must be able to recover the journals that this build writes in that format. It
-// expects a request ID, followed by each key with the version that the transaction has read. TestJournalLeftBehind tests
-// the other direction.
+// expects a request ID, followed by each key with the version that the transaction has read. TestJournalLeftBehind
+// tests the other direction.
 func TestJournalInFormat7(t *testing.T) {
 	inLoopRing(t, func(r *loopRing) {
 		r.format.Store(7)

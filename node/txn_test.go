@@ -147,8 +147,8 @@ func TestTxnInAnOldRing(t *testing.T) {
 	})
 }
 
-// In data format 7, the size limit of a transaction includes the values that it only touches. A transaction that exceeds
-// the limit changes nothing.
+// In data format 7, the size limit of a transaction includes the values that it only touches. A transaction that
+// exceeds the limit changes nothing.
 func TestTxnLarge(t *testing.T) {
 	inTaggedCluster(t, 1, 3, func(c *cluster) { c.cfg.MaxValueBytes = 1000 }, func(c *cluster, procs []*process) {
 		c.format.Store(7)

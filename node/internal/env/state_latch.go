@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Latch is like a reader-writer lock for tasks. The writes of a key range share it, and an election excludes them with a
-// fence, so that it does not leave their outcome unknown.
+// Latch is like a reader-writer lock for tasks. The writes of a key range share it, and an election excludes them with
+// a fence, so that it does not leave their outcome unknown.
 type Latch struct {
 	Underway atomic.Int32 // writes in flight
 	Fences   atomic.Int32 // elections that currently block new writes
