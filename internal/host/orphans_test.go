@@ -1,9 +1,9 @@
 package host
 
 import (
-	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -40,17 +40,19 @@ func TestExpiredPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	pages := func() (n int) {
+	// Equal lists can have different numbers of pages, depending on when their logs were checkpointed.
+	pages := func() map[collection.ID]int {
+		count := make(map[collection.ID]int)
 		err := client.Scan(t.Context(), ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Bare: true}, func(r node.Record) error {
-			if _, ok := collection.OfPage(bytes.Clone(r.Key)); ok {
-				n++
+			if id, ok := collection.OfPage(r.Key); ok {
+				count[id]++
 			}
 			return nil
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return n
+		return count
 	}
 	long := strings.Repeat("x", 3000)
 	push := func(key string) {
@@ -59,26 +61,27 @@ func TestExpiredPages(t *testing.T) {
 		}
 	}
 	push("{a}stays")
-	stay := pages()
-	push("{a}ends")
-	push("b")
-	if n := pages(); stay == 0 || n < 3*stay {
-		t.Fatalf("%d pages of one collection, %d of three", stay, n)
-	}
-	// What another client is about to put in the place of one has pages already.
+	// Another client has written the pages of a list that it has yet to store at this key.
 	next := node.Op{Kind: node.OpPut, Key: []byte("{a}ends"), Value: collection.Append(nil, slices.Repeat([][]byte{[]byte(long)}, 200)), Form: node.List}
 	if next, err = chunk.Spread(t.Context(), client, next); err != nil {
 		t.Fatal(err)
 	}
-	stay = pages() - 2*stay
+	stay := pages()
+	push("{a}ends")
+	push("b")
+	if all := pages(); len(stay) != 2 || len(all) != 4 {
+		t.Fatalf("%d and then %d collections have pages, want 2 and 4", len(stay), len(all))
+	}
 	say(":1", "PEXPIRE", "{a}ends", "100")
 	say(":1", "PEXPIRE", "b", "100")
-	for began := time.Now(); pages() != stay; time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); !maps.Equal(pages(), stay); time.Sleep(200 * time.Millisecond) {
 		if time.Since(began) > testTimeout {
-			t.Fatalf("%d pages are left, want %d", pages(), stay)
+			t.Fatalf("pages by collection: %v, want %v", pages(), stay)
 		}
 	}
-	say(":40", "LLEN", "{a}stays")
+	for i := range 40 {
+		say("$3000\r\n"+long, "LINDEX", "{a}stays", fmt.Sprint(i))
+	}
 	if _, err := client.Do(t.Context(), next); err != nil {
 		t.Fatal(err)
 	}
