@@ -50,7 +50,9 @@ func (s indexedStore) Replace(records []node.Record, expected []node.Version) ([
 func (s indexedStore) Drop(entries []node.Entry) (int, error) {
 	n, err := s.Store.Drop(entries)
 	for _, e := range entries {
-		s.cache.removed(e.Key)
+		if !e.Tombstone { // a tombstone's key left the index when the tombstone was written
+			s.cache.removed(e.Key)
+		}
 	}
 	for _, d := range s.cache.databases {
 		d.budget.release(0) // writes may be waiting for the store's memory

@@ -99,7 +99,8 @@ type Entry struct {
 	Hash    uint64 // the record's contribution to Summary.Hash; set only by Store.List
 	// Tombstone is true if the record is a tombstone. The Expires field is a copy of Record.Expires. Store.List sets
 	// both fields, and the other methods of Store do not. When a server sends an Entry to another server, it omits both
-	// fields. When it sends an Entry to a client as part of a Listing, it includes Tombstone but omits Expires.
+	// fields. When it sends an Entry to a client as part of a Listing, it includes Tombstone but omits Expires. An entry
+	// that is passed to Store.Drop may set Tombstone as a hint.
 	Tombstone bool
 	Expires   int64
 }

@@ -129,6 +129,9 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entr
 func (rng *Range) purgeOnOthers(entries []kv.Entry) bool {
 	o := rng.Node.owner
 	others := rng.Group[1:]
+	if len(others) == 0 {
+		return true
+	}
 	done := 0
 	removed := make([]kv.Record, len(entries))
 	versions := make([]kv.Version, len(entries))
@@ -180,7 +183,9 @@ func (rng *Range) storedByAll(records []kv.Record) (entries []kv.Entry) {
 	}
 	for j := range records {
 		if have[j] == len(others) || mutant.TombstoneUnconfirmed.On() {
-			entries = append(entries, records[j].Entry())
+			entry := records[j].Entry()
+			entry.Tombstone = records[j].Tombstone // saves a cache the lookup in its index of values
+			entries = append(entries, entry)
 		}
 	}
 	return entries
