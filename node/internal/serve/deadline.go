@@ -60,22 +60,22 @@ func (s *Server) noteOverdue(err error) {
 // checkArrival returns an error if a write has arrived too late. If the write is in time but was delayed on its way,
 // its sender may have retried it elsewhere. checkArrival then marks the write as a retry with its true age, so that the
 // owner looks for other attempts.
-func (o *job) checkArrival(now time.Time) error {
-	s := o.server
-	if s.overdueAt(now, o.Deadline) {
+func (j *job) checkArrival(now time.Time) error {
+	s := j.server
+	if s.overdueAt(now, j.Deadline) {
 		return kv.ErrOverdue
 	}
-	if o.Issued == 0 || o.Request == (kv.RequestID{}) {
+	if j.Issued == 0 || j.Request == (kv.RequestID{}) {
 		return nil
 	}
-	age := now.Sub(time.UnixMilli(o.Issued))
-	if age < o.Age+stuckAfter {
+	age := now.Sub(time.UnixMilli(j.Issued))
+	if age < j.Age+stuckAfter {
 		return nil
 	}
-	retried := *o.Op // the caller owns the original
+	retried := *j.Op // the caller owns the original
 	retried.Retry, retried.Age = true, age
-	o.Op, o.stuckFirst = &retried, o.stuckFirst || !o.Retry
-	o.past, o.unwitnessed = nil, false // the replicas must be asked about a retry of this age
+	j.Op, j.stuckFirst = &retried, j.stuckFirst || !j.Retry
+	j.past, j.unwitnessed = nil, false // the replicas must be asked about a retry of this age
 	if s.tooLate(age) {
 		return errForgotten
 	}

@@ -107,52 +107,52 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 
 // needsRecall reports whether another owner may have assigned a version to the write's request, so that the other
 // replicas must be asked. A conditional write rarely needs a recall, because the key's History records its outcome.
-func (w *job) needsRecall(latest *kv.Record) bool {
-	return (!w.Conditional() || latest.History.Lost()) && w.mayNeedRecall()
+func (j *job) needsRecall(latest *kv.Record) bool {
+	return (!j.Conditional() || latest.History.Lost()) && j.mayNeedRecall()
 }
 
 // mayNeedRecall is the part of needsRecall that does not depend on the key's record.
-func (w *job) mayNeedRecall() bool {
+func (j *job) mayNeedRecall() bool {
 	// This server has owned the key range since the ring began, so every earlier attempt has come here.
-	knowsAllRequests := w.keyRange.Since == 0 && (!w.Retry || w.server.replica.Continuous())
-	if knowsAllRequests || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
+	knowsAllRequests := j.keyRange.Since == 0 && (!j.Retry || j.server.replica.Continuous())
+	if knowsAllRequests || j.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
 	}
-	if w.Conditional() {
-		return w.overtaken()
+	if j.Conditional() {
+		return j.overtaken()
 	}
-	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
-		return !w.keyRange.Gave(v)
+	if v, known := j.server.replica.Requests().Find(j.Request); known && !v.IsZero() {
+		return !j.keyRange.Gave(v)
 	}
-	return w.Retry || w.mayPredateOwner(replica.RequestMemory)
+	return j.Retry || j.mayPredateOwner(replica.RequestMemory)
 }
 
 // mayPredateOwner reports whether a first attempt may have been sent before this server became the owner. Its retry may
 // then have overtaken it at the previous owner. If the sender has not said when it sent the attempt, the attempt is
 // assumed to have been in flight for at most delay.
-func (w *job) mayPredateOwner(delay time.Duration) bool {
-	if w.server.replica.Clock.Wall() >= w.keyRange.Since+hlc.SpanOf(delay) {
+func (j *job) mayPredateOwner(delay time.Duration) bool {
+	if j.server.replica.Clock.Wall() >= j.keyRange.Since+hlc.SpanOf(delay) {
 		return false
 	}
-	sent, known := w.server.replica.IssuedAfter(w.Issued, 0)
-	return !known || sent.Time <= w.keyRange.Since
+	sent, known := j.server.replica.IssuedAfter(j.Issued, 0)
+	return !known || sent.Time <= j.keyRange.Since
 }
 
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
-// sets w.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
+// sets j.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
 // replicas have responded than a quorum requires.
-func (w *job) finishRecall(need int) error {
-	q := w.past
-	someUnasked := len(q.answers)+len(q.failures) < len(w.keyRange.Group)
-	tooFew := len(q.answers) < need || (w.Retry && q.witnesses < need)
+func (j *job) finishRecall(need int) error {
+	q := j.past
+	someUnasked := len(q.answers)+len(q.failures) < len(j.keyRange.Group)
+	tooFew := len(q.answers) < need || (j.Retry && q.witnesses < need)
 	if someUnasked && tooFew {
 		q.askRest(need)
 	}
-	if need == 1 && len(w.keyRange.Group) > 1 {
+	if need == 1 && len(j.keyRange.Group) > 1 {
 		// The configured quorum is not a majority, so the responses prove nothing and are not required.
 		return nil
 	}
-	w.unwitnessed = w.Retry && q.witnesses < need
+	j.unwitnessed = j.Retry && q.witnesses < need
 	if !q.given.IsZero() {
 		return nil
 	}

@@ -130,7 +130,7 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 // has dropped out of the History since, a trace alone cannot rule it out, because Op.Age omits the time that a
 // message has spent in a paused server. The risk exists for every retry, and for a first attempt if this server has
 // only just been elected.
-func (w *job) overtaken() bool {
+func (j *job) overtaken() bool {
 	// A compare-and-set cannot succeed twice.
-	return w.If != kv.IfVersion && (w.Retry || w.mayPredateOwner(replica.RequestDelay))
+	return j.If != kv.IfVersion && (j.Retry || j.mayPredateOwner(replica.RequestDelay))
 }

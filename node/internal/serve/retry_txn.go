@@ -58,19 +58,19 @@ func (t *turn) doneBefore(o *job, parts []kv.Op) (bool, error) {
 
 // givenElsewhere runs a recall for one part of a transaction, and reports whether any replica knows the part's request.
 // The error is ErrUnknown if too few witnesses remain to rule out an earlier attempt.
-func (w *job) givenElsewhere(latest *kv.Record) (bool, error) {
-	s := w.server
-	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(w.keyRange.Group))
-	w.past = new(quorumRead)
-	w.past.begin(w)
-	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{w.past}, need, wake) }); err != nil {
+func (j *job) givenElsewhere(latest *kv.Record) (bool, error) {
+	s := j.server
+	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(j.keyRange.Group))
+	j.past = new(quorumRead)
+	j.past.begin(j)
+	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{j.past}, need, wake) }); err != nil {
 		return false, kv.ErrNotReady
 	}
-	if err := w.finishRecall(need); err != nil {
+	if err := j.finishRecall(need); err != nil {
 		return false, err
 	}
-	if w.past.given.IsZero() && w.unwitnessed && !w.predatedBy(latest.Version) {
-		return false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
+	if j.past.given.IsZero() && j.unwitnessed && !j.predatedBy(latest.Version) {
+		return false, fmt.Errorf("%j: %j", kv.ErrUnknown, kv.ErrForgotten)
 	}
-	return !w.past.given.IsZero(), nil
+	return !j.past.given.IsZero(), nil
 }

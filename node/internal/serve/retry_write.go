@@ -176,16 +176,16 @@ func (w *write) maybeAppliedElsewhere(latest *kv.Record) bool {
 // A key without a record has the zero version, which is older than any request. That proves something only if an
 // applied request would still have left a record. Replicas keep even a tombstone for TombstoneGrace, so predatedBy
 // reports false for requests that may be older than that, or than an early purge.
-func (w *job) predatedBy(v kv.Version) bool {
-	if w.mayBePurged(v, w.Age) {
+func (j *job) predatedBy(v kv.Version) bool {
+	if j.mayBePurged(v, j.Age) {
 		return false
 	}
-	cfg := w.server.Config
-	now := w.server.replica.Clock.Wall()
-	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)
+	cfg := j.server.Config
+	now := j.server.replica.Clock.Wall()
+	floor, ok := j.server.replica.IssuedAfter(j.Issued, j.Age)
 	if !ok {
-		since := hlc.SpanOf(w.Age + replica.RequestMemory + 2*cfg.MaxClockAhead)
-		if w.Age <= 0 || since > now {
+		since := hlc.SpanOf(j.Age + replica.RequestMemory + 2*cfg.MaxClockAhead)
+		if j.Age <= 0 || since > now {
 			return false
 		}
 		floor.Time = now - since
@@ -196,11 +196,11 @@ func (w *job) predatedBy(v kv.Version) bool {
 // recordRefusal records in the request table that the request's condition did not hold, so that no later attempt is
 // applied. It reports false if an earlier attempt has been assigned a version, because that attempt may still take
 // effect.
-func (w *job) recordRefusal() bool {
-	if w.Request == (kv.RequestID{}) {
+func (j *job) recordRefusal() bool {
+	if j.Request == (kv.RequestID{}) {
 		return true
 	}
-	recorded := w.server.replica.Requests().Refuse(w.Request)
+	recorded := j.server.replica.Requests().Refuse(j.Request)
 	return recorded || mutant.RetryAnew.On()
 }
 
