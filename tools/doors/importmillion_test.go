@@ -88,7 +88,7 @@ func TestImportOfMillionKeys(t *testing.T) {
 		}
 	}
 	stored, keys := 0, imported.Scan(ctx, 0, "", 1000).Iterator()
-	for keys.Next(ctx) {
+	for range keys.Vals(ctx) {
 		stored++
 	}
 	if must(t, keys.Err()); stored != *snapshotKeys {
