@@ -176,6 +176,44 @@ func TestRefillAfterAClaim(t *testing.T) {
 	})
 }
 
+// A store gets its lost records back even if its server was down during an election. The new owner cannot bring the
+// server up to date, because the server does not report its promises while it lacks records.
+func TestRefillAfterMissedElection(t *testing.T) {
+	inCluster(t, 116, node.DefaultConfig(), func(c *cluster) {
+		procs := c.lossyRing(3, 2)
+		down := procs[2]
+		victim := down.store.(*lossy)
+		want := victim.Stats().Records
+		c.kill(down)
+		for _, p := range procs[:2] {
+			if _, err := p.Grant(c.t.Context(), node.Member{}, later(1), []ring.Arc{ring.FullArc()}); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		for i := range 300 {
+			c.put(procs[0], fmt.Sprint("key ", i), "newer")
+		}
+		victim.lose(t)
+		c.setFault(down.addr, nil)
+		if err := c.restart(down.id, down.addr, victim).Join(c.t.Context(), []string{procs[0].addr}); err != nil {
+			c.t.Fatal(err)
+		}
+		c.eventually(2*time.Minute, func() error {
+			if got := victim.Stats().Records; got != want || len(victim.Lost()) > 0 {
+				return fmt.Errorf("%d records of %d, lost %v", got, want, victim.Lost())
+			}
+			return nil
+		})
+		c.converge(time.Minute)
+		c.kill(procs[0])
+		time.Sleep(10 * time.Second)
+		for i := range 300 {
+			c.wantValue(procs[1], fmt.Sprint("key ", i), "newer")
+		}
+	})
+}
+
 // A store is not restored from a deposed owner whose ballot is older than that of the lost records, because that owner
 // may lack some of them.
 func TestRefillFromAnOldOwner(t *testing.T) {

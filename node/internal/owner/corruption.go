@@ -17,7 +17,11 @@ func (o *Owner) refill(ctx context.Context) {
 	for _, lost := range o.replica.Store.Lost() {
 		var errs []error
 		for _, promise := range o.replica.Promises.Within(lost) {
-			errs = append(errs, o.refillPart(ctx, promise))
+			err := o.refillPart(ctx, promise)
+			if err != nil {
+				o.promiseMissedBallots(ctx, promise)
+			}
+			errs = append(errs, err)
 		}
 		if errors.Join(errs...) == nil {
 			_ = o.replica.Store.Refilled(lost) // If this fails, the next sweep restores the range again.
@@ -54,15 +58,39 @@ func (o *Owner) refillPart(ctx context.Context, promise kv.Promise) error {
 	return nil
 }
 
+// promiseMissedBallots promises the ballots of the elections that this server has missed in a key range, so that the
+// next sweep uses RefillAnew. The owner cannot ask for that promise, because its repair begins with a Grant that fails
+// until the range is restored. If anything fails here, the next sweep tries again.
+func (o *Owner) promiseMissedBallots(ctx context.Context, promise kv.Promise) {
+	if promise.Filled != promise.Promised {
+		return
+	}
+	current, err := o.promisesOfOwner(ctx, promise.Arc)
+	if err != nil {
+		return
+	}
+	for _, h := range current.Holdings {
+		if h.Deed.Filled.Newer(promise.Promised) {
+			// Grant stores the promise, and then fails with replica.ErrIncomplete.
+			_, _ = o.replica.Grant(ctx, kv.Member{}, h.Deed.Filled, []ring.Arc{h.Deed.Arc})
+		}
+	}
+}
+
+// promisesOfOwner returns the promises for a key range from the server that the ring assigns the range's end to.
+func (o *Owner) promisesOfOwner(ctx context.Context, arc ring.Arc) (kv.Granted, error) {
+	owner, err := o.ring.Locate(ctx, arc.Through, ring.Ref{})
+	if err != nil {
+		return kv.Granted{}, err
+	}
+	return o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{arc})
+}
+
 // RefillAnew restores a key range for which this server has promised a newer ballot than the one that its records
 // belong to. The replica set in the local promise may be obsolete, so RefillAnew looks up the current owner in the
 // ring, and replaces the local records with the owner's.
 func (o *Owner) RefillAnew(ctx context.Context, promise kv.Promise) error {
-	owner, err := o.ring.Locate(ctx, promise.Arc.Through, ring.Ref{})
-	if err != nil {
-		return err
-	}
-	resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: owner.Self.Addr}, kv.Ballot{}, []ring.Arc{promise.Arc})
+	resp, err := o.promisesOfOwner(ctx, promise.Arc)
 	if err != nil {
 		return err
 	}
