@@ -172,8 +172,14 @@ func TestCorruptOwnData(t *testing.T) {
 	}
 }
 
-// spoilTables overwrites a few bytes in each large table of a store, which may be open.
-func spoilTables(t *testing.T, disk vfs.FS, at int64) {
+// spoilTables overwrites a few bytes in each large table of an open store. No compaction may run meanwhile, because it
+// could have read the block already, and would then replace the table with an intact one.
+func spoilTables(t *testing.T, s *store.Pebble, disk vfs.FS, at int64) {
+	t.Helper()
+	s.WithoutCompactions(func() { overwriteTables(t, disk, at) })
+}
+
+func overwriteTables(t *testing.T, disk vfs.FS, at int64) {
 	t.Helper()
 	names, err := disk.List("records")
 	if err != nil {
@@ -214,7 +220,7 @@ func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	if err := s.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, disk, 30_000)          // in the first quarter of the tombstone index, which is a third of the data
+	spoilTables(t, s, disk, 30_000)       // in the first quarter of the tombstone index, which is a third of the data
 	apply(t, s, tombstone("key-0", 6000)) // otherwise there is nothing to compact
 	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })
 	if _, err := s.Tombstones(math.MaxUint64, kv.Entry{}, len(records)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -84,6 +85,25 @@ func (p *Pebble) Flush() error { return p.db.Flush() }
 // Compact rewrites all tables, which discards dropped records.
 func (p *Pebble) Compact() error {
 	return p.db.Compact(context.Background(), []byte{metaSpace}, []byte{recordSpace + 1}, false)
+}
+
+// WithoutCompactions calls do while no compaction runs.
+func (p *Pebble) WithoutCompactions(do func()) {
+	c := p.compactions
+	tryAlone := func() bool {
+		c.granting.Lock()
+		defer c.granting.Unlock()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.running > 0 {
+			return false
+		}
+		do()
+		return true
+	}
+	for !tryAlone() {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // Shards returns the number of shards.

@@ -120,7 +120,6 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		Logger:                      logger,
 		EventListener:               p.listener(),
 	}
-	o.Experimental.CompactionScheduler = &compactions{}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
 	o.Levels[0].BlockSize = 4 << 10 // a read that misses the caches loads a whole block for one record
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionBalanced })

@@ -27,6 +27,8 @@ type Pebble struct {
 	space  *space
 	syncs  syncs
 
+	compactions *compactions
+
 	stripes [stripeCount]stripe
 	unsynced
 	broken atomic.Pointer[error] // the fatal error, once one has occurred
@@ -155,7 +157,10 @@ func (p *Pebble) openDB() (*pebble.DB, error) {
 			return nil, err
 		}
 	}
-	return pebble.Open(p.dir, p.pebbleOptions())
+	o := p.pebbleOptions()
+	p.compactions = new(compactions)
+	o.Experimental.CompactionScheduler = p.compactions
+	return pebble.Open(p.dir, o)
 }
 
 // syncEvery syncs the log at the end of every interval in which there was a commit.

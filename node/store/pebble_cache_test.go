@@ -233,7 +233,7 @@ func TestSalvageRemovesLostRecordsFromTheCache(t *testing.T) {
 	if err := s.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, s.disk, 100_000)
+	spoilTables(t, s.Pebble, s.disk, 100_000)
 	var lost []kv.Record
 	for _, r := range records {
 		if _, err := s.Raw(store.DiskKey(r.Key)); err != nil {

@@ -210,7 +210,7 @@ func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	if err := errors.Join(s.SetBirth(8), s.SetDeeds(nil, promises), s.Compact()); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, disk, 50_000)
+	spoilTables(t, s, disk, 50_000)
 	if err := s.SetDeeds(nil, promises[:1]); err != nil { // otherwise there is nothing to compact
 		t.Fatal(err)
 	}
