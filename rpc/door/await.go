@@ -27,6 +27,12 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 	defer c.stopWatching()
 	stopTimer := context.AfterFunc(c.server.watchDelays.After(time.Now()), c.watcher.start)
 	defer stopTimer()
+	if c.deferred.blocking && time.Since(c.latest.began) >= watchDelay { // the event loop has sent the first attempt
+		c.watcher.start()
+		if c.parking.interrupted() {
+			gone()
+		}
+	}
 	reply := wait(ctx)
 	quota.From(ctx).Force(cap(reply)) // so that it counts as unread
 	c.replies.send(&buffer{bytes: reply, ended: c.account.Settle(cap(reply))})

@@ -2,13 +2,12 @@ package door
 
 import (
 	"context"
-	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/deadline"
-	"github.com/chordkv/chord/internal/retry"
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
 )
 
@@ -25,28 +24,13 @@ type Batcher struct {
 	// one synctest bubble to another.
 	idle sync.Pool
 
+	// reusesOps is set if Each is known not to use an operation after it has answered it.
+	reusesOps bool
+
 	mu      sync.Mutex
 	waiting []*request
 	leading bool // a goroutine is about to send the waiting requests
 }
-
-// request is the set of operations that one connection is waiting for.
-type request struct {
-	done chan struct{} // buffered
-
-	mu        sync.Mutex
-	ctx       context.Context // of the caller
-	ops       []node.Op       // the caller's, so they are read only until the request is abandoned
-	answers   []node.Answer   // Index is unanswered until the response has arrived
-	pending   int
-	abandoned bool // the caller has stopped waiting
-
-	// The storage of a request that has one operation.
-	op     [1]node.Op
-	answer [1]node.Answer
-}
-
-const unanswered = -1
 
 // Do executes an operation as part of a batch and returns the result. It does not retry.
 func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
@@ -54,9 +38,9 @@ func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	r.op[0] = op
 	r.init(ctx, r.op[:], r.answer[:])
 	if op.Kind == node.OpProgram && revisions(ctx) != nil {
-		b.executeAlone(r)
+		b.executeAlone(ctx, r)
 	} else {
-		b.execute(r)
+		b.execute(ctx, r)
 	}
 	result, err := r.answer[0].Result, r.answer[0].Err
 	b.recycle(r)
@@ -70,67 +54,47 @@ func (b *Batcher) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 	}
 	r, answers := b.newRequest(), make([]node.Answer, len(ops))
 	r.init(ctx, ops, answers)
-	b.execute(r)
+	b.execute(ctx, r)
 	b.recycle(r)
 	return answers
 }
 
-func (b *Batcher) newRequest() *request {
-	if r, ok := b.idle.Get().(*request); ok {
+func (b *Batcher) newRequest() *blockingRequest {
+	if r, ok := b.idle.Get().(*blockingRequest); ok {
 		return r
 	}
-	return &request{done: make(chan struct{}, 1)}
+	return newBlockingRequest()
 }
 
 // recycle keeps a request for reuse, unless a late response could reach its next user.
-func (b *Batcher) recycle(r *request) {
-	r.mu.Lock() // also waits until deliver has returned
-	complete := r.pending == 0
-	r.mu.Unlock()
-	if complete {
-		*r = request{done: r.done}
+func (b *Batcher) recycle(r *blockingRequest) {
+	if !r.abandoned {
+		r.op[0], r.answer[0] = node.Op{}, node.Answer{}
 		b.idle.Put(r)
 	}
 }
 
-func (r *request) init(ctx context.Context, ops []node.Op, answers []node.Answer) {
-	r.ctx, r.ops, r.answers, r.pending = ctx, ops, answers, len(ops)
-	for i := range answers {
-		answers[i].Index = unanswered
-	}
-}
-
 // execute adds a request to the next batch, and waits until its answers are set.
-func (b *Batcher) execute(r *request) {
-	if leads := b.enqueue(r); leads {
+func (b *Batcher) execute(ctx context.Context, r *blockingRequest) {
+	if leads := b.enqueue(&r.request); leads {
 		// Other connections are likely to submit now, especially those that became readable in the same poll. Yielding
 		// lets them join this batch, and costs little if there are none.
 		runtime.Gosched()
-		requests := b.dequeueAll()
-		ctx, cancel := batchContext(requests)
-		b.send(ctx, cancel, requests)
+		b.sendAll(b.dequeueAll())
 	}
-	r.wait()
+	r.wait(ctx)
 }
 
 // executeAlone executes a request that must stop as soon as its caller gives up; see [Revise]. Such a request cannot
 // share a batch, because the operations of a batch share one deadline and are canceled together.
-func (b *Batcher) executeAlone(r *request) {
-	requests := []*request{r}
-	ctx, release := batchContext(requests)
+func (b *Batcher) executeAlone(ctx context.Context, r *blockingRequest) {
+	requests := []*request{&r.request}
+	bounded, release := batchContext(requests)
 	defer release()
-	ctx, cancel := context.WithCancel(ctx)
+	own, cancel := context.WithCancel(bounded)
 	defer cancel()
-	b.send(ctx, cancel, requests)
-	r.wait()
-}
-
-func (r *request) wait() {
-	select {
-	case <-r.done:
-	case <-r.ctx.Done():
-		r.abandon()
-	}
+	b.send(own, cancel, requests)
+	r.wait(ctx)
 }
 
 // enqueue adds a request to the next batch. It reports whether the caller must send that batch.
@@ -156,31 +120,75 @@ type answerSlot struct {
 	i int
 }
 
+// batch is the operations of one call of Batcher.Each.
+type batch struct {
+	ops     []node.Op
+	slots   []answerSlot // one for each operation
+	pending atomic.Int32 // unanswered operations, and the call itself
+	cancel  context.CancelFunc
+	reused  bool // see Batcher.reusesOps
+
+	answer func(i int, r node.Result, err error) // the method deliver
+}
+
+var (
+	batches     recycle.Values[batch]
+	answerSlots recycle.Slices[answerSlot]
+)
+
+// sendAll starts requests as one batch.
+func (b *Batcher) sendAll(requests []*request) {
+	ctx, cancel := batchContext(requests)
+	b.send(ctx, cancel, requests)
+}
+
 // send starts the operations of all requests that are not abandoned yet. It calls cancel after the last response.
 func (b *Batcher) send(ctx context.Context, cancel context.CancelFunc, requests []*request) {
 	n := 0
 	for _, r := range requests {
 		n += len(r.ops)
 	}
-	ops, slots := make([]node.Op, 0, n), make([]answerSlot, 0, n)
+	all := batches.Get()
+	if all.answer == nil {
+		all.answer = all.deliver
+	}
+	all.ops, all.slots = recycle.Ops.Get(n)[:0], answerSlots.Get(n)[:0]
+	all.cancel, all.reused = cancel, b.reusesOps
 	for _, r := range requests {
 		r.mu.Lock()
 		if !r.abandoned {
-			ops = append(ops, r.ops...)
+			all.ops = append(all.ops, r.ops...)
 			for i := range r.ops {
-				slots = append(slots, answerSlot{r, i})
+				all.slots = append(all.slots, answerSlot{r, i})
 			}
 		}
 		r.mu.Unlock()
 	}
-	var pending atomic.Int64
-	pending.Store(int64(len(ops)))
-	b.Each(ctx, ops, func(i int, r node.Result, err error) {
-		slots[i].deliver(slots[i].i, &r, err)
-		if pending.Add(-1) == 0 {
-			cancel()
-		}
-	})
+	all.pending.Store(int32(len(all.ops) + 1))
+	if len(all.ops) > 0 {
+		b.Each(ctx, all.ops, all.answer)
+	}
+	all.release()
+}
+
+func (b *batch) deliver(i int, r node.Result, err error) {
+	b.slots[i].deliver(b.slots[i].i, &r, err)
+	b.release()
+}
+
+// release ends the batch once it has been called for each operation, and once more.
+func (b *batch) release() {
+	pending := b.pending.Add(-1)
+	if pending > 0 {
+		return
+	}
+	b.cancel()
+	if b.reused {
+		recycle.Ops.Put(b.ops)
+	}
+	answerSlots.Put(b.slots)
+	b.ops, b.slots, b.cancel = nil, nil, nil
+	batches.Put(b)
 }
 
 // batchContext returns the context of a batch, which has the latest deadline of its requests.
@@ -207,42 +215,4 @@ func endsLater(a, b context.Context) bool {
 	endA, boundedA := a.Deadline()
 	endB, boundedB := b.Deadline()
 	return boundedB && (!boundedA || endA.After(endB))
-}
-
-func (r *request) deliver(i int, result *node.Result, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.abandoned {
-		return
-	}
-	a := &r.answers[i]
-	a.Index, a.Result, a.Err = i, *result, err
-	// The value is charged here, and dropped if refused, because the caller may not be scheduled for a long time.
-	if err == nil {
-		a.Err = chargeValue(r.ctx, &r.ops[i], &a.Result)
-	}
-	if r.pending--; r.pending == 0 {
-		r.done <- struct{}{}
-	}
-}
-
-// abandon fails the unanswered operations with the error of the caller's context.
-func (r *request) abandon() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.pending == 0 {
-		<-r.done
-		return
-	}
-	r.abandoned = true
-	for i := range r.answers {
-		if r.answers[i].Index != unanswered {
-			continue
-		}
-		err := r.ctx.Err()
-		if retry.Writes(&r.ops[i]) {
-			err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
-		}
-		r.answers[i] = node.Answer{Index: i, Err: err}
-	}
 }

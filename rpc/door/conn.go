@@ -30,7 +30,7 @@ const (
 )
 
 // conn is a client connection. One goroutine reads, executes commands and writes replies. A second one takes over when
-// a write would block.
+// a write would block. While the first goroutine is parked, an event loop does its work; see parking.go.
 type conn struct {
 	socket
 	server  *Server
@@ -40,12 +40,15 @@ type conn struct {
 	latest  latestRun
 	stop    atomic.Bool
 
+	parking  parking
+	deferred deferredOps
+
 	life      context.Context // ends when the server stops or disconnects the client
 	dismissed atomic.Bool     // see Server.Disconnect
 	blocked   atomic.Bool     // in await
 	watcher   *watcher        // set during await
 
-	readNow func(fd uintptr) bool
+	readFD  func(fd uintptr) bool
 	readErr error
 
 	ahead [][]byte // input that follows in; see readAhead
@@ -57,18 +60,20 @@ type conn struct {
 	skip  int64   // bytes of future input to discard
 }
 
-// latestRun is the state of a connection's latest call of Session.Serve.
+// latestRun is the state of a connection's latest run.
 type latestRun struct {
 	began   time.Time
 	timeout context.Context // shared with other connections
 	ctx     context.Context // timeout, with the account and the Server; see stopping
-	run     Run             // set only during the call
+	run     Run             // set only during the run
+	out     *buffer         // backs run.Out; nil between runs
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, reads: minReads, account: s.cfg.Memory.reads.NewAccount()}
 	c.socket.init(nc)
-	c.readNow = c.read
+	c.readFD, c.closed = c.read, c.interrupt
+	c.parking.wake = make(chan struct{}, 1)
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
 	return c
 }
@@ -79,6 +84,7 @@ func (c *conn) stopReading() {
 		_ = c.SetReadDeadline(time.Unix(1, 0)) // a connection that is closed does not mind
 	}
 	c.replies.shortenTimeout()
+	c.interrupt()
 }
 
 // refuse sends the reason why the client is not served, and closes the connection.
@@ -92,17 +98,19 @@ func (c *conn) serve() {
 	defer c.Close()
 	defer func() {
 		if p := recover(); p != nil {
-			c.server.cfg.Metrics.panicked()
-			c.server.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Stringer("client", c.RemoteAddr()).Bytes("stack", debug.Stack()).
-				Msg("a command panicked; closing its connection")
+			c.logPanic(p)
 		}
 	}()
 	defer func() { c.drop(len(c.waiting())); c.dropAhead(len(c.ahead)) }()
 	defer func() { c.account.Settle(0) }() // after a panic
 	c.session = c.server.cfg.Open(c)
 	defer c.session.Close()
+	defer c.leaveLoop()
 	for {
-		err := c.fill()
+		var err error
+		if hasWork := c.park(); !hasWork {
+			err = c.fill()
+		}
 		if reason, ok := err.(limitError); ok {
 			c.reject(reason)
 			c.leave()
@@ -119,6 +127,13 @@ func (c *conn) serve() {
 			return
 		}
 	}
+}
+
+// logPanic must be called by the deferred function that has recovered.
+func (c *conn) logPanic(cause any) {
+	c.server.cfg.Metrics.panicked()
+	c.server.cfg.Log.Error().Str("panic", fmt.Sprint(cause)).Stringer("client", c.RemoteAddr()).Bytes("stack", debug.Stack()).
+		Msg("a command panicked; closing its connection")
 }
 
 // waiting returns the unconsumed input.
@@ -190,7 +205,7 @@ func (c *conn) readSome() error {
 		return nil
 	}
 	if c.raw != nil {
-		if err := c.raw.Read(c.readNow); err != nil {
+		if err := c.raw.Read(c.readFD); err != nil {
 			return err
 		}
 		return c.readErr
@@ -262,47 +277,62 @@ func (c *conn) grow() error {
 	return nil
 }
 
-// begin returns the context of a run that starts now.
-func (c *conn) begin() context.Context {
+// renewDeadline sets the deadline of a run that starts now.
+func (c *conn) renewDeadline() {
 	c.latest.began = time.Now()
 	if timeout := c.server.timeouts.After(c.latest.began); timeout != c.latest.timeout {
 		c.latest.timeout = timeout
 		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
 	}
-	return c.latest.ctx
 }
 
-// work executes the buffered commands. It reports whether the connection must be closed.
+// beginRun prepares c.latest.run.
+func (c *conn) beginRun() {
+	l := &c.latest
+	l.out = getBuffer()
+	l.run = Run{Out: l.out.bytes, reads: c.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun}
+}
+
+// endRun drops the input that the run has taken, and sends its replies.
+func (c *conn) endRun(taken int) {
+	run, out := &c.latest.run, c.latest.out
+	c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
+	c.latest.run, c.latest.out = Run{}, nil
+	out.ended = c.account.Settle(cap(out.bytes))
+	c.drop(taken)
+	c.replies.send(out)
+}
+
+// work executes the buffered commands. It first continues the run that an event loop has begun, if there is one. It
+// reports whether the connection must be closed.
 func (c *conn) work() (closes bool) {
-	var ctx context.Context
+	if c.parking.panicked {
+		return true
+	}
 	for renew := true; ; {
+		if c.latest.out == nil {
+			if n := int(min(c.skip, int64(len(c.waiting())))); n > 0 {
+				c.skip -= int64(n)
+				c.drop(n)
+			}
+			if n := len(c.waiting()); n == 0 || n < c.need {
+				return false
+			}
+			if ready := c.ready(); !ready || c.dismissed.Load() {
+				return true
+			}
+			if renew {
+				c.renewDeadline()
+			}
+			c.beginRun()
+		}
 		in := c.waiting()
-		if n := int(min(c.skip, int64(len(in)))); n > 0 {
-			c.skip -= int64(n)
-			c.drop(n)
-			in = c.waiting()
-		}
-		if len(in) == 0 || len(in) < c.need {
-			return false
-		}
-		if ready := c.ready(); !ready || c.dismissed.Load() {
-			return true
-		}
-		if renew {
-			ctx = c.begin()
-		}
-		out := getBuffer()
-		c.latest.run = Run{Out: out.bytes, reads: c.reads, began: c.latest.began, slow: c.server.cfg.Timeout / slowRun}
-		taken := c.session.Serve(ctx, in, &c.latest.run)
+		taken := c.session.Serve(c.latest.ctx, in, &c.latest.run)
 		run := c.latest.run
-		c.latest.run = Run{}
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
-		renew = taken == len(in) || !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
-		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
-		out.ended = c.account.Settle(cap(run.Out))
-		c.drop(taken)
-		c.replies.send(out)
+		renew = taken == len(in) || !Expired(c.latest.ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
+		c.endRun(taken)
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}

@@ -5,4 +5,7 @@
 // A [Server] accepts connections and passes the input of each connection to a [Session]. The Session parses commands
 // and executes them through [Keys], which can reach every key in the ring. A [Batcher] combines the operations of all
 // connections into batches.
+//
+// Each connection has a goroutine, on which its session may block (conn.go). On Linux, an idle connection of package
+// resp also parks in an event loop, which runs the most common commands without waking that goroutine (eventloop.go).
 package door

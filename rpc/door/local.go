@@ -27,7 +27,8 @@ const LargeValue = 16 << 10
 // program. Scans and watches go through the Ring r instead of the local server. If the server has the method RingTime
 // of node.Process, each write gets the deadline of its own context, instead of the latest deadline in its batch.
 func NewLocalKeys(r Ring, server Local) *Keys {
-	k := NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach}})
+	_, reusesOps := server.(interface{ ReleasesOps() })
+	k := NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach, reusesOps: reusesOps}})
 	k.clock.source, _ = server.(timeSource)
 	return k
 }

@@ -35,7 +35,7 @@ func (k *Keys) batchRing() (BatchRing, bool) {
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	ring, ok := k.batchRing()
 	if ok && len(ops) > 1 && ctx.Err() == nil && client.DistinctKeys(ops) {
-		return k.doBatch(ctx, ring, k.toKeep(ops), func(int) func() { return nil })
+		return k.doBatch(ctx, ring, k.toKeep(ops), nothingNext)
 	}
 	chains := client.ChainsOf(ops)
 	if !ok || len(chains) < 2 || ctx.Err() != nil {
@@ -95,6 +95,12 @@ func (k *Keys) doBatch(ctx context.Context, ring BatchRing, ops []node.Op, next 
 		}
 	}()
 	answers := ring.DoBatch(ctx, ops)
+	k.retryAll(ctx, began, ops, answers, next)
+	return answers
+}
+
+// retryAll completes operations whose first attempts have the given answers. next is as for doBatch.
+func (k *Keys) retryAll(ctx context.Context, began time.Time, ops []node.Op, answers []node.Answer, next func(i int) func()) {
 	var tasks Tasks
 	for i := range answers {
 		a, then := &answers[i], next(i)
@@ -112,5 +118,7 @@ func (k *Keys) doBatch(ctx context.Context, ring BatchRing, ops []node.Op, next 
 		})
 	}
 	tasks.Wait()
-	return answers
 }
+
+// nothingNext is the argument of doBatch if no operation waits for another.
+func nothingNext(int) func() { return nil }

@@ -49,6 +49,7 @@ type Server struct {
 	watchDelays deadline.Source // see watchDelay
 
 	rejections zerolog.Logger // logs at most one line per second
+	loops      eventLoops
 
 	mu        sync.Mutex
 	stopping  bool
@@ -100,7 +101,7 @@ func (s *Server) Serve(l net.Listener) error {
 		switch {
 		case err == nil:
 			wait = minAcceptPause
-			s.ServeConn(nc)
+			s.start(nc, true)
 		case s.stopped(): // not every listener reports net.ErrClosed
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -138,8 +139,13 @@ func (s *Server) stopped() bool {
 }
 
 // ServeConn starts serving a connection, or rejects it. It does not block.
-func (s *Server) ServeConn(nc net.Conn) {
+func (s *Server) ServeConn(nc net.Conn) { s.start(nc, false) }
+
+// start is ServeConn. Only a connection that the Server has accepted itself may park in an event loop, which would not
+// notice if another owner of nc closed it.
+func (s *Server) start(nc net.Conn, accepted bool) {
 	c := newConn(s, nc)
+	c.parking.disabled = !accepted
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	full := len(s.open) >= s.cfg.MaxConns

@@ -3,19 +3,27 @@ package door
 import (
 	"cmp"
 	"crypto/tls"
+	"io"
 	"net"
 	"syscall"
 
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
-// socket is a connection that can also be written without waiting.
+// socket is a connection that can also be read and written without waiting.
 type socket struct {
 	net.Conn
 	raw syscall.RawConn // nil: it is none of the operating system's
 
 	transport *tlsTransport // set if the connection comes from TLS
 	received  bool          // the client has sent data, so any handshake is over
+	closed    func()        // called after Close; may be nil
+
+	// Of one readNow.
+	reader func(fd uintptr) bool
+	into   []byte
+	filled int
+	failed error
 
 	// Of one writeNow.
 	write   func(fd uintptr) bool
@@ -25,12 +33,52 @@ type socket struct {
 }
 
 func (s *socket) init(nc net.Conn) {
-	s.Conn, s.write = nc, s.writeSome
+	s.Conn, s.reader, s.write = nc, s.readOnce, s.writeSome
 	if sc, ok := nc.(syscall.Conn); ok {
 		s.raw, _ = sc.SyscallConn() // nil if it is closed already, which will be noticed
 	} else if tc, ok := nc.(*tls.Conn); ok {
 		s.transport, _ = tc.NetConn().(*tlsTransport)
 	}
+}
+
+// Close implements net.Conn.
+func (s *socket) Close() error {
+	err := s.Conn.Close()
+	if s.closed != nil {
+		s.closed()
+	}
+	return err
+}
+
+// descriptor returns the operating system's socket beneath the connection and any TLS, or nil if there is none.
+func (s *socket) descriptor() syscall.RawConn {
+	if s.transport != nil {
+		return s.transport.socket.raw
+	}
+	return s.raw
+}
+
+// readNow reads the input that has arrived. If it returns less than len(b) bytes and no error, there is no more. The
+// socket must have a descriptor.
+func (s *socket) readNow(b []byte) (n int, err error) {
+	if s.transport != nil {
+		return s.readTLS(b)
+	}
+	s.into, s.filled, s.failed = b, 0, nil
+	err = s.raw.Read(s.reader)
+	s.into = nil
+	return s.filled, cmp.Or(s.failed, err)
+}
+
+func (s *socket) readOnce(fd uintptr) bool {
+	s.filled, s.failed = rawio.Read(fd, s.into)
+	switch {
+	case s.failed == syscall.EAGAIN:
+		s.failed = nil
+	case s.failed == nil && s.filled == 0:
+		s.failed = io.EOF
+	}
+	return true
 }
 
 // writeNow writes what the operating system takes at once.

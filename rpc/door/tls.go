@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,10 @@ type tlsTransport struct {
 	noWait atomic.Bool
 	behind atomic.Bool // unsent is not empty
 
+	// These fields belong to the reader.
+	polling bool // Read must not wait
+	drained bool // while polling: the socket has no more input
+
 	mu     sync.Mutex
 	socket socket
 	unsent []byte
@@ -50,6 +55,9 @@ func (*plaintextError) Error() string { return "the client does not use TLS" }
 
 // Read implements net.Conn. It detects plaintext before TLS does, which would answer some requests with a binary alert.
 func (t *tlsTransport) Read(b []byte) (int, error) {
+	if t.polling {
+		return t.poll(b)
+	}
 	n, err := t.Conn.Read(b)
 	if n == 0 || t.begun {
 		return n, err
@@ -57,6 +65,40 @@ func (t *tlsTransport) Read(b []byte) (int, error) {
 	t.begun = true
 	if b[0] != tlsHandshake {
 		return 0, &plaintextError{bytes.Clone(b[:n])}
+	}
+	return n, err
+}
+
+// errNoInput ends a read that must not wait. It is a temporary error, after which TLS can continue with a record.
+var errNoInput = &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}
+
+// poll is Read without waiting.
+func (t *tlsTransport) poll(b []byte) (n int, err error) {
+	if !t.drained {
+		n, err = t.socket.readNow(b)
+		t.drained = n < len(b)
+	}
+	if n == 0 && err == nil {
+		return 0, errNoInput
+	}
+	return n, err
+}
+
+// readTLS is readNow for a connection that TLS has returned. The handshake must be over, and no write may be in
+// progress, because TLS itself writes in response to some records.
+func (s *socket) readTLS(b []byte) (n int, err error) {
+	t := s.transport
+	t.polling, t.drained = true, false
+	t.noWait.Store(true)
+	for n < len(b) && err == nil {
+		var more int
+		more, err = s.Conn.Read(b[n:])
+		n += more
+	}
+	t.noWait.Store(false)
+	t.polling = false
+	if err == error(errNoInput) {
+		return n, nil
 	}
 	return n, err
 }

@@ -74,7 +74,8 @@ func (s *session) checkAtomic(ctx context.Context, keys [][]byte) error {
 		}
 	}
 	// With watched keys the whole EXEC must fail, which is left to the program.
-	if !s.singleShard() && severalKeys(keys) && s.pipeline.watch == nil && !s.door.keys.SupportsTxn(ctx, append([]byte(s.prefix()), keys[0]...)) {
+	needsTxn := !s.singleShard() && severalKeys(keys) && s.pipeline.watch == nil
+	if needsTxn && !s.supportsTxn(ctx, append([]byte(s.prefix()), keys[0]...)) {
 		return errNoTxn
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 // blockedCommand is a blocking command in progress.
 type blockedCommand struct {
 	*redis.Blocking
+	cmd     *command
 	client  context.Context   // ends when the client disconnects or the server stops
 	stream  *redis.StreamRead // set for XREAD and XREADGROUP
 	args    [][]byte
@@ -29,6 +30,7 @@ type blockedCommand struct {
 
 	together bool       // it has several keys, and one program can use them all
 	servedBy *waitQueue // whose round has ended its wait
+	deferred *pipeline  // holds the first attempt, if an event loop has sent it and attempt has not completed it
 }
 
 // wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
@@ -48,30 +50,43 @@ func (s *session) wait(ctx context.Context, cmd *command, args [][]byte) {
 	}
 	c := &blockedCommand{Blocking: b, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
 	c.together = len(b.Keys) > 1 && s.checkAtomic(ctx, b.Keys) == nil
+	s.pipeline.blocked = c
 	s.schedule(cmd, c, func() ([]byte, error) { return s.await(c) })
 }
 
 // schedule makes the session call await, and reply with its result. An empty reply stands for a timeout.
 func (s *session) schedule(cmd *command, c *blockedCommand, await func() ([]byte, error)) {
+	c.cmd = cmd
 	s.waits = func(ctx context.Context) []byte {
-		c.client, c.arrived = ctx, s.door.waitQueues.now()
-		reply, err := await()
-		switch {
-		case errors.Is(err, context.Canceled) && ctx.Err() != nil:
-			err = nil
-		case err != nil:
-			s.Fail(failureOf(err))
-		case len(reply) > 0:
-			s.Append(reply)
-		default:
-			s.NullArray()
+		c.client = ctx
+		if c.deferred == nil {
+			c.arrived = s.door.waitQueues.now()
 		}
-		s.finish(cmd, c.args, c.busy, door.FailureOf(err), s.Out)
-		s.suppress(0)
+		reply, err := await()
+		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+			s.finish(cmd, c.args, c.busy, 0, nil)
+			s.suppress(0)
+			return nil
+		}
+		s.replyToBlocked(c, reply, err)
 		reply = s.Out
 		s.Reply = s.newReply()
 		return reply
 	}
+}
+
+// replyToBlocked writes the outcome of a blocking command to the empty output buffer.
+func (s *session) replyToBlocked(c *blockedCommand, reply []byte, err error) {
+	switch {
+	case err != nil:
+		s.Fail(failureOf(err))
+	case len(reply) > 0:
+		s.Append(reply)
+	default:
+		s.NullArray()
+	}
+	s.finish(c.cmd, c.args, c.busy, door.FailureOf(err), s.Out)
+	s.suppress(0)
 }
 
 // checkBlocking checks the keys of a blocking command. It also checks the client's permissions, because the attempts of
@@ -109,13 +124,14 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 	}
 	for next := 0; next < len(names); {
 		i := next
-		step, needed := s.firstStep(c, names, i)
-		if next++; !needed {
+		step, needed := s.firstStep(c, i, names[i])
+		next++
+		if !needed && c.deferred == nil {
 			continue
 		}
 		// Keys with one owner can share a step. It sees them at one moment, and takes one round trip.
 		for ; c.together && next < len(names); next++ {
-			other, _ := s.firstStep(c, names, next)
+			other, _ := s.firstStep(c, next, names[next])
 			if (other.Ticket == nil) != (step.Ticket == nil) {
 				break
 			}
@@ -131,13 +147,13 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 	return s.block(c, names)
 }
 
-// firstStep returns the step that tries key i before the client waits. No step is needed if earlier clients are about
-// to take the key's elements.
-func (s *session) firstStep(c *blockedCommand, names []string, i int) (step program.Step, needed bool) {
+// firstStep returns the step that tries key i, which has the given name in the ring, before the client waits. No step
+// is needed if earlier clients are about to take the key's elements.
+func (s *session) firstStep(c *blockedCommand, i int, name string) (step program.Step, needed bool) {
 	queues := &s.door.waitQueues
 	insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
 	step = c.step(program.Attempt, c.Keys[i], ticket{server: queues.server, insists: insists})
-	busy, rightType := queues.busy(names[i], c.Form)
+	busy, rightType := queues.busy(name, c.Form)
 	switch {
 	case !busy || c.NoWait:
 	case len(c.Keys) > 1: // it must not skip a key with elements to spare; without a ticket, it yields to all claims
@@ -216,7 +232,11 @@ const (
 // The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the
 // program was applied.
 func (s *session) attempt(key string, commands []*blockedCommand, steps []program.Step) ([][]byte, error) {
-	if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
+	sent := commands[0].deferred
+	commands[0].deferred = nil
+	if sent != nil {
+		steps = sent.firstGroup.program.Steps
+	} else if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
 		return nil, context.Canceled
 	}
 	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}}
@@ -248,7 +268,11 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	if g.mayWrite {
 		x.ctx = door.WithRevisions(ctx, withoutDisconnected(g, commands))
 	}
-	x.run(g)
+	if sent == nil {
+		x.run(g)
+	} else {
+		x.resume(g, &sent.deferred.answers[0])
+	}
 	for i, c := range commands {
 		if i == 0 || c != commands[i-1] { // a command may have several steps
 			c.busy += time.Since(began)

@@ -50,10 +50,17 @@ type dispatch struct {
 }
 
 func (s *session) newDispatch(ctx context.Context, atOwner bool) *dispatch {
+	x := new(dispatch)
+	x.init(ctx, s, atOwner)
+	return x
+}
+
+// init prepares a zero dispatch.
+func (x *dispatch) init(ctx context.Context, s *session, atOwner bool) {
 	if atOwner {
 		quota.From(ctx).Yield()
 	}
-	return &dispatch{ctx: ctx, s: s, atOwner: atOwner, rights: s.encodedRights()}
+	x.ctx, x.s, x.atOwner, x.rights = ctx, s, atOwner, s.encodedRights()
 }
 
 // atOwner reports whether programs run at the owners of their keys.
@@ -65,24 +72,13 @@ func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {
 		x.run(groups[0])
 		return nil
 	}
-	var tasks door.Tasks
+	tasks := programTasks{dispatch: x}
 	defer tasks.Wait() // also after a panic, because the programs refer to the client's input buffer
-	var running chan struct{}
-	start := func(task func()) {
-		if running == nil {
-			running, x.large = make(chan struct{}, maxConcurrent), make(chan struct{}, 1)
-		}
-		running <- struct{}{}
-		tasks.Go(func() {
-			defer func() { <-running }()
-			task()
-		})
-	}
 	singles := len(ops)
 	var sent []*group
 	for _, g := range groups {
 		if !x.atOwner {
-			start(func() { x.run(g) })
+			tasks.start(func() { x.run(g) })
 			continue
 		}
 		x.prepare(g)
@@ -97,15 +93,56 @@ func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {
 	answers := x.s.door.keys.DoAll(x.ctx, ops)
 	for i, g := range sent {
 		if a := &answers[singles+i]; !x.accept(g, a.Result, a.Err) {
-			start(func() { x.retry(g) })
+			tasks.start(func() { x.retry(g) })
 		}
 	}
 	return answers[:singles]
 }
 
+// programTasks runs up to maxConcurrent tasks for the programs of a dispatch.
+type programTasks struct {
+	door.Tasks
+	*dispatch
+	running chan struct{}
+}
+
+func (t *programTasks) start(task func()) {
+	if t.running == nil {
+		t.running, t.large = make(chan struct{}, maxConcurrent), make(chan struct{}, 1)
+	}
+	t.running <- struct{}{}
+	t.Go(func() {
+		defer func() { <-t.running }()
+		task()
+	})
+}
+
+// retryFailed retries the programs whose first attempts have failed.
+func (x *dispatch) retryFailed(groups []*group) {
+	if !slices.ContainsFunc(groups, func(g *group) bool { return g.err != nil }) {
+		return
+	}
+	tasks := programTasks{dispatch: x}
+	defer tasks.Wait()
+	for _, g := range groups {
+		if g.err != nil {
+			tasks.start(func() { x.retry(g) })
+		}
+	}
+}
+
 // run executes one program, and sets its outcome.
 func (x *dispatch) run(g *group) {
 	if x.prepare(g); !x.send(g) {
+		x.retry(g)
+	}
+}
+
+// resume is run for a program whose first attempt was deferred, and got the answer a.
+func (x *dispatch) resume(g *group, a *node.Answer) {
+	x.prepare(g)
+	x.s.deferrer.Complete(x.ctx)
+	if succeeded := x.accept(g, a.Result, a.Err); !succeeded {
 		x.retry(g)
 	}
 }

@@ -19,15 +19,24 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	}
 	began := time.Now()
 	var answers []node.Answer // one for each step; those of the steps in a group are unused
-	known := p.buffered
-	if plan := p.plan(ctx, s); plan != nil {
-		answers = p.runPlan(ctx, s, plan)
-		known += p.countGroups(s, plan.groups)
+	plan := p.plan(ctx, s)
+	if plan != nil {
+		x := s.newDispatch(ctx, plan.atOwner)
+		answers = p.endPlan(x, plan, x.runAll(plan.ops, plan.groups))
 	} else if len(p.ops) == 1 {
 		answers = p.oneAnswer[:]
 		answers[0].Result, answers[0].Err = s.door.keys.Do(ctx, p.ops[0])
 	} else if len(p.ops) > 1 {
 		answers = s.door.keys.DoAll(ctx, p.ops)
+	}
+	p.complete(ctx, s, plan, answers, began)
+}
+
+// complete writes the replies to the commands, whose operations and programs have ended. plan may be nil.
+func (p *pipeline) complete(ctx context.Context, s *session, plan *plan, answers []node.Answer, began time.Time) {
+	known := p.buffered
+	if plan != nil {
+		known += p.countGroups(s, plan.groups)
 	}
 	if p.exec != nil {
 		p.exec.addSteps(p, answers)
@@ -42,10 +51,9 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	p.reset()
 }
 
-// runPlan executes the operations and programs of a plan, and returns the answer for each step that is in no group.
-func (p *pipeline) runPlan(ctx context.Context, s *session, plan *plan) []node.Answer {
-	x := s.newDispatch(ctx, plan.atOwner)
-	got := x.runAll(plan.ops, plan.groups)
+// endPlan splits the programs that may work in parts. It takes the answers to the plan's operations, and returns the
+// answer for each step that is in no group.
+func (p *pipeline) endPlan(x *dispatch, plan *plan, got []node.Answer) []node.Answer {
 	for _, g := range plan.groups {
 		if !p.atomic && len(g.steps) > 1 && mayWorkSeparately(g.err) {
 			plan.groups = append(plan.groups, x.runSeparately(g)...)

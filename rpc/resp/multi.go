@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
@@ -178,46 +179,101 @@ func unwatch(_ context.Context, s *session, _ [][]byte) {
 	s.OK()
 }
 
+// execution is the state of an EXEC whose commands are in the pipeline.
+type execution struct {
+	tx      transaction
+	outcome execOutcome
+	from    int      // the offset of the reply
+	cmd     *command // EXEC itself
+	lazy    bool     // see beginLazyExec
+
+	// The state of the session before the commands.
+	silent silence
+	db     int
+	level  node.Level
+}
+
 // exec runs the queued commands as an atomic pipeline.
 func exec(ctx context.Context, s *session, _ [][]byte) {
-	tx := s.tx
-	s.tx = transaction{}
-	defer tx.end(s.door)
-	defer s.client.cmd.Store(s.client.cmd.Load()) // CLIENT LIST should show EXEC, not the last queued command
-	switch {
-	case !tx.open:
-		s.tx.watch, tx.watch = tx.watch, nil
+	if begun := s.beginExec(ctx); begun {
+		s.pipeline.flush(ctx, s)
+		s.endExec()
+	}
+}
+
+// beginExec adds the queued commands to the pipeline. It reports false if it has replied with an error instead.
+func (s *session) beginExec(ctx context.Context) bool {
+	if !s.tx.open {
 		s.Fail(redis.Error("ERR EXEC without MULTI"))
-		return
-	case tx.broken:
-		s.Fail(redis.Error("EXECABORT Transaction discarded because of previous errors."))
-		return
+		return false
 	}
-	if err := s.checkWatched(tx.watch, tx.queue); err != nil {
+	if err := s.admitExec(ctx); err != nil {
+		s.tx.end(s.door)
 		s.Fail(err)
-		return
+		return false
 	}
-	if err := admitKeys(ctx, tx.keys); err != nil {
-		s.Fail(redis.Error("EXECABORT Transaction discarded because of: " + err.Error()))
-		return
-	}
-	from, silent, db, level := len(s.Out), s.silent, s.db, s.level
+	p, x := s.pipeline, &s.pipeline.execution
+	*x = execution{tx: s.tx, from: len(s.Out), cmd: s.client.cmd.Load(), silent: s.silent, db: s.db, level: s.level}
+	s.tx = transaction{}
 	s.silent = replies // CLIENT REPLY must not suppress parts of the array
-	s.Array(len(tx.queue))
-	var outcome execOutcome
-	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = true, tx.watch, &outcome
-	for _, args := range tx.queue {
-		s.do(ctx, args)
+	s.Array(len(x.tx.queue))
+	p.atomic, p.watch, p.exec = true, x.tx.watch, &x.outcome
+	for _, args := range x.tx.queue {
+		cmd, err := s.door.commands.resolve(args)
+		s.do(ctx, cmd, args, err)
 	}
-	s.pipeline.flush(ctx, s)
+	return true
+}
+
+// admitExec returns the reply to an EXEC whose commands must not run, or nil.
+func (s *session) admitExec(ctx context.Context) error {
+	if s.tx.broken {
+		return redis.Error("EXECABORT Transaction discarded because of previous errors.")
+	}
+	if err := s.checkWatched(s.tx.watch, s.tx.queue); err != nil {
+		return err
+	}
+	if err := admitKeys(ctx, s.tx.keys); err != nil {
+		return redis.Error("EXECABORT Transaction discarded because of: " + err.Error())
+	}
+	return nil
+}
+
+// endExec completes the reply to EXEC, after the pipeline has been flushed.
+func (s *session) endExec() {
+	p, x := s.pipeline, &s.pipeline.execution
 	if s.silent == replies {
-		s.silent = silent
+		s.silent = x.silent
 	}
-	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = false, nil, nil
-	if outcome.replaceReply(&s.Reply, from) { // the client does not learn that a SELECT or READONLY has succeeded
-		s.db, s.level = db, level
+	p.atomic, p.watch, p.exec = false, nil, nil
+	if x.outcome.replaceReply(&s.Reply, x.from) { // the client does not learn that a SELECT or READONLY has succeeded
+		s.db, s.level = x.db, x.level
 		s.client.set(func(c *details) { c.db = uint8(s.shownDB()) })
 	}
+	s.client.cmd.Store(x.cmd) // CLIENT LIST should show EXEC, not the last queued command
+	x.tx.end(s.door)
+	*x = execution{}
+}
+
+// beginLazyExec serves an EXEC that is the last command of its run. It leaves the queued commands in the pipeline, so
+// that they can be deferred like any others.
+func (s *session) beginLazyExec(ctx context.Context, cmd *command, args [][]byte) {
+	from := len(s.Out)
+	begun := s.beginExec(ctx)
+	s.pipeline.execution.lazy = begun
+	if !begun {
+		s.finish(cmd, args, 0, 0, s.Out[from:])
+		s.suppress(from)
+	}
+}
+
+// finishLazyExec is the second half of beginLazyExec, for the end of the run.
+func (s *session) finishLazyExec() {
+	cmd, from := s.pipeline.execution.cmd, s.pipeline.execution.from
+	s.endExec()
+	s.Reply.Finish(from)
+	s.finish(cmd, nil, time.Since(s.pipeline.began), 0, s.Out[from:])
+	s.suppress(from)
 }
 
 // involvesShard reports whether the selected database, or that of the watched keys, is a single-shard database.

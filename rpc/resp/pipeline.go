@@ -2,6 +2,7 @@ package resp
 
 import (
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
@@ -33,7 +34,14 @@ type pipeline struct {
 	hits, misses int64        // of reads
 	failed       door.Failure // why the current command failed, for metrics
 
-	feeding feeding // lasts for a whole run; see precedence.go
+	deferred  deferredRun
+	execution execution
+
+	// These fields last for a whole run.
+	began   time.Time
+	taken   int             // bytes of input
+	blocked *blockedCommand // the last command, if it is a blocking pop
+	feeding feeding         // see precedence.go
 
 	// These fields save allocations.
 	v          redis.Value // of the current read
@@ -185,6 +193,7 @@ func (p *pipeline) reset() {
 	p.v, p.oneAnswer[0] = redis.Value{}, node.Answer{}
 	p.size, p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0, 0
 	p.resetPlan()
+	p.deferred.reset()
 }
 
 // addError appends a command that is rejected.

@@ -246,7 +246,7 @@ func (p *pipeline) atomicTags(ctx context.Context, s *session) (tags map[string]
 	if severalKeys(keys) && redis.OneTag(keys) {
 		add(keys[0])
 	}
-	if tags == nil || !s.door.keys.SupportsTxn(ctx, some) {
+	if tags == nil || !s.supportsTxn(ctx, some) {
 		return nil
 	}
 	return tags

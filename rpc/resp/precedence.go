@@ -38,6 +38,11 @@ func (a *awaitedKeys) count(key []byte) *atomic.Int32 {
 
 func (a *awaitedKeys) mayContain(key []byte) bool { return a.count(key).Load() > 0 }
 
+// mayAffect reports whether blocked clients of this server may have to go before a command on keys.
+func (l *waitQueues) mayAffect(cmd *command, args [][]byte) bool {
+	return l.awaited.total.Load() > 0 && slices.ContainsFunc(cmd.keysIn(args), l.awaited.mayContain)
+}
+
 // register adds (delta 1) or removes (delta -1) the keys of a blocked command. The caller holds the lock.
 func (l *waitQueues) register(c *blockedCommand, delta int32) {
 	l.awaited.total.Add(delta)

@@ -82,7 +82,10 @@ func (s *session) compile(ctx context.Context, source []byte, pinned bool) (*lua
 		if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
 			return errSlow
 		}
-		err := quota.Acquire(ctx, bytes)
+		err := quota.From(ctx).Take(bytes)
+		if err != nil && !s.async { // an event loop gets here only if the script has just been evicted
+			err = quota.Acquire(ctx, bytes)
+		}
 		if err == nil {
 			reserved = bytes
 		}

@@ -24,7 +24,9 @@ type session struct {
 	door    *Door
 	client  *client // what other connections can see of it
 	visitor *door.Visitor
-	parser  request.Parser
+	// deferrer is the connection, if it belongs to a door.Server.
+	deferrer deferrer
+	parser   request.Parser
 	redis.Reply
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
@@ -40,6 +42,7 @@ type session struct {
 	standalone bool // the connection is on the stand-alone port
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
+	async      bool // the session runs on an event loop, and must not block; see async.go
 }
 
 // silence is what CLIENT REPLY asks for.
@@ -52,40 +55,86 @@ const (
 	never
 )
 
-// Serve implements door.Session.
+// Serve implements door.Session. It also continues a run that Start has begun.
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
+	if s.pipeline == nil {
+		s.beginRun(ctx, r)
+	}
+	switch p := s.pipeline; {
+	case p.deferred.pop != nil: // Run.Wait continues the attempt
+	case p.deferred.ctx != nil:
+		s.deferrer.Complete(p.deferred.ctx)
+		p.completeDeferred(s)
+	default:
+		s.take(ctx, in, r)
+		p.flush(s.visitor.Context(ctx), s)
+	}
+	return s.endRun(r)
+}
+
+// beginRun borrows a pipeline, and the run's buffer for replies.
+func (s *session) beginRun(ctx context.Context, r *door.Run) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
-	s.client.active.Store(time.Now().UnixMilli())
+	s.pipeline.began = time.Now()
+	s.client.active.Store(s.pipeline.began.UnixMilli())
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
-	for taken < len(in) && s.takesMore(r) {
-		n, err := s.parser.NextFor(ctx, in[taken:])
-		taken, r.Skip = taken+n, s.parser.Skip
+}
+
+// take takes the run's remaining commands. During Start, it reports false if it has stopped before one that may block.
+func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll bool) {
+	p, memory := s.pipeline, ctx
+	if s.async {
+		memory = context.Background() // a command with so many arguments that it is charged will be parsed again
+	}
+	for p.taken < len(in) && s.takesMore(r) {
+		n, err := s.parser.NextFor(memory, in[p.taken:])
+		r.Skip = s.parser.Skip
 		if err != nil {
-			s.pipeline.addError(failureOf(err))
+			p.taken += n
+			p.addError(failureOf(err))
 			s.closes, s.tx.broken = !errors.Is(err, request.ErrTooLarge) && !quota.Refused(err), s.tx.open
 			continue
 		}
 		if n == 0 {
 			r.Need = s.parser.Need
-			if !s.visitor.Known() && max(r.Need, len(in)-taken) > door.MaxUnauthenticated {
-				s.pipeline.addError(redis.Error("ERR Protocol error: unauthenticated bulk length"))
+			if !s.visitor.Known() && max(r.Need, len(in)-p.taken) > door.MaxUnauthenticated {
+				p.addError(redis.Error("ERR Protocol error: unauthenticated bulk length"))
 				s.closes = true
 			}
 			break
 		}
-		if args := s.parser.Args; len(args) > 0 {
-			if s.do(s.visitor.Context(ctx), args); s.Memory.ShouldSettle() {
-				break
-			}
+		args := s.parser.Args
+		if len(args) == 0 {
+			p.taken += n
+			continue
+		}
+		cmd, err := s.door.commands.resolve(args)
+		if s.async && (err != nil || !s.takesAsync(cmd, args, p.taken+n == len(in))) {
+			return false
+		}
+		p.taken += n
+		s.do(s.visitor.Context(ctx), cmd, args, err)
+		if s.Memory.ShouldSettle() {
+			break
 		}
 	}
-	s.pipeline.flush(s.visitor.Context(ctx), s)
+	return true
+}
+
+// endRun returns the results of a run, whose pipeline must have been flushed.
+func (s *session) endRun(r *door.Run) (taken int) {
+	p := s.pipeline
+	if p.execution.lazy {
+		s.finishLazyExec()
+	}
 	s.endFeeding()
 	s.showTransaction()
-	pipelines.Put(s.pipeline) // but not after a panic
-	s.pipeline = nil
+	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
+	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
+		pipelines.Put(p) // but not after a panic
+	}
 	s.parser.Release()
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
@@ -108,19 +157,21 @@ func (s *session) replyBytes() int { return len(s.Out) + s.pipeline.buffered }
 func (s *session) Close() {
 	s.dropSubscriptions()
 	s.tx.end(s.door)
+	if s.pipeline != nil { // a command has panicked
+		s.pipeline.execution.tx.end(s.door)
+	}
 	s.visitor.Leave()
 	s.door.clients.remove(s.client)
 }
 
 var queuedReply = []byte("+QUEUED\r\n")
 
-// do runs a command or adds it to the pipeline.
-func (s *session) do(ctx context.Context, args [][]byte) {
+// do runs a command or adds it to the pipeline. cmd and err are the results of commands.resolve.
+func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error) {
 	if fromBrowser(args) {
 		s.closes = true
 		return
 	}
-	cmd, err := s.door.commands.resolve(args)
 	if err == nil && cmd.mode&beforeAuth == 0 && !s.visitor.Known() {
 		err = errNoAuth
 	}
@@ -142,7 +193,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	} else if err == nil && s.pipeline.exec == nil {
 		err = admitKeys(ctx, keyCharge(cmd, args, s.singleShard()))
 	}
-	if err == nil && !put {
+	if err == nil && !put && !s.async { // see takesAsync
 		s.yield(ctx, cmd, args)
 	}
 	before := len(s.pipeline.calls)
@@ -176,6 +227,10 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 			s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
 		}
 		s.Out = s.Out[:from]
+	case s.async && cmd.Name == "exec":
+		s.client.cmd.Store(cmd)
+		s.pipeline.flush(ctx, s)
+		s.beginLazyExec(ctx, cmd, args)
 	default:
 		s.client.cmd.Store(cmd)
 		// The command may depend on earlier ones, or affect later ones.
@@ -198,7 +253,7 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 	if s.Err() == nil {
 		cmd.serve(ctx, s, args)
 	}
-	s.Finish(from)
+	s.Reply.Finish(from)
 	s.finish(cmd, args, time.Since(began), 0, s.Out[from:])
 	return from
 }

@@ -12,6 +12,7 @@ import (
 // gatedSession is a session that runs no commands once its Gate has closed, even if the Gate has opened again.
 type gatedSession struct {
 	door.Session
+	async asyncSession // the same session; nil if it has only Serve
 	gate  *Gate
 	conn  net.Conn
 	epoch uint64
@@ -20,10 +21,20 @@ type gatedSession struct {
 	// applications, such as Celery's worker, exit after an error reply.
 	standalone bool
 	withheld   bool // a reply was not sent, so no later one may be
+	begun      bool // Start has admitted the current run
 
 	wait        func(context.Context) []byte // of the blocking command in progress
 	boundFinish func(context.Context) []byte // finishWait, bound once to save an allocation per command
 }
+
+// asyncSession has the methods with which the event loops of a door.Server begin and end a run without blocking.
+type asyncSession interface {
+	Start(ctx context.Context, in []byte, r *door.Run) bool
+	Finish(r *door.Run) (taken int, ok bool)
+}
+
+// gatedAsyncSession is a gatedSession that offers those methods too.
+type gatedAsyncSession struct{ *gatedSession }
 
 // Guard returns the door.Config.Open for the listener of a setting.
 func (g *Gate) Guard(setting string, open func(net.Conn) door.Session) func(net.Conn) door.Session {
@@ -33,6 +44,9 @@ func (g *Gate) Guard(setting string, open func(net.Conn) door.Session) func(net.
 		g.clients.Add(1)
 		if s.epoch%2 == 1 { // accepted just before the Gate closed
 			_ = c.Close() // nothing was read
+		}
+		if s.async, _ = s.Session.(asyncSession); s.async != nil {
+			return gatedAsyncSession{s}
 		}
 		return s
 	}
@@ -44,10 +58,30 @@ func (s *gatedSession) Close() {
 	s.Session.Close()
 }
 
+// shut reports whether the session must run no more commands.
+func (s *gatedSession) shut() bool {
+	// The order matters: after a long pause, the heartbeat changes the epoch before it ends the pause.
+	return s.withheld || s.gate.pause() >= s.gate.longPause || s.gate.epoch.Load() != s.epoch
+}
+
+// Start implements asyncSession.
+func (s gatedAsyncSession) Start(ctx context.Context, in []byte, r *door.Run) bool {
+	s.begun = !s.shut()
+	return s.begun && s.async.Start(ctx, in, r)
+}
+
+// Finish implements asyncSession. Such a run has had no failure, so there is no reply to withhold.
+func (s gatedAsyncSession) Finish(r *door.Run) (taken int, ok bool) {
+	taken, ok = s.async.Finish(r)
+	s.begun = !ok
+	return taken, ok
+}
+
 // Serve implements door.Session.
 func (s *gatedSession) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
-	// The order matters: after a long pause, the heartbeat changes the epoch before it ends the pause.
-	if s.withheld || s.gate.pause() >= s.gate.longPause || s.gate.epoch.Load() != s.epoch {
+	admitted := s.begun || !s.shut()
+	s.begun = false
+	if !admitted {
 		r.Close = true
 		return 0
 	}

@@ -114,6 +114,9 @@ func (s *Scripts) Find(sum string) *Program {
 	return s.use(s.programs[sum])
 }
 
+// Cached reports whether s has compiled the script with the given source.
+func Cached(s *Scripts, source []byte) bool { return s.findSource(source) != nil }
+
 // findSource returns the cached script with the given source, or nil.
 func (s *Scripts) findSource(source []byte) *Program {
 	s.mu.Lock()

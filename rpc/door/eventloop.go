@@ -1,0 +1,147 @@
+package door
+
+import (
+	"runtime"
+	"sync"
+
+	"github.com/chordkv/chord/rpc/internal/epoll"
+)
+
+// A goroutine that waits for input, and then for the ring, is woken twice per command. Those wake-ups and the cache
+// misses on its stack cost more than the command. An event loop avoids them: it reads all connections that have input,
+// lets their sessions start the commands, and sends the operations of all of them as one batch. The goroutine that
+// delivers a connection's last response also writes its replies.
+//
+// A loop never blocks. Whatever may block, such as a retry, a large value or an uncommon command, continues on the
+// connection's own goroutine. See docs/decisions/0038-event-loops.md.
+
+// eventLoops holds the loops of a Server. A loop exists only while it has connections.
+type eventLoops struct {
+	mu    sync.Mutex
+	loops []*eventLoop // nil where no loop is running
+	next  int
+}
+
+// eventLoop serves parked connections.
+type eventLoop struct {
+	sockets *epoll.Set
+	stopped chan struct{}
+
+	mu     sync.Mutex
+	conns  map[int32]*conn
+	lastID int32
+
+	// These fields belong to the loop's goroutine.
+	ready    []*conn
+	batcher  *Batcher   // of requests
+	requests []*request // started, but not sent yet
+}
+
+// join adds a connection to one of the loops.
+func (ls *eventLoops) join(c *conn) error {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.loops == nil {
+		// Fewer loops make larger batches, and a command needs more time in the rest of the server than in its loop.
+		ls.loops = make([]*eventLoop, max(runtime.GOMAXPROCS(0)/2, 1))
+	}
+	ls.next = (ls.next + 1) % len(ls.loops)
+	if ls.loops[ls.next] == nil {
+		sockets, err := epoll.New()
+		if err != nil {
+			return err
+		}
+		l := &eventLoop{sockets: sockets, stopped: make(chan struct{}), conns: make(map[int32]*conn)}
+		ls.loops[ls.next] = l
+		go l.run()
+	}
+	p := &c.parking
+	p.loop = ls.loops[ls.next]
+	p.id = p.loop.add(c)
+	return p.loop.sockets.Add(c.descriptor(), p.id)
+}
+
+// leave removes a connection from its loop, and stops the loop if that was its last connection.
+func (ls *eventLoops) leave(c *conn) {
+	l := c.parking.loop
+	ls.mu.Lock()
+	left := l.remove(c.parking.id)
+	for i := range ls.loops {
+		if left == 0 && ls.loops[i] == l {
+			ls.loops[i] = nil
+		}
+	}
+	ls.mu.Unlock()
+	if left == 0 {
+		_ = l.sockets.Close() // an epoll descriptor holds no data
+		<-l.stopped
+	}
+}
+
+// add returns the ID for the events of a new connection. IDs are not reused soon, because an event can outlive its
+// connection.
+func (l *eventLoop) add(c *conn) int32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastID++
+	for l.conns[l.lastID] != nil {
+		l.lastID++
+	}
+	l.conns[l.lastID] = c
+	return l.lastID
+}
+
+// remove returns the number of connections that are left.
+func (l *eventLoop) remove(id int32) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.conns, id)
+	return len(l.conns)
+}
+
+func (l *eventLoop) run() {
+	defer close(l.stopped)
+	for {
+		events, err := l.sockets.Wait()
+		if err != nil {
+			return
+		}
+		l.mu.Lock()
+		for _, e := range events {
+			l.ready = append(l.ready, l.conns[e.ID])
+		}
+		l.mu.Unlock()
+		for i, c := range l.ready {
+			switch {
+			case c == nil:
+			case events[i].Closed:
+				c.interrupt()
+			default:
+				c.serveInput(l)
+			}
+		}
+		l.ready = emptied(l.ready)
+		l.flush()
+	}
+}
+
+// submit adds a request to the loop's next batch.
+func (l *eventLoop) submit(b *Batcher, r *request) {
+	if b != l.batcher {
+		l.flush()
+	}
+	l.batcher, l.requests = b, append(l.requests, r)
+}
+
+// flush sends the requests that have been submitted.
+func (l *eventLoop) flush() {
+	if len(l.requests) > 0 {
+		l.batcher.sendAll(l.requests)
+		l.requests = emptied(l.requests)
+	}
+}
+
+func emptied[T any](list []T) []T {
+	clear(list)
+	return list[:0]
+}

@@ -1,0 +1,261 @@
+package resp
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// The event loops of a door.Server call Start and Finish, which together do what Serve does, but never block. They use
+// the same code as Serve, and only decide how far they can get with it. Wherever they stop, Serve continues the run on
+// the connection's goroutine.
+
+// deferrer is the side of an event loop that a session uses. All connections of a door.Server implement it.
+type deferrer interface {
+	// Defer leaves the first attempts of operations to the loop, or reports false.
+	Defer(ctx context.Context, keys *door.Keys, ops []node.Op, answers []node.Answer, blocking bool) bool
+	// Complete retries the deferred operations that have failed.
+	Complete(ctx context.Context)
+}
+
+// Limits under which a run needs no memory beyond quota.Allowance, and therefore never waits for memory.
+const (
+	maxAsyncArgs  = 32      // of a command, and keys of a transaction
+	maxAsyncBytes = 8 << 10 // of the queued commands of a transaction, and of all results
+)
+
+// deferredRun is the state of a pipeline whose operations have been passed to deferrer.Defer.
+type deferredRun struct {
+	ctx      context.Context // nil unless there is such a run
+	plan     *plan           // may be nil
+	dispatch dispatch
+	ops      []node.Op // unless plan is nil: its single operations, and then its programs
+	answers  []node.Answer
+	accepted bool            // the groups have got their answers
+	pop      *blockedCommand // set if the only operation is the first attempt of this command
+}
+
+// Start begins a run, and reports whether Finish may be able to end it.
+func (s *session) Start(ctx context.Context, in []byte, r *door.Run) bool {
+	s.beginRun(ctx, r)
+	if s.deferrer == nil || !s.door.hasTxns() {
+		return false
+	}
+	s.async = true
+	tookAll := s.take(ctx, in, r)
+	s.async = false
+	switch p := s.pipeline; {
+	case !tookAll, s.closes, r.Skip != 0:
+		return false
+	case p.blocked != nil:
+		return s.deferPop(s.visitor.Context(ctx), p.blocked)
+	default:
+		return p.deferAll(s.visitor.Context(ctx), s)
+	}
+}
+
+// hasTxns reports whether the ring certainly supports programs on several keys.
+func (d *Door) hasTxns() bool { return d.atOwner() && d.cfg.Ring.Placement() == ring.BySlot }
+
+// supportsTxn is door.Keys.SupportsTxn. It does not block during Start, which has checked hasTxns.
+func (s *session) supportsTxn(ctx context.Context, key []byte) bool {
+	return s.async || s.door.keys.SupportsTxn(ctx, key)
+}
+
+// takesAsync reports whether the session can take a command without blocking. last is set if no input follows it.
+func (s *session) takesAsync(cmd *command, args [][]byte, last bool) bool {
+	p := s.pipeline
+	switch {
+	case len(args) > maxAsyncArgs:
+		return false
+	case s.tx.open && cmd.mode&immediate == 0: // it is only queued
+		return true
+	case cmd.Name == "multi":
+		return len(p.steps) == 0
+	case cmd.Name == "exec":
+		return last && len(p.steps) == 0 && s.execsAsync()
+	case cmd.ParseBlocking != nil:
+		return last && len(p.calls) == 0 && len(s.Out) == 0 && !s.door.waitQueues.mayAffect(cmd, args)
+	}
+	return s.onlyJoinsPipeline(cmd, args)
+}
+
+// execsAsync reports whether the session can take the queued commands without blocking.
+func (s *session) execsAsync() bool {
+	tx := &s.tx
+	if !tx.open || tx.watch != nil || tx.keys > maxAsyncArgs || tx.size > maxAsyncBytes {
+		return false
+	}
+	return !slices.ContainsFunc(tx.queue, func(args [][]byte) bool {
+		cmd, err := s.door.commands.resolve(args)
+		return err != nil || len(args) > maxAsyncArgs || !s.onlyJoinsPipeline(cmd, args)
+	})
+}
+
+// onlyJoinsPipeline reports whether taking a command does no more than add it to the pipeline.
+func (s *session) onlyJoinsPipeline(cmd *command, args [][]byte) bool {
+	switch {
+	case s.door.waitQueues.mayAffect(cmd, args):
+		return false
+	case cmd.ParseKey != nil:
+		return cmd.ParseBlocking == nil && cmd.ParseStreamRead == nil && cmd.ParseTxn == nil && cmd.ParseQuery == nil
+	case cmd.Name == "eval", cmd.Name == "eval_ro":
+		return declaresKeys(args) && lua.Cached(s.door.scripts, args[1])
+	case cmd.Name == "evalsha", cmd.Name == "evalsha_ro":
+		return declaresKeys(args)
+	}
+	return cmd.Name == "ping"
+}
+
+// declaresKeys reports whether a script names its keys, so that this server need not run it to find them.
+func declaresKeys(args [][]byte) bool {
+	keys, _, _ := scriptKeys(args)
+	return len(keys) > 0
+}
+
+// deferAll passes the pipeline's operations and programs to the event loop. If it reports false, it has changed nothing.
+func (p *pipeline) deferAll(ctx context.Context, s *session) bool {
+	d := &p.deferred
+	s.async = true
+	d.plan = p.plan(ctx, s)
+	s.async = false
+	ops, ok := p.ops, true
+	if d.plan != nil {
+		d.dispatch.init(ctx, s, d.plan.atOwner)
+		d.ops = append(d.ops, d.plan.ops...)
+		for _, g := range d.plan.groups {
+			ok = ok && d.addProgram(g)
+		}
+		ops = d.ops
+	}
+	if ok && len(ops) > 0 {
+		d.answers = slices.Grow(d.answers, len(ops))[:len(ops)]
+		ok = s.deferrer.Defer(ctx, s.door.keys, ops, d.answers, false)
+	}
+	if !ok {
+		for i := range p.steps {
+			p.steps[i].group = nil
+		}
+		p.resetPlan()
+		d.reset()
+		return false
+	}
+	d.ctx = ctx
+	return true
+}
+
+// addProgram appends the first attempt of a program to the operations, and reports whether it can go to its owner.
+func (d *deferredRun) addProgram(g *group) bool {
+	d.dispatch.prepare(g)
+	op, err := d.dispatch.encode(g)
+	d.ops = append(d.ops, op)
+	return err == nil && !g.local
+}
+
+// deferPop passes the first attempt of a blocking command to the event loop. The queue of a busy worker is rarely
+// empty, so that attempt usually ends the command.
+func (s *session) deferPop(ctx context.Context, c *blockedCommand) bool {
+	if len(c.Keys) != 1 || c.NoWait || c.Move != nil {
+		return false
+	}
+	p, key := s.pipeline, append([]byte(c.prefix), c.Keys[0]...)
+	c.arrived = s.door.waitQueues.now()
+	step, _ := s.firstStep(c, 0, string(key))
+	if step.Ticket == nil { // another client has blocked on the key in the meantime
+		return false
+	}
+	d, g := &p.deferred, &p.firstGroup
+	g.keys, g.program.Steps, g.mayWrite = append(g.keys, key), append(g.program.Steps, step), true
+	d.dispatch.init(ctx, s, s.door.atOwner())
+	d.dispatch.rights = nil // see checkBlocking
+	d.answers = append(d.answers, node.Answer{})
+	ok := d.addProgram(g)
+	if ok {
+		ok = s.deferrer.Defer(ctx, s.door.keys, d.ops, d.answers, true)
+	}
+	if !ok {
+		p.resetPlan()
+		d.reset()
+		return false
+	}
+	d.ctx, d.pop, c.deferred = ctx, c, p
+	return true
+}
+
+// Finish ends a run whose deferred operations have all succeeded, unless that could block.
+func (s *session) Finish(r *door.Run) (taken int, ok bool) {
+	p := s.pipeline
+	d := &p.deferred
+	size := 0
+	for i := range d.answers {
+		result := &d.answers[i].Result
+		if result.Manifest || result.Form != node.Plain { // reading the value may need more operations
+			return 0, false
+		}
+		size += len(result.Value)
+	}
+	if size > maxAsyncBytes {
+		return 0, false
+	}
+	if d.pop != nil {
+		return s.finishPop(r)
+	}
+	if d.plan != nil {
+		d.accept()
+		if slices.ContainsFunc(d.plan.groups, func(g *group) bool { return g.err != nil || len(g.result.Messages) > 0 }) {
+			return 0, false
+		}
+	}
+	p.completeDeferred(s)
+	return s.endRun(r), true
+}
+
+// finishPop is Finish for the first attempt of a blocking command.
+func (s *session) finishPop(r *door.Run) (taken int, ok bool) {
+	p := s.pipeline
+	d := &p.deferred
+	result, err := decodeResult(d.answers[0].Result.Value, 1)
+	if err != nil || len(result.Replies[0]) == 0 {
+		return 0, false
+	}
+	c := d.pop
+	c.busy = time.Since(c.began)
+	s.waits = nil
+	s.replyToBlocked(c, result.Replies[0], nil)
+	p.reset()
+	return s.endRun(r), true
+}
+
+// accept gives the groups their answers, unless it has done so before.
+func (d *deferredRun) accept() {
+	if d.accepted {
+		return
+	}
+	d.accepted = true
+	for i, g := range d.plan.groups {
+		a := &d.answers[len(d.plan.ops)+i]
+		d.dispatch.accept(g, a.Result, a.Err)
+	}
+}
+
+// completeDeferred is the rest of flush, once the answers of the deferred operations are final.
+func (p *pipeline) completeDeferred(s *session) {
+	d := &p.deferred
+	answers := d.answers
+	if d.plan != nil {
+		d.accept()
+		d.dispatch.retryFailed(d.plan.groups)
+		answers = p.endPlan(&d.dispatch, d.plan, answers[:len(d.plan.ops)])
+	}
+	p.complete(d.ctx, s, d.plan, answers, p.began)
+}
+
+// reset drops the state of a run, and keeps the memory of its lists.
+func (d *deferredRun) reset() {
+	*d = deferredRun{ops: emptied(d.ops), answers: emptied(d.answers)}
+}
