@@ -16,7 +16,7 @@ import (
 // callbacks is the part of the result of Peers.Callbacks that these tests use.
 type callbacks interface {
 	StartExchange(ctx context.Context, to node.Member, parts []node.Part, done func([]node.PartAnswer))
-	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, answer func(int, node.Result, error))
+	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error))
 }
 
 func TestCallbacksDoNotBypassAWrapper(t *testing.T) {
@@ -61,7 +61,7 @@ func TestStartExchange(t *testing.T) {
 			}
 			done := make(chan []node.PartAnswer)
 			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr},
-				[]node.Part{{Records: records}}, func(answers []node.PartAnswer) { done <- answers })
+				[]node.Part{{Records: records}}, func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
 			if a := (<-done)[0]; a.Err != nil || !slices.Equal(a.Versions, want) || !slices.Equal(replica.stored, want) {
 				t.Errorf("values of %d bytes: got %v, %v, and %v were stored", size, a.Versions, a.Err, replica.stored)
 			}
@@ -79,7 +79,7 @@ func TestStartAllWithLargePrograms(t *testing.T) {
 		peers := newPeers(t)
 		for _, op := range []node.Op{program(1, 0), program(large, 0)} {
 			done := make(chan node.Answer)
-			peers.Callbacks(peers).(callbacks).StartAll(t.Context(), time.Second, s.node(), []node.Op{op},
+			peers.Callbacks(peers).(callbacks).StartAll(t.Context(), time.Second, s.node(), []node.Op{op}, []int{0},
 				func(_ int, r node.Result, err error) { done <- node.Answer{Result: r, Err: err} })
 			if a := <-done; a.Err != nil || len(a.Result.Value) != large {
 				t.Errorf("a program of %d bytes: got %d bytes, %v", len(op.Value), len(a.Result.Value), a.Err)

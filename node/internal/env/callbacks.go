@@ -12,8 +12,9 @@ import (
 // simulator, a caller runs the blocking form in a new task instead.
 //
 // A method never blocks. It calls its callback once per outcome, later or on another task, and the callback must not
-// block either. A call may take a few tens of milliseconds to notice that ctx has ended. The caller must never modify
-// the arguments again.
+// block either. A call may take a few tens of milliseconds to notice that ctx has ended. The caller must not modify the
+// arguments again, unless the call has succeeded. After a success, the list that the callback gets is valid only until
+// the callback returns.
 type callbacks interface {
 	// StartExchange is kv.Exchanger.Exchange.
 	StartExchange(ctx context.Context, to kv.Member, parts []kv.Part, done func([]kv.PartAnswer))
@@ -21,8 +22,9 @@ type callbacks interface {
 	StartFetch(ctx context.Context, to kv.Member, wants []kv.Want, done func([]kv.Found, error))
 	// StartConfirm is kv.Confirmer.Confirm.
 	StartConfirm(ctx context.Context, to kv.Member, ranges []kv.OwnedRange, done func(refused []bool, err error))
-	// StartAll is kv.Gatherer.DoAll with a timeout, except that the calls of answer may be concurrent.
-	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []kv.Op, answer func(int, kv.Result, error))
+	// StartAll is kv.Gatherer.DoAll with a timeout, for the operations with the given indexes. It copies them before it
+	// returns. The calls of answer may be concurrent, and get an index into ops.
+	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []kv.Op, indexes []int, answer func(int, kv.Result, error))
 }
 
 // callbacksOf returns the callback forms of the RPCs, or nil. It passes peers to its own method, so that an

@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -66,7 +65,6 @@ func newestOf(records []kv.Record) (newest kv.Version) {
 func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	var records []kv.Record
-	var joined *[]kv.Record // backs records if several parts are accepted
 	accepted := 0
 	for i := range parts {
 		part, by := &parts[i], parts[i].By
@@ -85,14 +83,13 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 			records = part.Records[:len(part.Records):len(part.Records)]
 		} else {
 			if accepted == 2 {
-				joined = recordBuffers.Get().(*[]kv.Record)
-				records = append(slices.Grow(*joined, len(records)+recordsIn(parts[i:])), records...)
+				records = append(recycle.Records.Get(len(records) + recordsIn(parts[i:]))[:0], records...)
 			}
 			records = append(records, part.Records...)
 		}
 	}
-	if joined != nil {
-		defer recycle(joined, records)
+	if accepted > 1 {
+		defer recycle.Records.Put(records) // a store does not keep the slice that it gets
 	}
 	if accepted == 0 {
 		return
@@ -111,19 +108,6 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 			// the store may have space only for deletes.
 			a.Versions, a.Err = r.apply(parts[i].Records)
 		}
-	}
-}
-
-// recordBuffers holds empty slices for applyParts. Records are large, and a store does not keep the slice that it gets.
-var recordBuffers = sync.Pool{New: func() any { return new([]kv.Record) }}
-
-// recycle returns a buffer to recordBuffers, unless it has become very large.
-func recycle(buffer *[]kv.Record, used []kv.Record) {
-	const maxKept = 1024
-	if cap(used) <= maxKept {
-		clear(used)
-		*buffer = used[:0]
-		recordBuffers.Put(buffer)
 	}
 }
 

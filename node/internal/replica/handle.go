@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -95,7 +96,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 	// Delay new promises until the records have been read. Otherwise they could belong to a newer ballot than the one
 	// that was checked.
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
-	found := make([]kv.Found, 0, len(wants))
+	found := recycle.Found.Get(len(wants))[:0]
 	size := 0
 	var unsynced []kv.Entry
 	for i := range wants {

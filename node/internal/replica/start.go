@@ -6,7 +6,8 @@ import (
 )
 
 // The Start methods send the RPCs of client operations to another server, and never block. Each calls done once, later
-// or on another task, and done must not block. The caller must never modify the arguments again.
+// or on another task, and done must not block. The caller must not modify the arguments again, unless the
+// RPC has succeeded. The list that done gets is then valid only until done returns.
 
 // StartExchange sends parts that write to another server, and passes one answer for each part to done. There must be at
 // least one part. The records may have any total size, and those of one part are stored in order.

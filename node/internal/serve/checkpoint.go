@@ -38,7 +38,7 @@ func (t *turn) checkpoint(key []byte, waiting *job) {
 	j := *waiting
 	j.Op = &kv.Op{Kind: kv.OpProgram, Key: key, Value: redo.Checkpoint(key)}
 	j.place, _ = t.server.PlaceOf(key)
-	j.kind, j.heldBytes = checkpointing, 0
+	j.kind, j.heldBytes, j.pooled = checkpointing, 0, nil
 	j.from = &caller{t.server.Context, func([]kv.Answer) {}}
 	t.checkpoints = append(t.checkpoints, &j)
 	t.checkpointed = append(t.checkpointed, waiting)

@@ -30,6 +30,7 @@ type commit struct {
 	gone    []goneKey
 	done    func(c *commit, out *outbox, err error) // must not block if err is nil
 	watched watch.Writes
+	span    int // position in batch.spans
 	tally
 
 	oneRecord [1]kv.Record

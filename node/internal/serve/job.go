@@ -34,6 +34,8 @@ type job struct {
 	heldBytes int   // bytes that the value of a read takes up in Server.largeReads
 	holds     *turn // the turn that cannot end before this gathered read has
 
+	pooled *pooledJob // contains the job; nil unless the job may be reused after its answer
+
 	past        *quorumRead // the replicas' responses to a recall, or nil if they were not asked
 	unwitnessed bool        // too few replicas would remember an earlier attempt
 
@@ -73,21 +75,28 @@ func (s *Server) Submit(ctx context.Context, ops []kv.Op, answer func([]kv.Answe
 // serveAdmitted starts client operations that the kv.Cache, if there is one, has admitted.
 func (s *Server) serveAdmitted(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
 	from := &caller{ctx, answer}
-	backing := make([]job, len(ops))
-	jobs := make([]*job, 0, len(ops))
-	var refused []kv.Answer
+	jobs := jobLists.Get(len(ops))
 	for i := range ops {
-		j := &backing[i]
-		j.Op, j.from, j.index = &ops[i], from, i
+		jobs[i] = newJob(&ops[i], from, i)
+	}
+	s.admitAndStart(from, jobs)
+}
+
+// admitAndStart starts new jobs of one caller. The list must come from jobLists, and is returned there.
+func (s *Server) admitAndStart(from *caller, jobs []*job) {
+	var refused []kv.Answer
+	admitted := jobs[:0]
+	for _, j := range jobs {
 		if err := s.admit(j); err != nil {
-			refused = append(refused, kv.Answer{Index: i, Err: err})
+			refused = append(refused, kv.Answer{Index: j.index, Err: err})
 			continue
 		}
-		jobs = append(jobs, j)
+		admitted = append(admitted, j)
 	}
-	s.start(jobs)
+	s.start(admitted)
+	jobLists.Put(jobs)
 	if len(refused) > 0 {
-		answer(refused)
+		from.deliver(refused)
 	}
 }
 
@@ -125,7 +134,7 @@ func (s *Server) admit(j *job) (err error) {
 	return nil
 }
 
-// start starts admitted jobs, and takes over the slice. It does not block.
+// start starts admitted jobs. It overwrites the slice, and does not block.
 func (s *Server) start(jobs []*job) {
 	s.Pace.Served.Add(uint64(len(jobs)))
 	var reads, recalls []*job

@@ -158,7 +158,7 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 		put.Flags = redo.JournalFlags
 	}
 	var journal kv.Record
-	if _, err := s.build(&journal, &put, &t.journal.Record, recordOptions{briefHistory, receipts}); err != nil {
+	if _, err := s.build(&journal, &put, &t.journal.Record, recordOptions{history: briefHistory, receipts: receipts}); err != nil {
 		return err
 	}
 	t.written = journal.Version
@@ -197,7 +197,7 @@ func (t *turn) buildRecords() error {
 		}
 		t.records = t.records[:len(t.records)+1]
 		c.next = &t.records[len(t.records)-1]
-		if _, err := s.build(c.next, &op, &c.Record, recordOptions{continueHistory, s.inheritReceipts(&c.Record)}); err != nil {
+		if _, err := s.build(c.next, &op, &c.Record, recordOptions{history: continueHistory, receipts: s.inheritReceipts(&c.Record)}); err != nil {
 			t.records = nil
 			return fmt.Errorf("%q: %w", c.Key, err)
 		}
@@ -344,7 +344,7 @@ func (t *turn) nextJournal(value []byte, receipts kv.Receipts) (next kv.Record, 
 	if value != nil {
 		op = kv.Op{Kind: kv.OpPut, Key: t.queue.key, Value: value, Flags: redo.JournalFlags}
 	}
-	_, err = t.server.build(&next, &op, &t.journal.Record, recordOptions{briefHistory, receipts})
+	_, err = t.server.build(&next, &op, &t.journal.Record, recordOptions{history: briefHistory, receipts: receipts})
 	return next, err
 }
 

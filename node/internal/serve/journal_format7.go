@@ -79,7 +79,7 @@ func (t *turn) recoverFormat7() error {
 		record := key.Record
 		if key.Request != part.Request {
 			part.If = kv.Always
-			if _, err := s.build(&record, part, &key.Record, recordOptions{continueHistory, s.inheritReceipts(&key.Record)}); err != nil {
+			if _, err := s.build(&record, part, &key.Record, recordOptions{history: continueHistory, receipts: s.inheritReceipts(&key.Record)}); err != nil {
 				return err
 			}
 		}

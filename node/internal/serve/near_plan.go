@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/kv"
@@ -25,6 +26,9 @@ func (b *nearBatch) planQuorums() []nearCall {
 	calls := make([]nearCall, 0, 4)
 	for i := range b.reads {
 		r := &b.reads[i]
+		if r.decided {
+			continue
+		}
 		for n := range b.server.readQuorum(&b.ops[r.index], len(r.group)) - r.votes {
 			if call, member := b.nearest(&calls, r); call >= 0 {
 				b.add(&calls[call], r, member, n == 0 && !r.hasRecord)
@@ -87,7 +91,7 @@ func callTo(calls *[]nearCall, m *kv.Member) int {
 func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	if c.wants == nil {
 		room := min(len(b.reads), 256) // in a large ring, most calls stay short
-		c.wants = make([]kv.Want, 0, room)
+		c.wants = recycle.Wants.Get(room)[:0]
 		c.reads = make([]*nearRead, 0, room)
 	}
 	if c.to.IsZero() { // the peer checks its identity if the call names one

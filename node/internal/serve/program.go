@@ -201,7 +201,7 @@ func (t *turn) commitKey(key *cell) error {
 		return err
 	}
 	var record kv.Record
-	if _, err := s.build(&record, &op, &key.Record, recordOptions{keepHistory, receipts}); err != nil {
+	if _, err := s.build(&record, &op, &key.Record, recordOptions{history: keepHistory, receipts: receipts}); err != nil {
 		return err
 	}
 	c := t.newCommit(keyCommitted)
@@ -293,8 +293,10 @@ func (t *turn) reply(out *outbox, err error) {
 			out.fail(j, err)
 		} else {
 			out.succeed(j, kv.Result{Value: t.batch.Replies[i].Value, Acks: acks, Fresh: true})
+			j.recycle()
 		}
 	}
+	t.jobs = nil
 }
 
 // endNow ends an earlier turn on the task of this turn, before the Runner is called again.

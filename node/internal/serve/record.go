@@ -2,6 +2,7 @@ package serve
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/chordkv/chord/node/kv"
 )
@@ -10,6 +11,7 @@ import (
 type recordOptions struct {
 	history  historyRule
 	receipts kv.Receipts
+	window   *historyWindow // may be nil
 }
 
 // historyRule says which History a new record gets.
@@ -24,6 +26,32 @@ const (
 	// whose writers never need an old outcome.
 	briefHistory
 )
+
+// historyWindow lets the consecutive histories of a busy key share their memory. Each of them is the previous one
+// without its oldest outcome and with a new one, so they are overlapping parts of one list of outcomes.
+type historyWindow struct{ all strings.Builder }
+
+// truncatedFlags is the first byte of a History that has discarded outcomes.
+var truncatedFlags = kv.HistoryOf(kv.Outcome{})[0]
+
+// extend returns h.With(o). w may be nil.
+func (w *historyWindow) extend(h kv.History, o kv.Outcome) kv.History {
+	if w == nil || h.Len() < kv.MaxOutcomes {
+		return h.With(o)
+	}
+	// A History starts with its flags. The last byte of the outcome that drops out must be able to serve as those.
+	outcome := string(kv.History("").With(o)[1:])
+	if h[len(outcome)] != truncatedFlags {
+		return h.With(o)
+	}
+	if !strings.HasSuffix(w.all.String(), string(h)) || w.all.Cap()-w.all.Len() < len(outcome) {
+		w.all.Reset()
+		w.all.Grow(2 * len(h))
+		w.all.WriteString(string(h))
+	}
+	w.all.WriteString(outcome)
+	return kv.History(w.all.String()[w.all.Len()-len(h):])
+}
 
 // build evaluates a write against latest, the newest record of its key, and sets next to the record that replaces it.
 // The new version is newer than that of latest, or else the replicas would ignore it (mutant.VersionBelow).
@@ -62,7 +90,7 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 	case how.history == briefHistory:
 		next.History = kv.HistoryOf(outcome)
 	case latest.History != "":
-		next.History = latest.History.With(outcome)
+		next.History = how.window.extend(latest.History, outcome)
 	case how.history == keepHistory || paged || next.Manifest:
 		previous := kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: visible.Exists()}
 		next.History = next.History.With(previous).With(outcome)

@@ -58,7 +58,7 @@ func (s *Server) recall(jobs []*job) []error {
 	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(jobs[0].keyRange.Group))
 	asking := make([]*quorumRead, len(jobs))
 	for i, j := range jobs {
-		j.past = new(quorumRead)
+		j.past, j.pooled = new(quorumRead), nil
 		j.past.begin(j)
 		asking[i] = j.past
 	}

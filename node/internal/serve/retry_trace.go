@@ -55,6 +55,7 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 	if !latest.History.Lost() {
 		return tracedNone
 	}
+	w.pooled, w.turn.shared = nil, true
 	s, age := w.server, w.Age
 	if !w.Retry {
 		age = time.Millisecond // this message is the first attempt

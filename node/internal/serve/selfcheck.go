@@ -15,10 +15,10 @@ type noted struct {
 	began uint64 // start of the operation; see Env.Turn
 }
 
-// begin records the start of the operation that is about to be added to the batch, if its key is in the sample.
-func (b *ownerBatch) begin(place ring.ID) {
+// begin records the start of operation i, if its key is in the sample.
+func (b *ownerBatch) begin(i int, place ring.ID) {
 	if began := b.server.Turn(place); began != 0 {
-		b.noted = append(b.noted, noted{len(b.index), place, began})
+		b.noted = append(b.noted, noted{i, place, began})
 	}
 }
 

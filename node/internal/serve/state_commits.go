@@ -2,6 +2,7 @@ package serve
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -12,6 +13,14 @@ type batch struct {
 	server  *Server
 	round   *round // the loop waits for this round until all commits are decided; may be nil
 	commits []*commit
+
+	// The memory of these lists is reused; see release.
+	spans   []span
+	bySpan  []*commit   // backs span.commits
+	records []kv.Record // backs span.records
+	targets []*exchange // this server comes first
+	users   atomic.Int32
+	failed  atomic.Bool // a replica has responded with an error
 
 	mu        sync.Mutex // also guards the tallies of the commits
 	undecided int

@@ -20,6 +20,8 @@ type nearBatch struct {
 	mu        sync.Mutex
 	reads     []nearRead
 	undecided int
+	inFlight  int // calls whose responses have not been handled
+	closed    bool
 	heldBytes int // bytes that the batch's values take up in Server.largeReads
 }
 
@@ -63,7 +65,24 @@ func (b *nearBatch) planRest() (calls []nearCall) {
 			}
 		}
 	}
+	b.inFlight += len(calls)
 	return calls
+}
+
+// endCall records that the response to a call has been handled.
+func (b *nearBatch) endCall() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.inFlight--
+	b.recycle()
+}
+
+// recycle frees the reads once nothing can use them any more. The caller holds the lock.
+func (b *nearBatch) recycle() {
+	if b.closed && b.inFlight == 0 {
+		nearReads.Put(b.reads)
+		b.reads = nil
+	}
 }
 
 // outcome returns errNoQuorum unless all reads are decided.
@@ -87,6 +106,8 @@ func (b *nearBatch) close() (rest []int, heldBytes int) {
 			b.undecided--
 		}
 	}
+	b.closed = true
+	b.recycle()
 	return rest, b.heldBytes
 }
 

@@ -13,13 +13,16 @@ import (
 const (
 	maxQueued = 1 << 16 // jobs in one queue
 	maxTurn   = 1024    // jobs that one turn chooses from
+
+	queueShards = 16
+	maxSpare    = 16 // unused queues that a shard keeps
 )
 
 // queues holds the jobs that wait for a turn. A queue exists only while it has work, and is then either in the loop or
 // in a turn.
 type queues struct {
-	shards   atomic.Pointer[[64]queueShard] // allocated on first use, because most simulated servers see no write
-	watching atomic.Bool                    // a timer is about to call Server.failStuck
+	shards   atomic.Pointer[[queueShards]queueShard] // allocated on first use, because most simulated servers see no write
+	watching atomic.Bool                             // a timer is about to call Server.failStuck
 }
 
 type queueShard struct {
@@ -27,6 +30,7 @@ type queueShard struct {
 	byKey map[ring.ID]*queue // by the key's ring position
 	byTag map[string]*queue
 	busy  []*queue // the queues that have had to keep a job waiting, for takeStuck
+	spare []*queue
 }
 
 // queue holds the jobs of one hash tag, or of one key.
@@ -54,7 +58,7 @@ type queue struct {
 // false if the queue is full.
 func (qs *queues) add(j *job) (created *queue, ok bool) {
 	if qs.shards.Load() == nil {
-		qs.shards.CompareAndSwap(nil, new([64]queueShard))
+		qs.shards.CompareAndSwap(nil, new([queueShards]queueShard))
 	}
 	shards := qs.shards.Load()
 	shard := &shards[int(j.place[5])%len(shards)] // that byte of the position is the same for all keys of a tag
@@ -92,7 +96,13 @@ func (s *queueShard) create(j *job) *queue {
 		s.byKey = make(map[ring.ID]*queue)
 		s.byTag = make(map[string]*queue)
 	}
-	q := &queue{shard: s, key: j.Key, place: j.place, tagged: j.tagged}
+	var q *queue
+	if n := len(s.spare); n > 0 {
+		q, s.spare = s.spare[n-1], s.spare[:n-1]
+	} else {
+		q = &queue{shard: s}
+	}
+	q.key, q.place, q.tagged = j.Key, j.place, j.tagged
 	q.waiting = q.first[:0]
 	if !j.tagged {
 		s.byKey[j.place] = q
@@ -105,8 +115,8 @@ func (s *queueShard) create(j *job) *queue {
 }
 
 // take removes the jobs of the next turn. Those are the local reads, and the jobs that are like the first other job.
-// Each kind of job therefore gets its turn, however many jobs of other kinds arrive.
-func (q *queue) take() (reads, jobs []*job) {
+// Each kind of job therefore gets its turn, however many jobs of other kinds arrive. A single job is returned in one.
+func (q *queue) take(one *[1]*job) (reads, jobs []*job) {
 	q.shard.mu.Lock()
 	defer q.shard.mu.Unlock()
 	q.checks = 0
@@ -117,6 +127,9 @@ func (q *queue) take() (reads, jobs []*job) {
 	}
 	var left []*job
 	jobs = q.waiting[:0:n]
+	if n == 1 { // the list may be q.first, which is reused when the queue is
+		jobs = one[:0]
+	}
 	for _, j := range q.waiting[:n] {
 		switch {
 		case j.kind == localRead:
@@ -153,7 +166,7 @@ func (q *queue) putLast(jobs []*job) {
 	q.waiting = append(q.waiting, jobs...)
 }
 
-// release removes the queue if it has no work left, and reports whether it did.
+// release removes the queue if it has no work left, and reports whether it did. The caller must not use it afterward.
 func (q *queue) release() bool {
 	if q.unended != nil || q.unwritten != nil || !q.finished.IsZero() {
 		return false
@@ -170,6 +183,10 @@ func (q *queue) release() bool {
 		delete(q.shard.byTag, string(ring.Tag(q.key)))
 	} else {
 		delete(q.shard.byKey, q.place)
+	}
+	if s := q.shard; len(s.spare) < maxSpare {
+		*q = queue{shard: s}
+		s.spare = append(s.spare, q)
 	}
 	return true
 }

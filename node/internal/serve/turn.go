@@ -44,6 +44,10 @@ type turn struct {
 	checkpoints  []*job // that postpone must put into the queue
 	checkpointed []*job // the jobs that wait for them
 
+	histories historyWindow
+	shared    bool // something other than the turn's commits may refer to it for any length of time
+	reusable  bool // see onlyWrites
+
 	inline inlineParts
 }
 
@@ -53,6 +57,7 @@ type inlineParts struct {
 	commit  commit
 	cells   [1]*cell
 	commits [1]*commit
+	jobs    [1]*job
 }
 
 // runTurn runs the next turn of a queue. It returns the turn if it waits for something that its round must start.
@@ -66,11 +71,13 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 	if released {
 		return nil
 	}
-	t := &turn{server: s, queue: q, round: r, out: out}
+	t := pooledTurns.Get()
+	t.server, t.queue, t.round, t.out = s, q, r, out
 	t.cells, t.commits = t.inline.cells[:0], t.inline.commits[:0]
 	t.parts.Store(1)
 	t.run()
 	waits := len(t.commits)+len(t.confirms)+len(t.gathers) > 0
+	t.reusable = t.onlyWrites()
 	t.partDone(out)
 	if !waits {
 		return nil
@@ -81,7 +88,7 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 // run executes the turn's jobs.
 func (t *turn) run() {
 	q := t.queue
-	reads, jobs := q.take()
+	reads, jobs := q.take(&t.inline.jobs)
 	t.jobs = t.bind(jobs)
 	reads = t.bind(reads)
 	t.previous, q.unwritten = q.unwritten, nil

@@ -186,6 +186,7 @@ func answerWrites(c *commit, out *outbox, err error) {
 			Found: o.Existed, Number: o.Number, Version: o.Version, Expires: j.Expiry(o.Version),
 			Acks: c.acks, Replaced: j.replaced, Fresh: !c.duplicate,
 		})
+		j.recycle()
 	}
 	if !c.early {
 		c.turn.partDone(out)
@@ -224,6 +225,9 @@ func (w *write) evaluate(latest *kv.Record) (err error) {
 		return err
 	}
 	how := recordOptions{history: keepHistory, receipts: s.inheritReceipts(latest)}
+	if len(w.turn.jobs) > 1 {
+		how.window = &w.turn.histories
+	}
 	if w.own {
 		how.history = briefHistory
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -49,6 +50,10 @@ type batcher[C batchCall, R batchReply] struct {
 	wake      chan struct{} // buffered; tells the sender to check the queue
 	liveness  *liveness     // shared with the other users of the link
 	emptyCall func() C      // returns a call for use as a ping
+	starts    recycle.Values[started[C, R]]
+
+	// detach moves a reply out of the memory that the stream reuses for its next message. It is nil if there is no need.
+	detach func(reply R) R
 
 	mu      sync.Mutex // guards the fields below; never held while blocking
 	closed  bool
@@ -85,8 +90,8 @@ type waiter[C batchCall, R batchReply] struct {
 	done    chan struct{} // buffered
 	all     callGroup     // nil if the call was made alone
 	pace    Pace
-	started *started[R] // nil unless the call comes from Start
-	index   int         // the position among the calls of Start
+	started *started[C, R] // nil unless the call comes from Start
+	index   int            // the position among the calls of Start
 }
 
 // callGroup signals the one goroutine that waits for a group of calls.
@@ -95,7 +100,7 @@ type callGroup chan struct{} // buffered; signals that at least one call may hav
 // wake passes the call's result to its callback, or wakes the goroutine that waits for it. The caller holds no lock.
 func (w *waiter[C, R]) wake() {
 	if w.started != nil {
-		w.started.answer(w.index, w.reply, w.err)
+		w.started.deliver(w)
 		return
 	}
 	if w.all == nil {

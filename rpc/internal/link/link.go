@@ -61,6 +61,11 @@ func batcherFor[C, R any, CP interface {
 		return &messages[C, R, CP, RP]{streamTo: newStreamTo(stream.Context()), ClientStream: stream, observe: observe}, nil
 	})
 	b.emptyCall = func() CP { return new(C) }
+	b.detach = func(reply RP) RP {
+		own := new(R)
+		*own, *reply = *reply, *own
+		return own
+	}
 	return b
 }
 

@@ -12,6 +12,7 @@ type messages[C, R any, CP wire.Item[C], RP wire.Item[R]] struct {
 	grpc.ClientStream
 	observe func(calls int)
 	out     wire.Batch[C, CP] // reused, which is safe because SendMsg encodes the message before it returns
+	in      wire.Batch[R, RP] // reused; see batcher.detach
 }
 
 func (s *messages[C, R, CP, RP]) send(calls []CP) error {
@@ -36,9 +37,9 @@ func (s *messages[C, R, CP, RP]) trySend(calls []CP) bool {
 }
 
 func (s *messages[C, R, CP, RP]) recv() ([]RP, error) {
-	var in wire.Batch[R, RP]
-	err := s.RecvMsg(&in)
-	return in.Items, err
+	s.in.Release()
+	err := s.RecvMsg(&s.in)
+	return s.in.Items, err
 }
 
 func (s *messages[C, R, CP, RP]) framesConn() *countedConn {

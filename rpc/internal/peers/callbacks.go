@@ -2,9 +2,11 @@ package peers
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -26,44 +28,74 @@ func (p *Peers) Callbacks(given node.Peers) any {
 // Rare cases, such as errors and transfers that need several messages, use a goroutine.
 type callbacks struct{ p *Peers }
 
+// exchange is the state of one call of StartExchange.
+type exchange struct {
+	p       *Peers
+	remote  *remote // released with the last answer
+	to      node.Member
+	calls   []wire.ReplicaCall
+	bytes   []int
+	answers []node.PartAnswer
+	pending atomic.Int32
+	done    func([]node.PartAnswer)
+	onReply func(i int, reply *wire.ReplicaReply, err error) // the method replied
+}
+
+var (
+	exchanges recycle.Values[exchange]
+	forwards  recycle.Values[forwarded]
+)
+
 // StartExchange is the callback form of Exchange.
 func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, done func([]node.PartAnswer)) {
-	calls := make([]*wire.ReplicaCall, len(parts))
-	bytes := make([]int, len(parts))
-	complete := len(parts) > 0
+	x, n := exchanges.Get(), len(parts)
+	x.calls, x.bytes, x.answers = slices.Grow(x.calls, n)[:n], slices.Grow(x.bytes, n)[:n], slices.Grow(x.answers, n)[:n]
+	complete := n > 0
 	for i := range parts {
-		calls[i], bytes[i] = partCall(to, &parts[i])
-		complete = complete && len(calls[i].Records) == len(parts[i].Records)
+		x.calls[i], x.bytes[i] = partCall(to, &parts[i])
+		complete = complete && len(x.calls[i].Records) == len(parts[i].Records)
 	}
 	if !complete {
 		go func() { done(c.p.Exchange(ctx, to, parts)) }()
 		return
 	}
-	answers := make([]node.PartAnswer, len(parts))
 	r, err := c.p.acquire(to.Addr)
 	if err != nil {
-		for i := range answers {
-			answers[i].Err = err
-		}
-		go done(answers)
+		go done(slices.Repeat([]node.PartAnswer{{Err: err}}, n))
 		return
 	}
-	var answered atomic.Int32
-	call := func(i int) (*wire.ReplicaCall, int) { return calls[i], bytes[i] }
-	r.replica.Start(ctx, time.Time{}, link.AtOnce, len(calls), call, func(i int, reply *wire.ReplicaReply, err error) {
-		answers[i] = c.p.partAnswer(r, to, calls[i], reply, err)
-		n := answered.Add(1)
-		if int(n) == len(answers) {
-			done(answers)
-			r.release()
-		}
-	})
+	if x.onReply == nil {
+		x.onReply = x.replied
+	}
+	x.p, x.remote, x.to, x.done = c.p, r, to, done
+	x.pending.Store(int32(n))
+	r.replica.Start(ctx, time.Time{}, link.AtOnce, n, func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
+}
+
+// replied converts the outcome of the call for part i.
+func (x *exchange) replied(i int, reply *wire.ReplicaReply, err error) {
+	x.answers[i] = x.p.partAnswer(x.remote, x.to, &x.calls[i], reply, err)
+	x.answers[i].Found = slices.Clone(x.answers[i].Found) // it may have to outlive the reply
+	pending := x.pending.Add(-1)
+	if pending > 0 {
+		return
+	}
+	x.done(x.answers)
+	x.remote.release()
+	if slices.ContainsFunc(x.answers, func(a node.PartAnswer) bool { return a.Err != nil }) {
+		return
+	}
+	clear(x.calls)
+	clear(x.answers)
+	x.calls, x.bytes, x.answers = x.calls[:0], x.bytes[:0], x.answers[:0]
+	x.p, x.remote, x.done = nil, nil, nil
+	exchanges.Put(x)
 }
 
 // StartFetch is the callback form of Fetch without a ballot. wants must not be empty.
 func (c callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
 	call, n, bytes := fetchCall(wire.Terms{To: to}, wants)
-	c.start(ctx, link.Gathered, call, bytes, func(reply *wire.ReplicaReply, err error) {
+	c.start(ctx, link.Gathered, &call, bytes, func(reply *wire.ReplicaReply, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -100,9 +132,11 @@ func (c callbacks) start(
 	})
 }
 
-// StartAll is the callback form of DoAll. The operations fail after the timeout, or when ctx ends.
+// StartAll is the callback form of DoAll, for the operations with the given indexes. They fail after the timeout, or
+// when ctx ends.
 func (c callbacks) StartAll(
-	ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error),
+	ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int,
+	answer func(i int, r node.Result, err error),
 ) {
 	now := time.Now()
 	until := now.Add(timeout)
@@ -110,73 +144,89 @@ func (c callbacks) StartAll(
 		until = deadline
 	}
 	var r *remote
-	if len(ops) > 0 && !hasLargeProgram(ops) {
+	if len(indexes) > 0 && !slices.ContainsFunc(indexes, func(i int) bool { return wire.LargeProgram(&ops[i]) }) {
 		r, _ = c.p.acquire(to.Addr) // DoAll reports the error
 	}
 	if r == nil {
-		go func() {
-			ctx, cancel := context.WithDeadline(ctx, until)
-			defer cancel()
-			c.p.DoAll(ctx, to, ops, answer)
-		}()
+		c.doAll(ctx, until, to, ops, slices.Clone(indexes), answer)
 		return
 	}
-	f := &forwarded{p: c.p, remote: r, ctx: ctx, until: until, ops: ops, answer: answer}
-	calls := make([]wire.OpCall, len(ops))
+	f := forwards.Get()
+	if f.onReply == nil {
+		f.onReply = f.replied
+	}
+	f.p, f.remote, f.ctx, f.until, f.answer = c.p, r, ctx, until, answer
+	f.calls, f.indexes = wire.OpCallLists.Get(len(indexes)), append(f.indexes[:0], indexes...)
+	f.pending.Store(int32(len(indexes)))
 	millis := millisWithin(until.Sub(now))
-	r.ops.Start(ctx, until, link.Gathered, len(ops), func(i int) (*wire.OpCall, int) {
-		call := &calls[i]
-		call.Node, call.Timeout, call.Op, call.Direct = to.ID, millis, ops[i], true
-		return call, opBytes(&ops[i])
-	}, f.replied)
+	r.ops.Start(ctx, until, link.Gathered, len(indexes), func(n int) (*wire.OpCall, int) {
+		call := &f.calls[n]
+		call.Node, call.Timeout, call.Op, call.Direct = to.ID, millis, ops[indexes[n]], true
+		return call, opBytes(&call.Op)
+	}, f.onReply)
 }
 
-func hasLargeProgram(ops []node.Op) bool {
-	for i := range ops {
-		if wire.LargeProgram(&ops[i]) {
-			return true
-		}
+// doAll is StartAll with a goroutine.
+func (c callbacks) doAll(ctx context.Context, until time.Time, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error)) {
+	own := make([]node.Op, len(indexes))
+	for n, i := range indexes {
+		own[n] = ops[i]
 	}
-	return false
+	go func() {
+		ctx, cancel := context.WithDeadline(ctx, until)
+		defer cancel()
+		c.p.DoAll(ctx, to, own, func(n int, r node.Result, err error) { answer(indexes[n], r, err) })
+	}()
 }
 
 // forwarded is the state of one call of StartAll.
 type forwarded struct {
-	p        *Peers
-	remote   *remote // released with the last answer
-	ctx      context.Context
-	until    time.Time
-	ops      []node.Op
-	answer   func(i int, r node.Result, err error)
-	answered atomic.Int32
+	p       *Peers
+	remote  *remote // released with the last answer
+	ctx     context.Context
+	until   time.Time
+	calls   []wire.OpCall
+	indexes []int // of the calls' operations in the caller's list
+	answer  func(i int, r node.Result, err error)
+	pending atomic.Int32
+	failed  atomic.Bool // a call has had no reply, so the link may still be encoding it
+
+	onReply func(n int, reply *wire.OpReply, err error) // the method replied
 }
 
-// replied converts the outcome of the call for operation i.
-func (f *forwarded) replied(i int, reply *wire.OpReply, err error) {
+// replied converts the outcome of call n.
+func (f *forwarded) replied(n int, reply *wire.OpReply, err error) {
 	if err != nil {
-		f.finish(i, node.Result{}, f.p.explain(f.remote, err))
+		f.failed.Store(true)
+		f.finish(n, &node.Result{}, f.p.explain(f.remote, err))
 		return
 	}
-	result, err := wire.ResultOf(f.remote.addr, &f.ops[i], reply)
+	result, err := wire.ResultOf(f.remote.addr, &f.calls[n].Op, reply)
 	if err == nil && reply.Ticket != 0 {
-		go f.claim(i, result, reply.Ticket)
+		go f.claim(n, result, reply.Ticket)
 		return
 	}
-	f.finish(i, result, err)
+	f.finish(n, &result, err)
 }
 
 // claim completes a result whose value was too large for a batch.
-func (f *forwarded) claim(i int, result node.Result, ticket uint64) {
+func (f *forwarded) claim(n int, result node.Result, ticket uint64) {
 	ctx, cancel := context.WithDeadline(f.ctx, f.until)
 	defer cancel()
 	result, err := f.remote.conn.Claim(ctx, result, ticket)
-	f.finish(i, result, err)
+	f.finish(n, &result, err)
 }
 
-func (f *forwarded) finish(i int, result node.Result, err error) {
-	f.answer(i, result, err)
-	n := f.answered.Add(1)
-	if int(n) == len(f.ops) {
-		f.remote.release()
+func (f *forwarded) finish(n int, result *node.Result, err error) {
+	f.answer(f.indexes[n], *result, err)
+	pending := f.pending.Add(-1)
+	if pending > 0 {
+		return
+	}
+	f.remote.release()
+	if !f.failed.Load() {
+		wire.OpCallLists.Put(f.calls)
+		f.p, f.remote, f.ctx, f.calls, f.answer = nil, nil, nil, nil, nil
+		forwards.Put(f)
 	}
 }

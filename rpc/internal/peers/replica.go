@@ -78,7 +78,7 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 		if replaces != nil {
 			call.Replaces, replaces = replaces[:n], replaces[n:]
 		}
-		reply, err := p.callReplica(ctx, to.Addr, call, bytes)
+		reply, err := p.callReplica(ctx, to.Addr, &call, bytes)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 
 // applyCall builds a call that stores as many of the records as fit in a message, and at least one. It also returns the
 // number of records in the call and the call's size.
-func applyCall(terms wire.Terms, records []node.Record) (call *wire.ReplicaCall, n, bytes int) {
+func applyCall(terms wire.Terms, records []node.Record) (call wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(records) && n < wire.MaxItems {
 		size := records[n].Size()
@@ -104,7 +104,7 @@ func applyCall(terms wire.Terms, records []node.Record) (call *wire.ReplicaCall,
 		bytes += size
 		n++
 	}
-	return &wire.ReplicaCall{Records: records[:n], Terms: terms}, n, bytes
+	return wire.ReplicaCall{Records: records[:n], Terms: terms}, n, bytes
 }
 
 // versionsIn returns the versions in the reply to a call that stored n records.
@@ -124,7 +124,7 @@ func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
 	call, n, bytes := fetchCall(wire.Terms{To: to, By: by}, wants)
-	reply, err := p.callReplica(ctx, to.Addr, call, bytes)
+	reply, err := p.callReplica(ctx, to.Addr, &call, bytes)
 	if err != nil {
 		return nil, err
 	}
@@ -133,13 +133,13 @@ func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants
 
 // fetchCall builds a call that reads as many of the wanted keys as fit in a message, and at least one. It also returns
 // the number of keys in the call and the call's size.
-func fetchCall(terms wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n, bytes int) {
+func fetchCall(terms wire.Terms, wants []node.Want) (call wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(wants) && n < wire.MaxItems && (n == 0 || bytes < wire.MaxBatchBytes/2) {
 		bytes += len(wants[n].Key) + wire.ItemOverhead
 		n++
 	}
-	return &wire.ReplicaCall{Wants: wants[:n], Terms: terms}, n, bytes
+	return wire.ReplicaCall{Wants: wants[:n], Terms: terms}, n, bytes
 }
 
 // foundIn returns the results in the reply to a call that requested n keys. The replica may answer only a prefix of the
@@ -183,7 +183,8 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 	calls := make([]*wire.ReplicaCall, len(parts))
 	bytes := make([]int, len(parts))
 	for i := range parts {
-		calls[i], bytes[i] = partCall(to, &parts[i])
+		calls[i] = new(wire.ReplicaCall)
+		*calls[i], bytes[i] = partCall(to, &parts[i])
 	}
 	r.replica.CallAll(ctx, calls, bytes, func(i int, reply *wire.ReplicaReply, err error) {
 		answers[i] = p.partAnswer(r, to, calls[i], reply, err)
@@ -199,7 +200,7 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 }
 
 // partCall builds the call for as much of a part as fits in a message, and returns the call's size.
-func partCall(to node.Member, part *node.Part) (call *wire.ReplicaCall, bytes int) {
+func partCall(to node.Member, part *node.Part) (call wire.ReplicaCall, bytes int) {
 	terms := wire.Terms{To: to, By: part.By}
 	if len(part.Wants) > 0 {
 		call, _, bytes = fetchCall(terms, part.Wants)

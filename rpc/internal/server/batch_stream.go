@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // serveStream runs a batch stream. It calls receive in a loop, which reads one message and starts its calls in the
@@ -41,6 +43,50 @@ func (s *Server) serveStream(ctx context.Context, open *window, receive func() e
 		open.close()
 		return context.Cause(ctx)
 	}
+}
+
+// inbound is a message of calls, whose memory is reused once its last user has released it.
+type inbound[T any, P wire.Item[T]] struct {
+	wire.Batch[T, P]
+	users atomic.Int32
+	pool  *recycle.Values[inbound[T, P]]
+}
+
+type (
+	opMessage      = inbound[wire.OpCall, *wire.OpCall]
+	replicaMessage = inbound[wire.ReplicaCall, *wire.ReplicaCall]
+)
+
+var (
+	opMessages      recycle.Values[opMessage]
+	replicaMessages recycle.Values[replicaMessage]
+)
+
+// newInbound returns an empty message whose only user is the caller.
+func newInbound[T any, P wire.Item[T]](pool *recycle.Values[inbound[T, P]]) *inbound[T, P] {
+	m := pool.Get()
+	m.pool = pool
+	m.users.Store(1)
+	return m
+}
+
+// retain adds a user. One that never releases the message leaves it to the garbage collector.
+func (m *inbound[T, P]) retain() { m.users.Add(1) }
+
+func (m *inbound[T, P]) release() {
+	users := m.users.Add(-1)
+	if users == 0 {
+		m.Batch.Release()
+		m.pool.Put(m)
+	}
+}
+
+// releasesArguments reports whether the Processor is known not to use the lists that it is given after it has answered,
+// and not to keep those that it returns.
+func (s *Server) releasesArguments() bool {
+	p, _ := s.process()
+	_, ok := p.(*node.Process)
+	return ok
 }
 
 // sharedDeadlines creates the contexts for the calls of one stream. Calls with nearly the same deadline share a

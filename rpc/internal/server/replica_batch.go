@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/gate"
@@ -18,9 +19,11 @@ type replicaBatch struct {
 	s         *Server
 	ctx       context.Context // the stream's context
 	replies   *replier[wire.ReplicaReply, *wire.ReplicaReply]
-	admission admission // applies to all calls of the batch
-	reserved  int       // bytes that the backlog has reserved for the reply to each read
-	prompt    bool      // the store never waits for a disk, so the calls run inline and need no deadline
+	message   *replicaMessage // holds the calls
+	reuses    bool            // see Server.releasesArguments
+	admission admission       // applies to all calls of the batch
+	reserved  int             // bytes that the backlog has reserved for the reply to each read
+	prompt    bool            // the store never waits for a disk, so the calls run inline and need no deadline
 }
 
 // splitBatch splits off the items that can be executed together with the first. It overwrites items.
@@ -38,6 +41,36 @@ func splitBatch(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCa
 
 type replicaAnswer = pendingReply[wire.ReplicaReply]
 
+var (
+	replicaAnswers recycle.Slices[replicaAnswer]
+	partLists      recycle.Slices[node.Part]
+)
+
+// joinAnswers appends more to list, and takes over both.
+func joinAnswers(list, more []replicaAnswer) []replicaAnswer {
+	if len(list) == 0 {
+		return more
+	}
+	list = append(list, more...)
+	replicaAnswers.Put(more)
+	return list
+}
+
+// post queues replies, and takes over their list.
+func (b *replicaBatch) post(answers []replicaAnswer) {
+	b.replies.post(answers...)
+	replicaAnswers.Put(answers)
+}
+
+// inBackground runs a task that uses the batch's calls.
+func (b *replicaBatch) inBackground(task func()) {
+	b.message.retain()
+	b.s.opts.Go(func() {
+		task()
+		b.message.release()
+	})
+}
+
 // Batch executes a stream of record reads and writes from another server.
 func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]) error {
 	ctx := stream.Context()
@@ -47,8 +80,8 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	received := r.s.count.Batches("ReplicaService", "received")
 	from := r.s.callerAddr(ctx)
 	return r.s.serveStream(ctx, open, func() error {
-		var m wire.ReplicaCalls
-		if err := stream.RecvMsg(&m); err != nil {
+		m := newInbound(&replicaMessages)
+		if err := stream.RecvMsg(&m.Batch); err != nil {
 			return err
 		}
 		if err := r.s.admit(ctx, from); err != nil {
@@ -57,6 +90,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 		if received != nil {
 			received(len(m.Items))
 		}
+		reuses := r.s.releasesArguments()
 		for calls := m.Items; len(calls) > 0; {
 			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return len(calls[i].Wants) > 0 })
 			if err != nil {
@@ -67,9 +101,12 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 				bytes += call.Bytes
 			}
 			admitted := open.enter(ctx, n, bytes)
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, admission: admitted, reserved: reserved}
+			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, message: m, reuses: reuses, admission: admitted, reserved: reserved}
 			b.start(calls[:n])
 			calls = calls[n:]
+		}
+		if reuses {
+			m.release()
 		}
 		return nil
 	})
@@ -83,7 +120,8 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		}
 		return
 	}
-	var applies, fetches []*wire.ReplicaCall
+	applies := calls[:0]
+	var fetches []*wire.ReplicaCall
 	var ready []replicaAnswer // these replies share a message
 	for _, call := range calls {
 		err := call.Err
@@ -111,9 +149,9 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 			return first.Replaces == nil && call.Replaces == nil && first.Terms.To == call.Terms.To
 		})
 		if b.prompt {
-			ready = append(ready, b.apply(same)...)
+			ready = joinAnswers(ready, b.apply(same))
 		} else {
-			b.s.opts.Go(func() { b.replies.post(b.apply(same)...) })
+			b.inBackground(func() { b.post(b.apply(same)) })
 		}
 	}
 	if b.prompt {
@@ -122,9 +160,9 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		b.fetchAll(fetches, ready)
 		return
 	}
-	b.replies.post(ready...)
+	b.post(ready)
 	if len(fetches) > 0 {
-		b.s.opts.Go(func() { b.fetchAll(fetches, nil) })
+		b.inBackground(func() { b.fetchAll(fetches, nil) })
 	}
 }
 
@@ -173,14 +211,14 @@ func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall, ready []replicaAnsw
 			for i := range answers {
 				bytes += answers[i].bytes
 			}
-			ready = append(ready, answers...)
+			ready = joinAnswers(ready, answers)
 			if bytes > wire.MaxBatchBytes {
 				b.replies.reply(ready...) // waits for room, which bounds the memory for large values
 				ready, bytes = nil, 0
 			}
 		}
 	}
-	b.replies.post(ready...)
+	b.post(ready)
 }
 
 func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
@@ -202,7 +240,7 @@ func (b *replicaBatch) failed(to *wire.ReplicaCall, err error) replicaAnswer {
 
 // answerEach answers the items one by one.
 func answerEach(items []*wire.ReplicaCall, answer func(item *wire.ReplicaCall) replicaAnswer) []replicaAnswer {
-	answers := make([]replicaAnswer, len(items))
+	answers := replicaAnswers.Get(len(items))
 	for i, item := range items {
 		answers[i] = answer(item)
 	}
@@ -246,7 +284,10 @@ func (b *replicaBatch) store(ctx context.Context, items []*wire.ReplicaCall) []n
 	p, err := b.s.process()
 	to := items[0].Terms.To
 	if all, ok := p.(exchanger); ok && items[0].Replaces == nil {
-		parts := make([]node.Part, len(items))
+		parts := partLists.Get(len(items))
+		if b.reuses {
+			defer partLists.Put(parts)
+		}
 		for i, item := range items {
 			parts[i] = node.Part{By: item.Terms.By, Records: item.Records}
 		}
@@ -287,12 +328,15 @@ func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer
 		for _, item := range items {
 			n += len(item.Wants)
 		}
-		wants = make([]node.Want, 0, n)
+		wants = recycle.Wants.Get(n)[:0]
 		for _, item := range items {
 			wants = append(wants, item.Wants...)
 		}
 	}
 	found, err := b.fetchRecords(ctx, items[0].Terms, wants)
+	if b.reuses && len(items) > 1 {
+		recycle.Wants.Put(wants)
+	}
 	switch {
 	case err != nil && len(items) > 1 && !failsAloneToo(ctx, err):
 		return b.fetch(items[:len(items)/2])
@@ -304,12 +348,17 @@ func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer
 		left -= min(left, len(items[reached].Wants))
 		reached++
 	}
-	return answerEach(items[:reached], func(item *wire.ReplicaCall) replicaAnswer {
-		n := min(len(found), len(item.Wants))
-		answer := b.found(item, found[:n])
-		found = found[n:]
+	rest := found
+	answers = answerEach(items[:reached], func(item *wire.ReplicaCall) replicaAnswer {
+		n := min(len(rest), len(item.Wants))
+		answer := b.found(item, rest[:n])
+		rest = rest[n:]
 		return answer
 	})
+	if b.reuses { // replies are sent in order, so the last one outlives the others
+		answers[reached-1].reply.Owned = found
+	}
+	return answers
 }
 
 func (b *replicaBatch) fetchRecords(ctx context.Context, t wire.Terms, wants []node.Want) ([]node.Found, error) {

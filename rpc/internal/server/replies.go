@@ -147,6 +147,9 @@ func (r *replier[R, P]) send() { r.finish(r.stream.SendMsg(&r.message)) }
 func (r *replier[R, P]) finish(err error) {
 	r.unread.hold(-r.batchBytes) // if gRPC still buffers the message, countedPool now accounts for it
 	r.leave()
+	for _, reply := range r.message.Items {
+		reply.Release()
+	}
 	clear(r.batch)
 	clear(r.message.Items)
 	r.message.Items = r.message.Items[:0]

@@ -3,6 +3,9 @@ package wire
 import (
 	"bytes"
 	"errors"
+	"slices"
+
+	"github.com/chordkv/chord/internal/recycle"
 )
 
 // Item is a call or a reply in a Batch.
@@ -13,11 +16,16 @@ type Item[T any] interface {
 	appendTo(b []byte) []byte
 	read(message []byte) error
 	fail(err error) // records that the item is invalid
+	pool() *recycle.Slices[T]
+	// Release frees the item's lists for reuse. The bytes of keys and values stay valid.
+	Release()
 }
 
 // Batch is a message that consists of calls or of replies, such as a chordv1.OpBatch.
 type Batch[T any, P Item[T]] struct {
 	Items []P
+
+	decoded []T // backs the items that Decode has returned
 }
 
 // AppendTo implements Message.
@@ -28,6 +36,16 @@ func (m *Batch[T, P]) AppendTo(b []byte) []byte {
 		b = end(item.appendTo(b), at)
 	}
 	return b
+}
+
+// Release frees the decoded items and their lists for reuse, and prepares m for another Decode.
+func (m *Batch[T, P]) Release() {
+	for i := range m.decoded {
+		P(&m.decoded[i]).Release()
+	}
+	P(nil).pool().Put(m.decoded)
+	clear(m.Items)
+	m.Items, m.decoded = m.Items[:0], nil
 }
 
 // maxShared is the largest message whose items share one copy of its bytes. In a larger message, each item gets its own
@@ -45,12 +63,11 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 	if shared {
 		data = bytes.Clone(data)
 	}
-	backing := make([]T, n)
-	m.Items = make([]P, 0, n)
+	m.decoded, m.Items = P(nil).pool().Get(n), slices.Grow(m.Items[:0], n)
 	f := fields{rest: data}
 	for f.next() {
 		if f.number == 1 {
-			item, message := P(&backing[len(m.Items)]), f.bytes
+			item, message := P(&m.decoded[len(m.Items)]), f.bytes
 			if !shared {
 				message = bytes.Clone(message)
 			}

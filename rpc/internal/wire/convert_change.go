@@ -1,7 +1,11 @@
 package wire
 
 import (
+	"cmp"
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -27,19 +31,90 @@ var changeKinds = [...]node.Kind{
 	chordv1.ChangeKind_CHANGE_KIND_PROGRAM:   node.OpProgram,
 }
 
-func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
-	m := &chordv1.ChangeRequest{
-		Key: op.Key, Value: op.Value, Level: levelToProto(op.Level), Direct: direct, Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age),
-		Condition: chordv1.Condition(op.If), Version: VersionToProto(op.Version), Add: op.Add, Initial: op.Initial,
-		TtlNs: int64(op.TTL), Expires: op.Expires, Flags: op.Flags, Form: uint32(op.Form), Strict: op.Strict, Shrinks: op.Shrinks,
-		DeadlineMs: op.Deadline, IssuedMs: op.Issued,
-	}
-	for i, kind := range changeKinds {
-		if kind == op.Kind {
-			m.Kind = chordv1.ChangeKind(i)
+// appendChange appends the call's operation as a ChangeRequest.
+func (c *OpCall) appendChange(b []byte) []byte {
+	op := &c.Op
+	b, at := begin(b, fieldChange)
+	b = appendBytes(b, 1, op.Key)
+	b = appendBytes(b, 2, op.Value)
+	b = appendUint(b, 3, uint64(levelToProto(op.Level)))
+	b = appendBool(b, 4, c.Direct)
+	b = appendBytes(b, 5, requestToProto(&op.Request))
+	b = appendBool(b, 6, op.Retry)
+	b = appendUint(b, 7, uint64(max(slices.Index(changeKinds[:], op.Kind), 0)))
+	b = appendUint(b, 8, uint64(op.If))
+	b = appendVersion(b, 9, op.Version)
+	b = appendUint(b, 10, protowire.EncodeZigZag(op.Add))
+	b = appendUint(b, 11, protowire.EncodeZigZag(op.Initial))
+	b = appendUint(b, 12, protowire.EncodeZigZag(int64(op.TTL)))
+	b = appendUint(b, 13, uint64(op.Expires))
+	b = appendUint(b, 14, op.Flags)
+	b = appendUint(b, 15, uint64(op.Form))
+	b = appendBool(b, 16, op.Strict)
+	b = appendUint(b, 17, uint64(ageToProto(op.Age)))
+	b = appendBool(b, 18, op.Shrinks)
+	b = appendUint(b, 19, op.Floor)
+	b = appendUint(b, 20, uint64(op.Deadline))
+	return end(appendUint(b, 21, uint64(op.Issued)), at)
+}
+
+// readChange decodes a ChangeRequest. The key and the value point into the message.
+func (c *OpCall) readChange(message []byte) (err error) {
+	var m chordv1.ChangeRequest
+	var version node.Version
+	f := fields{rest: message}
+	for f.next() && err == nil {
+		switch f.number {
+		case 1:
+			m.Key = f.bytes
+		case 2:
+			m.Value = f.bytes
+		case 3:
+			m.Level = chordv1.Level(f.uint)
+		case 4:
+			c.Direct = f.uint != 0
+		case 5:
+			m.Request = f.bytes
+		case 6:
+			m.Retry = f.uint != 0
+		case 7:
+			m.Kind = chordv1.ChangeKind(f.uint)
+		case 8:
+			m.Condition = chordv1.Condition(f.uint)
+		case 9:
+			version, err = readVersion(f.bytes)
+		case 10:
+			m.Add = protowire.DecodeZigZag(f.uint)
+		case 11:
+			m.Initial = protowire.DecodeZigZag(f.uint)
+		case 12:
+			m.TtlNs = protowire.DecodeZigZag(f.uint)
+		case 13:
+			m.Expires = int64(f.uint)
+		case 14:
+			m.Flags = f.uint
+		case 15:
+			m.Form = uint32(f.uint)
+		case 16:
+			m.Strict = f.uint != 0
+		case 17:
+			m.AgeMs = uint32(f.uint)
+		case 18:
+			m.Shrinks = f.uint != 0
+		case 19:
+			m.Floor = f.uint
+		case 20:
+			m.DeadlineMs = int64(f.uint)
+		case 21:
+			m.IssuedMs = int64(f.uint)
 		}
 	}
-	return m
+	if err = cmp.Or(f.err, err); err != nil {
+		return err
+	}
+	c.Op, err = ChangeFromProto(&m)
+	c.Op.Version = version
+	return err
 }
 
 // ChangeFromProto decodes a ChangeRequest.

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -31,6 +32,9 @@ type ReplicaReply struct {
 	Refused  []bool // for each of the call's Ranges, whether it was refused; nil if none was
 	Error    *chordv1.ItemError
 	Err      error // set by the decoder if the reply is invalid
+
+	// Owned is a list that nothing needs once the reply has been used. It is not encoded. The decoder sets it to Found.
+	Owned []node.Found
 }
 
 type (
@@ -89,10 +93,10 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 	counts := countAll(message)
 	fills := counts[5] > 0
 	if n := counts[2]; n > 0 {
-		c.Records = make([]node.Record, 0, min(n, len(message)/minRecord+1)) // n comes from the peer, so it must not determine the allocation alone
+		c.Records = recycle.Records.Get(min(n, len(message)/minRecord+1))[:0] // n comes from the peer, so it must not determine the allocation alone
 	}
 	if n := counts[3]; n > 0 {
-		c.Wants = make([]node.Want, 0, min(n, MaxItems))
+		c.Wants = recycle.Wants.Get(min(n, MaxItems))[:0]
 	}
 	f := fields{rest: message}
 	for f.next() && err == nil {
@@ -163,7 +167,7 @@ func (r *ReplicaReply) read(message []byte) error {
 		r.Versions = make([]node.Version, 0, n)
 	}
 	if n := counts[3]; n > 0 {
-		r.Found = make([]node.Found, 0, min(n, MaxItems))
+		r.Found = recycle.Found.Get(min(n, MaxItems))[:0]
 	}
 	f := fields{rest: message}
 	var err error
@@ -177,6 +181,7 @@ func (r *ReplicaReply) read(message []byte) error {
 			r.Versions = append(r.Versions, v)
 		case 3:
 			r.Found = append(r.Found, node.Found{})
+			r.Owned = r.Found
 			err = readFound(f.bytes, &r.Found[len(r.Found)-1])
 		case 4:
 			r.Error = new(chordv1.ItemError)
