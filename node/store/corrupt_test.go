@@ -339,7 +339,7 @@ func TestDamagedLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := rand.New(rand.NewPCG(seed, 0)).IntN(len(log) / 2)
+		at := rand.New(rand.NewPCG(seed, 0)).IntN(len(bytes.TrimRight(log, "\x00")) / 2) // without the padding
 		log[at] ^= 1 << (seed % 8)
 		if err := os.WriteFile(logs[0], log, 0o644); err != nil {
 			t.Fatal(err)

@@ -1,0 +1,120 @@
+package store
+
+import (
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// logFS is a file system that makes syncs of the write-ahead log cheaper, by writing zeros ahead of the log's end.
+//
+// A sync after an append must also store the file's new size and block map, which doubles its latency and its CPU time.
+// A sync after an overwrite stores only the data. Pebble overwrites old logs for that reason, but it has logs of the
+// full size only after several hundred megabytes of writes. Pebble recognizes the end of a log by the zeros, as it does
+// by the stale data in a reused log.
+type logFS struct {
+	vfs.FS
+	open sync.Map // the *logFile of each log that is open for writing, by name
+}
+
+const (
+	// logPadding is the number of zeros that are written at a time.
+	logPadding = 256 << 10
+	// maxPaddedSync is the size of the largest sync that causes padding. The padding writes each byte of a log a second
+	// time, which pays only if it serves many syncs.
+	maxPaddedSync = logPadding / 8
+	// paddingAfter is the number of syncs after which a log is padded. A store that is hardly used stays small.
+	paddingAfter = 64
+)
+
+var zeros [logPadding]byte
+
+// Unwrap implements vfs.FS.
+func (f *logFS) Unwrap() vfs.FS { return f.FS }
+
+// Create implements vfs.FS.
+func (f *logFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := f.FS.Create(name, category)
+	return f.padded(name, file, err)
+}
+
+// ReuseForWrite implements vfs.FS.
+func (f *logFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := f.FS.ReuseForWrite(oldname, newname, category)
+	return f.padded(newname, file, err)
+}
+
+func (f *logFS) padded(name string, file vfs.File, err error) (vfs.File, error) {
+	if err != nil || !strings.HasSuffix(name, ".log") {
+		return file, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		_ = file.Close() // nothing has been written
+		return nil, err
+	}
+	l := &logFile{File: file, fs: f, name: name, size: info.Size()}
+	f.open.Store(name, l)
+	return l, nil
+}
+
+// Open implements vfs.FS. A log that is being written ends where it ended when it was opened. Otherwise a backup could
+// copy the zeros or the stale data after the log's end, and then records that were written during the copy. Pebble
+// would reject such a log as corrupt.
+func (f *logFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	file, err := f.FS.Open(name, opts...)
+	l, live := f.open.Load(name)
+	if err != nil || !live {
+		return file, err
+	}
+	return &logPrefix{File: file, prefix: io.LimitReader(file, l.(*logFile).written.Load())}, nil
+}
+
+// logPrefix is a log that is open for reading, of which Read returns only the beginning.
+type logPrefix struct {
+	vfs.File
+	prefix io.Reader
+}
+
+// Read implements io.Reader.
+func (l *logPrefix) Read(p []byte) (int, error) { return l.prefix.Read(p) }
+
+// logFile is a log that is open for writing. Pebble writes and syncs it from one goroutine at a time.
+type logFile struct {
+	vfs.File
+	fs      *logFS
+	name    string
+	written atomic.Int64 // the end of the log
+	synced  int64        // the end of the log at the last sync
+	size    int64        // the end of the padding, or of the stale data in a reused file
+	syncs   int
+}
+
+// Write implements io.Writer.
+func (l *logFile) Write(p []byte) (int, error) {
+	n, err := l.File.Write(p)
+	l.written.Add(int64(n))
+	return n, err
+}
+
+// SyncData implements vfs.File. It pads the file only when the log has outgrown it, because that sync has to store a
+// new size anyway.
+func (l *logFile) SyncData() error {
+	end := l.written.Load()
+	l.syncs++
+	if end > l.size && end-l.synced <= maxPaddedSync && l.syncs > paddingAfter {
+		n, _ := l.WriteAt(zeros[:], end) // the log does not need the padding, so a full disk is no error here
+		l.size = end + int64(n)
+	}
+	l.synced = end
+	return l.File.SyncData()
+}
+
+// Close implements io.Closer.
+func (l *logFile) Close() error {
+	l.fs.open.Delete(l.name)
+	return l.File.Close()
+}
