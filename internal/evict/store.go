@@ -37,6 +37,11 @@ func (s indexedStore) Prompt() bool {
 	return ok && p.Prompt()
 }
 
+func (s indexedStore) Prefetch(keys []node.Cursor) (cached bool) {
+	p, ok := s.Store.(interface{ Prefetch([]node.Cursor) bool })
+	return ok && p.Prefetch(keys)
+}
+
 func (s indexedStore) Apply(records []node.Record) ([]node.Version, error) {
 	defer s.cache.wrote(records)
 	return s.Store.Apply(records)

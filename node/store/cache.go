@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/chordkv/chord/internal/prefetch"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -23,6 +24,7 @@ type cache struct {
 	generation      atomic.Uint64 // a bucket of an earlier generation is empty
 	idSeed, keySeed maphash.Seed
 	memory          []byte // backs all shards; nil if the cache is disabled
+	buckets         int    // per shard
 	shards          [cacheShards]cacheShard
 }
 
@@ -87,6 +89,7 @@ func (c *cache) open(indexBytes, recordBytes int64) (err error) {
 	if c.memory, err = allocate(cacheShards * shardBytes); err != nil {
 		return err
 	}
+	c.buckets = buckets
 	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
 	for i := range c.shards {
 		own := c.memory[i*shardBytes:][:shardBytes]
@@ -119,7 +122,34 @@ type cacheCursor struct {
 	bucket      *bucket
 	first       int // number of the bucket's first slot within the shard
 	slot        int // within the bucket; -1 if the key is not cached
+	home        int // the slot at which the search starts
 	fingerprint uint64
+}
+
+// locate returns the numbers of a position's shard, bucket and first slot. It uses the last bytes of the position,
+// because the first bytes are equal for all keys with the same hash tag.
+func (c *cache) locate(id *ring.ID) (shard, bucket, home int) {
+	bucket = int(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(c.buckets) >> 32)
+	return int(id[len(id)-1] % cacheShards), bucket, int(id[len(id)-2] % bucketSlots)
+}
+
+// prefetch loads the buckets of some keys into the CPU cache. It takes no lock, so it finds the buckets through memory,
+// which never changes.
+func (c *cache) prefetch(n int, keyAt func(i int) place) {
+	if c.memory == nil {
+		return
+	}
+	for i := range min(n, maxPrefetch) {
+		at := keyAt(i)
+		shard, number, home := c.locate(&at.id)
+		shardEnd := (shard + 1) * (len(c.memory) / cacheShards)
+		b := unsafe.Pointer(&c.memory[shardEnd-(c.buckets-number)*int(unsafe.Sizeof(bucket{}))])
+		var layout bucket
+		prefetch.Line(b)
+		prefetch.Line(unsafe.Add(b, unsafe.Offsetof(layout.fingerprints)+uintptr(home)*unsafe.Sizeof(layout.fingerprints[0])))
+		prefetch.Line(unsafe.Add(b, unsafe.Offsetof(layout.states)+uintptr(home)*unsafe.Sizeof(layout.states[0])))
+		prefetch.Line(unsafe.Add(b, unsafe.Offsetof(layout.versions)+uintptr(home)*unsafe.Sizeof(layout.versions[0])))
+	}
 }
 
 // lock looks up a key. If ok is true, the caller must unlock the cursor. It is false if the cache is disabled.
@@ -128,15 +158,14 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 		return at, false
 	}
 	at.fingerprint = max(maphash.Bytes(c.idSeed, id[:])^maphash.Bytes(c.keySeed, key), 1)
-	// Choose the shard by the last byte of the position, because the first bytes are equal for all keys with the same
-	// hash tag.
-	at.shard = &c.shards[id[len(id)-1]%cacheShards]
+	shard, n, home := c.locate(&id)
+	at.shard = &c.shards[shard]
 	at.shard.mu.Lock()
 	if at.shard.buckets == nil {
 		at.unlock()
 		return at, false
 	}
-	n := int(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(len(at.shard.buckets)) >> 32)
+	at.home = home
 	at.bucket = &at.shard.buckets[n]
 	at.first = n * bucketSlots
 	at.slot = -1
@@ -154,7 +183,7 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 
 // probe returns the slot that a search examines in step n. Most keys are in the first slot of their search, so the CPU
 // can load a key's fingerprint, state and version at the same time instead of one after another.
-func (at *cacheCursor) probe(n int) int { return int((at.fingerprint + uint64(n)) % bucketSlots) }
+func (at *cacheCursor) probe(n int) int { return (at.home + n) % bucketSlots }
 
 func (at *cacheCursor) unlock() { at.shard.mu.Unlock() }
 
@@ -221,6 +250,18 @@ func (at *cacheCursor) entry() []byte {
 	}
 	entry := at.shard.records[int(at.bucket.states[at.slot]&slotEntry-1)*entryAlign:]
 	return entry[:entrySize(entry)]
+}
+
+// prefetchEntry starts loading the beginning of the key's entry into the CPU cache, and reports whether there is one.
+func (at *cacheCursor) prefetchEntry() bool {
+	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
+		return false
+	}
+	rest := at.shard.records[int(at.bucket.states[at.slot]&slotEntry-1)*entryAlign:]
+	for offset := 0; offset < min(len(rest), 3*64); offset += 64 {
+		prefetch.Line(unsafe.Pointer(&rest[offset]))
+	}
+	return true
 }
 
 func entrySize(entry []byte) int { return int(binary.LittleEndian.Uint16(entry[4:])) }

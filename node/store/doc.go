@@ -33,7 +33,7 @@
 //
 // With SyncAlways, Apply, Replace and Drop return only after everything that their result depends on has been synced:
 //
-//   - A call waits for its own commits. After the last one, it syncs the write-ahead log. That sync also makes all
+//   - A call waits for its own commits. With the last one, it syncs the write-ahead log. That sync also makes all
 //     earlier commits durable, because the log is sequential, and Pebble syncs each log file before it opens the next.
 //   - A call waits for any commit that it has observed. Suppose that Apply reports that a newer version is already
 //     stored. The caller then stops sending the older version, so the newer version must be durable. But the newer
@@ -94,7 +94,7 @@
 //   - pebble_scrub.go, pebble_lost.go, pebble_salvage.go, damagefs.go: finding, recording and removing corruption.
 //   - space.go, spacefs.go, pebble_reclaim.go: full disks.
 //   - pebble_health.go, runclock.go: detecting a slow disk.
-//   - pebble_compact.go, pacefs.go, diskfs_*.go: scheduling compactions and disk I/O.
+//   - pebble_compact.go, pacefs.go, logfs.go, diskfs_*.go: scheduling compactions and disk I/O.
 //
 // The data directory:
 //

@@ -94,9 +94,9 @@ func (s slot) id(records []kv.Record) ring.ID {
 }
 
 // inOrder returns a slot for each record, sorted in the store's order. The records of one key are adjacent, with the
-// newest first.
-func inOrder(records []kv.Record) []slot {
-	slots := make([]slot, len(records))
+// newest first. The result uses the given buffer if it is large enough.
+func inOrder(records []kv.Record, buffer []slot) []slot {
+	slots := slices.Grow(buffer[:0], len(records))[:len(records)]
 	for i := range records {
 		slots[i] = slot{prefixOf(placeOf(records[i].Place, records[i].Key)), i}
 	}

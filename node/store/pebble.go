@@ -26,6 +26,7 @@ type Pebble struct {
 	cache  cache
 	space  *space
 	syncs  syncs
+	timers sync.Pool // stopped timers of watchDisk
 
 	compactions *compactions
 
@@ -96,7 +97,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
 	inner := opts.FS
 	if inner == nil {
-		inner = newDiskFS(vfs.Default, max(1, runtime.GOMAXPROCS(0)/2))
+		inner = newDiskFS(&logFS{FS: vfs.Default}, max(1, runtime.GOMAXPROCS(0)/2))
 	}
 	p.space = newSpace(inner, dir, opts)
 	p.damage.FS = inner
@@ -183,33 +184,51 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 // syncLog waits until all earlier commits are synced. Calls that arrive during a sync share the next one. A failed sync
 // is fatal, unless the store is closing.
 func (p *Pebble) syncLog() error {
-	defer p.watchDisk().Stop()
+	defer p.unwatchDisk(p.watchDisk())
 	// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
 	b := p.db.NewBatch()
 	err := b.LogData(nil, nil)
 	if err == nil {
 		err = p.db.ApplyNoSyncWait(b, pebble.Sync)
 	}
-	if err == nil {
-		err = b.SyncWait()
+	if err != nil {
+		return p.syncFailed(err)
 	}
-	if err == nil {
-		return b.Close()
+	return p.finishSync(b)
+}
+
+// finishSync waits for the sync that a batch has started, and releases the batch.
+func (p *Pebble) finishSync(b *pebble.Batch) error {
+	if err := b.SyncWait(); err != nil {
+		return p.syncFailed(err)
 	}
+	return b.Close()
+}
+
+func (p *Pebble) syncFailed(err error) error {
 	if !p.space.closing.Load() {
 		p.fail(err)
 	}
 	return err
 }
 
-// watchDisk starts a timer that reports a slow disk. The caller must stop the timer when its wait for the disk ends.
-// The store does not use Pebble's vfs.WithDiskHealthChecks, which would wake an idle server every two seconds for each
-// file that is open for writing.
+// watchDisk starts a timer that reports a slow disk. The caller must pass it to unwatchDisk when its wait for the disk
+// ends. The store does not use Pebble's vfs.WithDiskHealthChecks, which would wake an idle server every two seconds for
+// each file that is open for writing.
 func (p *Pebble) watchDisk() *time.Timer {
+	if t, ok := p.timers.Get().(*time.Timer); ok {
+		t.Reset(slowDisk)
+		return t
+	}
 	return time.AfterFunc(slowDisk, func() {
 		p.slowWrites.Add(1)
 		p.slowLog.Warn().Str("dir", p.dir).Msgf("slow disk: a write has been blocked for %v", slowDisk)
 	})
+}
+
+func (p *Pebble) unwatchDisk(t *time.Timer) {
+	t.Stop()
+	p.timers.Put(t)
 }
 
 // fail permanently marks the store as broken, and reports the first such error to PebbleOptions.Fatal.

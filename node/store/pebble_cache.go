@@ -57,6 +57,27 @@ func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok
 	return recordOf(id, both[:len(key):len(key)], both[len(key):]), t, true
 }
 
+// Prefetch loads the cached records of some keys into the CPU cache, which speeds up reading them soon afterward. It
+// reports whether the store's cache can answer GetAt for all keys, so that reading them would not wait for the disk.
+// A concurrent write or eviction can make that answer outdated.
+func (p *Pebble) Prefetch(keys []kv.Cursor) (cached bool) {
+	p.cache.prefetch(len(keys), func(i int) place { return place{keys[i].Place, keys[i].Key} })
+	for i := range keys {
+		at, ok := p.cache.lock(keys[i].Place, keys[i].Key)
+		if !ok {
+			return false
+		}
+		// Only the entry of a record with an expiry time can lack the record, so other entries need not be read here.
+		found := at.prefetchEntry() && (at.bucket.states[at.slot]&slotExpires == 0 || at.data() != nil)
+		found = found || at.absent()
+		at.unlock()
+		if !found {
+			return false
+		}
+	}
+	return true
+}
+
 // cachedVersion is like cachedRecord, but needs only the version index.
 func (p *Pebble) cachedVersion(id ring.ID, key []byte) (v kv.Version, t ticket, ok bool) {
 	at, ok := p.cache.lock(id, key)
@@ -79,6 +100,7 @@ func (p *Pebble) cachedHead(id ring.ID, key []byte) (head, bool) {
 		return head{}, false
 	}
 	defer at.unlock()
+	at.prefetchEntry() // the commit will overwrite the entry
 	return at.head()
 }
 

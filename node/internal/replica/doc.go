@@ -54,6 +54,7 @@
 //	watches.go         the calls that write to the store, and the watches that they wake
 //	durable.go         whether a visible record has been synced, with state_unsynced.go
 //	state_underway.go  which keys have a write in flight at the owner
+//	prefetch.go        preparing a batch of reads, and whether it would wait for a disk
 //	reserve.go         writing to a store that is full
 //	expiry.go          TTLs
 //	position.go        the ring positions of received keys

@@ -24,6 +24,7 @@ type Replica struct {
 	memory           memorySpan
 	purged           atomic.Uint64                 // the newest Version.Time of a disposable tombstone that this server has dropped
 	inMemory         bool                          // the store never waits for a disk, so unsynced stays empty
+	prefetcher       prefetcher                    // the store, if it can prefetch
 	answeredRequests atomic.Pointer[requests]      // nil until first used; see Requests
 	Watched          atomic.Pointer[watch.Watches] // nil until first used; see Watches
 	// Compares counts comparisons with other stores (package reconcile). The low 32 bits count those that are running,
@@ -60,6 +61,7 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	if p, ok := s.(kv.Prompter); ok {
 		r.inMemory = p.Prompt()
 	}
+	r.prefetcher, _ = s.(prefetcher)
 	if s == nil || s.Birth() == 0 {
 		return nil
 	}

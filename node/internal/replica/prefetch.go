@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// prefetcher is an optional interface of a kv.Store. Both stores of package store implement it.
+type prefetcher interface {
+	// Prefetch loads the records of some keys into the CPU cache, and reports whether all of them are in memory. It
+	// never waits for a disk.
+	Prefetch(keys []kv.Cursor) (cached bool)
+}
+
+var spareKeys recycle.Slices[kv.Cursor]
+
+// Prefetch prepares for reading a batch of n keys, so that their CPU cache misses overlap. It reports whether Vote, and
+// Fetch without a ballot, can read all of them without waiting for a disk. A concurrent write or eviction can make that
+// answer outdated, so it suits only callers that tolerate a rare disk read.
+func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached bool) {
+	if r.prefetcher == nil || (r.inMemory && n < 2) {
+		return r.inMemory
+	}
+	keys := spareKeys.Get(n)
+	defer spareKeys.Put(keys)
+	for i := range keys {
+		keys[i].Place, keys[i].Key = keyAt(i)
+	}
+	cached = r.prefetcher.Prefetch(keys)
+	if !cached || r.inMemory || r.Placement() != ring.BySlot {
+		return cached
+	}
+	journals := keys[:0] // a near read of a key with a hash tag also reads the tag's journal; see midTxn
+	for i := range keys {
+		if journal := kv.JournalOf(keys[i].Key); journal != nil {
+			journals = append(journals, kv.Cursor{Place: ring.BySlot.Of(journal), Key: journal})
+		}
+	}
+	return r.prefetcher.Prefetch(journals)
+}
