@@ -35,6 +35,11 @@ func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records
 // election. A majority must still know a request after its record has been overwritten. Otherwise a new owner would
 // apply a retry of the request again (mutant RequestsLeft).
 func (r *Replica) Remember(records []kv.Record) {
+	for i := 1; i < len(records); i++ {
+		if request := records[i].Request; request != (kv.RequestID{}) {
+			r.Requests().Prefetch(request)
+		}
+	}
 	for i := range records {
 		if rec := &records[i]; rec.Request != (kv.RequestID{}) && !mutant.RequestsLeft.On() {
 			r.Requests().Add(rec.Request, rec.Version)
@@ -62,10 +67,10 @@ func (r *Replica) rememberOverwritten(h kv.History) {
 		if o.Request == (kv.RequestID{}) {
 			continue
 		}
-		if known, _ := r.Requests().Find(o.Request); known == o.Version {
+		known := r.Requests().learn(o.Request, o.Version)
+		if known {
 			return
 		}
-		r.Requests().Add(o.Request, o.Version)
 	}
 }
 

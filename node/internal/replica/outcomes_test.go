@@ -34,7 +34,7 @@ func TestTraceFollowsOnlyTheSurvivingWrites(t *testing.T) {
 		var log outcomeLog
 		for i := range all {
 			if log.Add(&all[i]); i == len(all)/2 {
-				log.size = outcomeGeneration
+				log.size.Store(outcomeGeneration)
 			}
 		}
 		for _, r := range kept {
@@ -59,7 +59,39 @@ func TestOutcomeLogIsBounded(t *testing.T) {
 		r.Key = []byte{byte(i), byte(i >> 8)}
 		log.Add(&r)
 	}
-	if n := (len(log.young) + len(log.old)) * kv.MaxOutcomes; n < outcomeGeneration/2 || n > 2*outcomeGeneration {
+	n := 0
+	for i := range log.shards {
+		n += (len(log.shards[i].young) + len(log.shards[i].old)) * kv.MaxOutcomes
+	}
+	if n < outcomeGeneration/2 || n > 2*outcomeGeneration {
 		t.Errorf("the log holds %d outcomes, want between one and two generations of %d", n, outcomeGeneration)
+	}
+}
+
+// A busy key writes into the blocks of dropped generations, whose old links must not show.
+func TestOutcomeLogReusesDroppedGenerations(t *testing.T) {
+	const perGeneration = 100 * blockLinks
+	var log outcomeLog
+	records := extend(kv.Record{Key: []byte("k")}, 1, 4*perGeneration)
+	next := records
+	addGeneration := func() {
+		log.size.Store(outcomeGeneration)
+		for i := range perGeneration {
+			log.Add(&next[i])
+		}
+		next = next[perGeneration:]
+	}
+	addGeneration()
+	addGeneration()
+	if n := testing.AllocsPerRun(1, addGeneration); n > perGeneration/blockLinks/2 { // runs twice
+		t.Errorf("%d outcomes took %v allocations", perGeneration, n)
+	}
+	last := records[len(records)-1]
+	for i := 0; i < len(records); i += 50 {
+		r := records[i]
+		got := log.Trace(r.Key, r.Request, last.Version, kv.Version{})
+		if kept := i >= 2*perGeneration; (got.Request == r.Request) != kept {
+			t.Fatalf("write %d was traced to %+v", i, got)
+		}
 	}
 }

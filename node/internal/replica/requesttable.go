@@ -3,15 +3,20 @@ package replica
 import (
 	"encoding/binary"
 	"math/bits"
+	"unsafe"
 
+	"github.com/chordkv/chord/internal/prefetch"
 	"github.com/chordkv/chord/node/kv"
 )
 
-// requestTable maps at most requestGeneration requests to versions. It takes half the memory of a Go map, and every
-// busy server has 128 full tables. The zero value is empty.
+// requestTable maps requests to versions. It has two generations of at most requestGeneration requests each. It takes
+// half the memory of Go maps, and every busy server has 64 full tables. The zero value is empty.
 type requestTable struct {
-	entries []requestEntry
-	index   []uint16 // open addressing, at most half full; each slot is 0, or a tag plus 1 + a position in entries
+	entries [2][]requestEntry // by generation
+	// index holds a hash table for each generation, with open addressing and at most half full. Each slot is 0, or a tag
+	// plus 1 + a position in entries. The tables are interleaved, so that searching both costs one CPU cache miss.
+	index [][2]uint16
+	young int // the number of the generation that receives new requests
 }
 
 // positionMask selects the position in a slot. The remaining bits, the tag, are from the request's hash. They let a
@@ -26,68 +31,107 @@ type requestEntry struct {
 // removed is the version of an entry that has been removed. The entry keeps its slot.
 var removed = kv.Version{Origin: 2}
 
-// slot returns the slot that holds a request, or the empty slot where it belongs, and the request's tag. The index
-// must not be empty.
-func (t *requestTable) slot(r kv.RequestID) (s *uint16, tag uint16) {
+func hashOf(r kv.RequestID) uint64 {
 	const odd = 0x9e3779b97f4a7c15 // clients may number their requests, so all bits have to be mixed
 	hi, lo := bits.Mul64(binary.LittleEndian.Uint64(r[:8]), odd)
 	hi, lo = bits.Mul64(hi^lo^binary.LittleEndian.Uint64(r[8:]), odd)
-	tag = uint16((hi^lo)>>48) &^ positionMask
-	for i := hi ^ lo; ; i++ { // Bound: half of the slots are empty.
-		s = &t.index[i&uint64(len(t.index)-1)]
-		if *s == 0 || (*s&^positionMask == tag && t.entry(*s).request == r) {
-			return s, tag
+	return hi ^ lo
+}
+
+func tagOf(hash uint64) uint16 { return uint16(hash>>48) &^ positionMask }
+
+// search returns a request's slot and entry in one generation. If the request has no entry, the slot is the empty one
+// where it belongs. The index must not be empty.
+func (t *requestTable) search(generation int, r kv.RequestID, hash uint64) (*uint16, *requestEntry) {
+	for i := hash; ; i++ { // Bound: half of the slots are empty.
+		slot := &t.index[i&uint64(len(t.index)-1)][generation]
+		if *slot == 0 {
+			return slot, nil
+		}
+		if *slot&^positionMask != tagOf(hash) {
+			continue
+		}
+		if e := &t.entries[generation][*slot&positionMask-1]; e.request == r {
+			return slot, e
 		}
 	}
 }
 
-// entry returns the entry of a slot that is not empty.
-func (t *requestTable) entry(slot uint16) *requestEntry { return &t.entries[slot&positionMask-1] }
+// prefetch starts loading the slots at which the searches for a request begin.
+func (t *requestTable) prefetch(r kv.RequestID) {
+	if len(t.index) > 0 {
+		prefetch.Line(unsafe.Pointer(&t.index[hashOf(r)&uint64(len(t.index)-1)]))
+	}
+}
 
+// get returns a request's version in the younger generation, or else in the older one.
 func (t *requestTable) get(r kv.RequestID) (kv.Version, bool) {
-	if len(t.entries) == 0 {
+	if len(t.index) == 0 {
 		return kv.Version{}, false
 	}
-	if s, _ := t.slot(r); *s != 0 && t.entry(*s).version != removed {
-		return t.entry(*s).version, true
+	hash := hashOf(r)
+	for _, generation := range [...]int{t.young, 1 - t.young} {
+		if _, e := t.search(generation, r, hash); e != nil && e.version != removed {
+			return e.version, true
+		}
 	}
 	return kv.Version{}, false
 }
 
+// set stores a request's version in the younger generation, which must not be full.
 func (t *requestTable) set(r kv.RequestID, v kv.Version) {
-	if len(t.entries) == cap(t.entries) {
+	entries := &t.entries[t.young]
+	if len(*entries) == cap(*entries) {
 		t.grow()
 	}
-	s, tag := t.slot(r)
-	if *s == 0 {
-		t.entries = append(t.entries, requestEntry{request: r})
-		*s = tag | uint16(len(t.entries))
+	hash := hashOf(r)
+	slot, e := t.search(t.young, r, hash)
+	if e != nil {
+		e.version = v
+		return
 	}
-	t.entry(*s).version = v
+	*entries = append(*entries, requestEntry{r, v})
+	*slot = tagOf(hash) | uint16(len(*entries))
 }
 
-// remove removes a request if it has version v.
+// remove removes a request from each generation in which it has version v.
 func (t *requestTable) remove(r kv.RequestID, v kv.Version) {
-	if known, ok := t.get(r); ok && known == v {
-		s, _ := t.slot(r)
-		t.entry(*s).version = removed
+	if len(t.index) == 0 {
+		return
+	}
+	for generation := range t.entries {
+		if _, e := t.search(generation, r, hashOf(r)); e != nil && e.version == v {
+			e.version = removed
+		}
 	}
 }
 
-// grow doubles the capacity. Tables start small, because a simulation has thousands of servers.
+// grow doubles the capacity of the younger generation. Tables start small, because a simulation has thousands of
+// servers.
 func (t *requestTable) grow() {
-	size := max(2*cap(t.entries), 2)
-	t.entries = append(make([]requestEntry, 0, size), t.entries...)
-	t.index = make([]uint16, 2*size)
-	for i := range t.entries {
-		s, tag := t.slot(t.entries[i].request)
-		*s = tag | uint16(i+1)
+	entries := &t.entries[t.young]
+	size := max(2*cap(*entries), 2)
+	*entries = append(make([]requestEntry, 0, size), *entries...)
+	if len(t.index) >= 2*size {
+		return
+	}
+	t.index = make([][2]uint16, 2*size)
+	for generation := range t.entries {
+		for i, e := range t.entries[generation] {
+			hash := hashOf(e.request)
+			slot, _ := t.search(generation, e.request, hash)
+			*slot = tagOf(hash) | uint16(i+1)
+		}
 	}
 }
 
-func (t *requestTable) full() bool { return len(t.entries) >= requestGeneration }
+func (t *requestTable) full() bool { return len(t.entries[t.young]) >= requestGeneration }
 
-func (t *requestTable) clear() {
-	t.entries = t.entries[:0]
-	clear(t.index)
+// turn drops the older generation, and starts a new one in its memory.
+func (t *requestTable) turn() {
+	t.young = 1 - t.young
+	t.entries[t.young] = t.entries[t.young][:0]
+	for i := range t.index {
+		t.index[i][t.young] = 0
+	}
 }

@@ -8,39 +8,50 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-func TestRequestTableActsLikeAMap(t *testing.T) {
+func TestRequestTableActsLikeTwoMaps(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var table requestTable
-	for _, offset := range []int{0, 8} { // the counter is in either half of the request
-		want := make(map[kv.RequestID]kv.Version)
+	var old map[kv.RequestID]kv.Version
+	for _, offset := range []int{0, 0, 8, 8} { // the counter is in either half of the request
+		young := make(map[kv.RequestID]kv.Version)
+		request := func(n uint64) (r kv.RequestID) {
+			binary.BigEndian.PutUint64(r[offset:], n)
+			return r
+		}
+		check := func(r kv.RequestID) {
+			t.Helper()
+			want, known := young[r]
+			if !known {
+				want, known = old[r]
+			}
+			table.prefetch(r)
+			if got, ok := table.get(r); got != want || ok != known {
+				t.Fatalf("request %x: got %v, %v, want %v, %v", r, got, ok, want, known)
+			}
+		}
 		for !table.full() {
-			var r kv.RequestID
-			binary.BigEndian.PutUint64(r[offset:], random.Uint64N(2*requestGeneration))
-			v := kv.Version{Time: random.Uint64N(2)}
+			r, v := request(random.Uint64N(2*requestGeneration)), kv.Version{Time: random.Uint64N(2)}
+			check(r)
 			if random.IntN(3) > 0 {
 				table.set(r, v)
-				want[r] = v
-			} else if table.remove(r, v); want[r] == v {
-				delete(want, r)
+				young[r] = v
+			} else {
+				table.remove(r, v)
+				for _, generation := range []map[kv.RequestID]kv.Version{young, old} {
+					if generation[r] == v {
+						delete(generation, r)
+					}
+				}
 			}
-			wanted, known := want[r]
-			if got, ok := table.get(r); got != wanted || ok != known {
-				t.Fatalf("request %x: got %v, %v, want %v, %v", r, got, ok, wanted, known)
-			}
+			check(r)
 		}
-		for r, v := range want {
-			if got, ok := table.get(r); got != v || !ok {
-				t.Fatalf("request %x in the full table: got %v, %v, want %v", r, got, ok, v)
-			}
+		for n := range uint64(2 * requestGeneration) {
+			check(request(n))
 		}
-		if cap(table.entries) != requestGeneration {
-			t.Errorf("a full table has room for %d requests, want %d", cap(table.entries), requestGeneration)
+		if got := cap(table.entries[table.young]); got != requestGeneration {
+			t.Errorf("a full generation has room for %d requests, want %d", got, requestGeneration)
 		}
-		table.clear()
-		for r := range want {
-			if _, ok := table.get(r); ok {
-				t.Fatalf("request %x is known after clear", r)
-			}
-		}
+		table.turn()
+		old = young
 	}
 }

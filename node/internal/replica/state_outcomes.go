@@ -1,8 +1,9 @@
 package replica
 
 import (
-	"slices"
+	"hash/crc32"
 	"sync"
+	"sync/atomic"
 
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/kv"
@@ -17,16 +18,16 @@ import (
 //
 // The log has two generations, and drops the older one when the younger one is full or older than busyPeriod.
 type outcomeLog struct {
-	mu         sync.Mutex
-	young, old map[string]*[]link // by key, sorted by version
-	size       int                // the size of young, in links
-	began      uint64             // the Version.Time at which young began
+	shards [outcomeShards]outcomeShard
+	size   atomic.Int64  // the size of the younger generation, in links
+	ends   atomic.Uint64 // the Version.Time after which the younger generation is too old
+	blocks blockPool
 }
 
-// link is an outcome and the version that its write replaced. That version is zero at the start of a key's history.
-type link struct {
-	kv.Outcome
-	previous kv.Version
+// outcomeShard holds the links of some keys. All shards share one budget, because a single key may need all of it.
+type outcomeShard struct {
+	mu         sync.Mutex
+	young, old map[string]*linkList
 }
 
 const (
@@ -35,7 +36,7 @@ const (
 	busyPeriod = RequestMemory / 2
 	// outcomeGeneration is the number of links in a generation. Both generations together take about 20 MB at most.
 	outcomeGeneration = 1 << 17
-	linkBytes         = 64
+	outcomeShards     = 16
 )
 
 // Add logs the history of a record, if the key is busy.
@@ -44,59 +45,95 @@ func (l *outcomeLog) Add(r *kv.Record) {
 	if h.Len() < kv.MaxOutcomes || h.At(1).Version.Time+hlc.SpanOf(busyPeriod) < r.Version.Time {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.young == nil || l.size >= outcomeGeneration || r.Version.Time > l.began+hlc.SpanOf(busyPeriod) {
-		l.old = l.young
-		l.young = make(map[string]*[]link)
-		l.size = 0
-		l.began = r.Version.Time
+	if l.mustTurn(r.Version.Time) {
+		l.turn(r.Version.Time)
 	}
-	links := l.young[string(r.Key)]
+	s := l.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	links := s.young[string(r.Key)]
 	if links == nil {
-		links = new([]link)
-		l.young[string(r.Key)] = links
-		l.size += 2 + len(r.Key)/linkBytes
+		links = new(linkList)
+		s.young[string(r.Key)] = links
+		l.size.Add(int64(2 + len(r.Key)/linkBytes))
 	}
-	first := 1 // the write before the oldest outcome is unknown
-	if n := len(*links); !h.Lost() {
-		first = 0
-	} else if n > 0 {
-		// Usually the previous record was the last one added, so only the outcomes after its own are new.
-		for i := kv.MaxOutcomes - 2; i > 0; i-- {
-			if h.At(i).Version == (*links)[n-1].Version {
-				first = i + 1
-				break
-			}
-		}
-	}
-	for i := first; i < kv.MaxOutcomes; i++ {
+	for i := firstToLog(h, links); i < kv.MaxOutcomes; i++ {
 		k := link{Outcome: h.At(i)}
 		if i > 0 {
 			k.previous = h.At(i - 1).Version
 		}
-		if at, ok := findLink(*links, k.Version); !ok {
-			*links = slices.Insert(*links, at, k)
-			l.size++
+		at, logged := links.find(k.Version)
+		if logged {
+			continue
+		}
+		if links.full() {
+			links.blocks = append(links.blocks, l.blocks.get())
+			l.size.Add(blockLinks)
+		}
+		links.insert(at, k)
+	}
+}
+
+// firstToLog returns the index of the first outcome of a full history that a key's list may lack.
+func firstToLog(h kv.History, links *linkList) int {
+	if !h.Lost() {
+		return 0
+	}
+	if links.n > 0 {
+		// Usually the previous record was the last one added, so only the outcomes after its own are new.
+		last := links.at(links.n - 1).Version
+		for i := kv.MaxOutcomes - 2; i > 0; i-- {
+			if h.At(i).Version == last {
+				return i + 1
+			}
 		}
 	}
+	return 1 // the write before the oldest outcome is unknown
+}
+
+func (l *outcomeLog) shard(key []byte) *outcomeShard {
+	return &l.shards[crc32.ChecksumIEEE(key)%outcomeShards]
+}
+
+// mustTurn reports whether a record with the given Version.Time needs a new generation. The first record does.
+func (l *outcomeLog) mustTurn(now uint64) bool {
+	return l.size.Load() >= outcomeGeneration || now >= l.ends.Load()
+}
+
+// turn drops the older generation and starts a new one, unless a concurrent call has just done so.
+func (l *outcomeLog) turn(now uint64) {
+	for i := range l.shards {
+		l.shards[i].mu.Lock()
+		defer l.shards[i].mu.Unlock()
+	}
+	if !l.mustTurn(now) {
+		return
+	}
+	for i := range l.shards {
+		s := &l.shards[i]
+		s.young, s.old = make(map[string]*linkList), s.young
+	}
+	l.blocks.turn()
+	l.size.Store(0)
+	l.ends.Store(now + hlc.SpanOf(busyPeriod) + 1)
 }
 
 // Trace follows the writes of a key backward from a version, and returns the outcome of the given request. If it does
 // not find the request, it returns an outcome without a request, with the version at which it stopped: none of the
 // later writes belongs to the request. Trace stops at a gap, and at the first version that is not newer than floor.
 func (l *outcomeLog) Trace(key []byte, r kv.RequestID, from, floor kv.Version) kv.Outcome {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	s := l.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for before := (kv.Version{}); from != before; { // records that arrive out of order can alternate between generations
 		before = from
-		for _, links := range []*[]link{l.young[string(key)], l.old[string(key)]} {
+		for _, links := range []*linkList{s.young[string(key)], s.old[string(key)]} {
 			if links == nil {
 				continue
 			}
-			i, ok := findLink(*links, from)
+			i, ok := links.find(from)
 			for ; ok && i >= 0 && from.Newer(floor); i-- {
-				switch k := &(*links)[i]; {
+				switch k := links.at(i); {
 				case k.Version != from: // a write that was discarded, or one before a gap
 					ok = k.Version.Newer(from)
 				case k.Request == r:
@@ -108,20 +145,4 @@ func (l *outcomeLog) Trace(key []byte, r kv.RequestID, from, floor kv.Version) k
 		}
 	}
 	return kv.Outcome{Version: from}
-}
-
-// findLink returns the position that the link with a version has, or would have, in a sorted list.
-func findLink(links []link, v kv.Version) (at int, ok bool) {
-	if n := len(links); n == 0 || v.Newer(links[n-1].Version) {
-		return n, false
-	}
-	return slices.BinarySearchFunc(links, v, func(k link, v kv.Version) int {
-		switch {
-		case v.Newer(k.Version):
-			return -1
-		case k.Version.Newer(v):
-			return 1
-		}
-		return 0
-	})
 }

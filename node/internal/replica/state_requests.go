@@ -20,9 +20,9 @@ type requests struct {
 }
 
 type requestShard struct {
-	mu         sync.Mutex
-	young, old requestTable
-	begun      uint64 // when the younger generation began
+	mu    sync.Mutex
+	table requestTable
+	begun uint64 // when the younger generation began
 	// turned is called when the older generation is dropped, with the time before which requests are now forgotten. It
 	// returns the current time.
 	turned func(dropped uint64) (now uint64)
@@ -41,6 +41,27 @@ func (w *requests) Add(r kv.RequestID, v kv.Version) {
 	s.add(r, v)
 }
 
+// learn is like Add, but does nothing if the request is already known with that version. It reports whether it was.
+func (w *requests) learn(r kv.RequestID, v kv.Version) (known bool) {
+	s := w.shard(r)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if earlier, _ := s.table.get(r); earlier == v {
+		return true
+	}
+	s.add(r, v)
+	return false
+}
+
+// Prefetch makes the next call for a request cheaper. A batch calls it for all its requests before it uses the first,
+// so that their CPU cache misses overlap.
+func (w *requests) Prefetch(r kv.RequestID) {
+	s := w.shard(r)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.table.prefetch(r)
+}
+
 // refusedAsFull is the version recorded for a request that a full store has rejected. No later attempt of that request
 // may be applied.
 var refusedAsFull = kv.Version{Origin: 1}
@@ -51,7 +72,7 @@ func (w *requests) Claim(r kv.RequestID, v kv.Version) (kv.Version, bool) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, _ := s.find(r); !earlier.IsZero() {
+	if earlier, _ := s.table.get(r); !earlier.IsZero() {
 		return earlier, true
 	}
 	s.add(r, v)
@@ -64,7 +85,7 @@ func (w *requests) Refuse(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, _ := s.find(r); !earlier.IsZero() {
+	if earlier, _ := s.table.get(r); !earlier.IsZero() {
 		return false
 	}
 	s.add(r, kv.Version{})
@@ -77,7 +98,7 @@ func (w *requests) RefuseAsFull(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, ok := s.find(r); !ok || earlier == discarded {
+	if earlier, ok := s.table.get(r); !ok || earlier == discarded {
 		s.add(r, refusedAsFull)
 	}
 }
@@ -87,7 +108,7 @@ func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v, _ := s.find(r)
+	v, _ := s.table.get(r)
 	return v == refusedAsFull
 }
 
@@ -97,8 +118,7 @@ func (w *requests) Forget(r kv.RequestID, discarded kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.young.remove(r, discarded)
-	s.old.remove(r, discarded)
+	s.table.remove(r, discarded)
 }
 
 // Find returns the version that a request was assigned, and reports whether the request is known. The version is zero
@@ -107,7 +127,7 @@ func (w *requests) Find(r kv.RequestID) (kv.Version, bool) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v, known := s.find(r)
+	v, known := s.table.get(r)
 	if v == refusedAsFull {
 		v = kv.Version{}
 	}
@@ -118,21 +138,11 @@ func (w *requests) shard(r kv.RequestID) *requestShard { return &w.shards[r[0]%r
 
 // add implements requests.Add. The caller must hold mu.
 func (s *requestShard) add(r kv.RequestID, v kv.Version) {
-	if s.young.full() {
-		s.young, s.old = s.old, s.young
-		s.young.clear()
+	if s.table.full() {
+		s.table.turn()
 		s.begun = s.turned(s.begun)
 	}
-	s.young.set(r, v)
-}
-
-// find looks a request up in both generations. The caller must hold mu.
-func (s *requestShard) find(r kv.RequestID) (kv.Version, bool) {
-	v, ok := s.young.get(r)
-	if !ok {
-		v, ok = s.old.get(r)
-	}
-	return v, ok
+	s.table.set(r, v)
 }
 
 const (
