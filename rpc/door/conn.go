@@ -53,11 +53,10 @@ type conn struct {
 
 	ahead [][]byte // input that follows in; see readAhead
 
-	in    *buffer // unconsumed input; nil if there is none
-	held  int     // bytes reserved in Memory for the first command
-	need  int     // the session is not called until this much input is buffered
-	reads int     // values that the next run may read
-	skip  int64   // bytes of future input to discard
+	in   *buffer // unconsumed input; nil if there is none
+	held int     // bytes reserved in Memory for the first command
+	need int     // the session is not called until this much input is buffered
+	skip int64   // bytes of future input to discard
 }
 
 // latestRun is the state of a connection's latest run.
@@ -67,10 +66,11 @@ type latestRun struct {
 	ctx     context.Context // timeout, with the account and the Server; see stopping
 	run     Run             // set only during the run
 	out     *buffer         // backs run.Out; nil between runs
+	reads   int             // values that the next run may read
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{server: s, reads: minReads, account: s.cfg.Memory.reads.NewAccount()}
+	c := &conn{server: s, latest: latestRun{reads: minReads}, account: s.cfg.Memory.reads.NewAccount()}
 	c.socket.init(nc)
 	c.readFD, c.closed = c.read, c.interrupt
 	c.parking.wake = make(chan struct{}, 1)
@@ -278,9 +278,9 @@ func (c *conn) grow() error {
 }
 
 // renewDeadline sets the deadline of a run that starts now.
-func (c *conn) renewDeadline() {
-	c.latest.began = time.Now()
-	if timeout := c.server.timeouts.After(c.latest.began); timeout != c.latest.timeout {
+func (c *conn) renewDeadline(now time.Time) {
+	c.latest.began = now
+	if timeout := c.server.timeouts.After(now); timeout != c.latest.timeout {
 		c.latest.timeout = timeout
 		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
 	}
@@ -290,13 +290,13 @@ func (c *conn) renewDeadline() {
 func (c *conn) beginRun() {
 	l := &c.latest
 	l.out = getBuffer()
-	l.run = Run{Out: l.out.bytes, reads: c.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun}
+	l.run = Run{Out: l.out.bytes, reads: l.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun}
 }
 
 // endRun drops the input that the run has taken, and sends its replies.
 func (c *conn) endRun(taken int) {
 	run, out := &c.latest.run, c.latest.out
-	c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
+	c.need, c.skip, out.bytes, c.latest.reads = run.Need, run.Skip, run.Out, run.nextReads()
 	c.latest.run, c.latest.out = Run{}, nil
 	out.ended = c.account.Settle(cap(out.bytes))
 	c.drop(taken)
@@ -322,7 +322,7 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			if renew {
-				c.renewDeadline()
+				c.renewDeadline(time.Now())
 			}
 			c.beginRun()
 		}

@@ -47,6 +47,9 @@ func (c *conn) Defer(ctx context.Context, k *Keys, ops []node.Op, answers []node
 	return true
 }
 
+// RunBegan returns when the event loop began the current run. Only asyncSession.Start may call it.
+func (c *conn) RunBegan() time.Time { return c.latest.began }
+
 // batchable reports whether doMany would pass operations to the Batcher as they are.
 func (k *Keys) batchable(ctx context.Context, ops []node.Op) bool {
 	if _, local := k.Ring.(*localRing); !local {
@@ -123,17 +126,17 @@ func (c *conn) watchDeadline(r *timedRequest) {
 	r.timer = time.AfterFunc(time.Until(deadline), func() {
 		r.mu.Lock()
 		r.timed = false
-		abandoned := false
+		ctx, abandoned := r.ctx, false
 		switch {
 		case r.pending == 0 || r.abandoned:
-		case Expired(r.ctx):
-			<-r.ctx.Done() // its own timer is due too, and a retry must find that it has ended
+		case Expired(ctx):
 			abandoned = r.abandon(context.DeadlineExceeded)
 		default:
 			c.watchDeadline(r)
 		}
 		r.mu.Unlock()
 		if abandoned {
+			<-ctx.Done() // its own timer is due too, and a retry must find that it has ended
 			c.resume()
 		}
 	})

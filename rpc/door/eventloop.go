@@ -1,8 +1,11 @@
 package door
 
 import (
+	"fmt"
 	"runtime"
+	"runtime/debug"
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/rpc/internal/epoll"
 )
@@ -24,6 +27,7 @@ type eventLoops struct {
 
 // eventLoop serves parked connections.
 type eventLoop struct {
+	cfg     *Config
 	sockets *epoll.Set
 	stopped chan struct{}
 
@@ -51,7 +55,7 @@ func (ls *eventLoops) join(c *conn) error {
 		if err != nil {
 			return err
 		}
-		l := &eventLoop{sockets: sockets, stopped: make(chan struct{}), conns: make(map[int32]*conn)}
+		l := &eventLoop{cfg: &c.server.cfg, sockets: sockets, stopped: make(chan struct{}), conns: make(map[int32]*conn)}
 		ls.loops[ls.next] = l
 		go l.run()
 	}
@@ -111,13 +115,14 @@ func (l *eventLoop) run() {
 			l.ready = append(l.ready, l.conns[e.ID])
 		}
 		l.mu.Unlock()
+		now := time.Now()
 		for i, c := range l.ready {
 			switch {
 			case c == nil:
 			case events[i].Closed:
 				c.interrupt()
 			default:
-				c.serveInput(l)
+				c.serveInput(l, now)
 			}
 		}
 		l.ready = emptied(l.ready)
@@ -136,9 +141,20 @@ func (l *eventLoop) submit(b *Batcher, r *request) {
 // flush sends the requests that have been submitted.
 func (l *eventLoop) flush() {
 	if len(l.requests) > 0 {
-		l.batcher.sendAll(l.requests)
+		l.send()
 		l.requests = emptied(l.requests)
 	}
+}
+
+// send survives a panic, as a connection's goroutine does. The unanswered requests then fail at their deadlines.
+func (l *eventLoop) send() {
+	defer func() {
+		if p := recover(); p != nil {
+			l.cfg.Metrics.panicked()
+			l.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a batch of operations panicked")
+		}
+	}()
+	l.batcher.sendAll(l.requests)
 }
 
 func emptied[T any](list []T) []T {

@@ -54,6 +54,6 @@ func (r *replies) tell(n *Notice) {
 	if r.bytes > maxUnread || !r.memory.allows(r.bytes) {
 		r.cut, r.err = true, net.ErrClosed
 		r.metrics.cut()
-		_ = r.socket.Close()
+		r.socket.abort()
 	}
 }

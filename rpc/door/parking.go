@@ -153,7 +153,7 @@ func (c *conn) interrupt() {
 }
 
 // serveInput is called by the event loop when input has arrived.
-func (c *conn) serveInput(l *eventLoop) {
+func (c *conn) serveInput(l *eventLoop, now time.Time) {
 	claimed := c.parking.claim(0, unread)
 	if !claimed {
 		return
@@ -167,7 +167,7 @@ func (c *conn) serveInput(l *eventLoop) {
 		c.resume()
 		return
 	}
-	c.renewDeadline()
+	c.renewDeadline(now)
 	c.beginRun()
 	started := c.startRun()
 	switch {
@@ -182,7 +182,13 @@ func (c *conn) serveInput(l *eventLoop) {
 
 func (c *conn) startRun() (started bool) {
 	defer c.catchPanic()
-	return c.parking.session.Start(c.latest.ctx, c.in.bytes, &c.latest.run)
+	// Start has no slow commands. If Serve continues the run, it may take a command however late it begins, because a
+	// run that takes nothing is not repeated until more input arrives.
+	run, slow := &c.latest.run, c.latest.run.slow
+	run.slow = 0
+	started = c.parking.session.Start(c.latest.ctx, c.in.bytes, run)
+	run.slow, run.started = slow, false
+	return started
 }
 
 // finishRun sends the replies of a run whose operations have been answered, if that needs no waiting.

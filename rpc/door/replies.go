@@ -92,7 +92,7 @@ func (r *replies) watch() {
 	case time.Since(r.progress) >= starvedTimeout && r.memory.reads.Starved():
 		r.watching, r.cut = false, true
 		r.metrics.cut()
-		_ = r.socket.Close() // write fails, and drops the queue
+		r.socket.abort() // write fails, and drops the queue
 	default:
 		time.AfterFunc(starvedTimeout/4, r.watch)
 	}
@@ -141,7 +141,7 @@ func (r *replies) write(done int) {
 		if r.err = err; errors.Is(err, os.ErrDeadlineExceeded) {
 			r.cut = true
 			r.metrics.cut()
-			_ = r.socket.Close()
+			r.socket.abort()
 		}
 		r.fewer.Broadcast()
 		r.mu.Unlock()

@@ -50,6 +50,15 @@ func (s *socket) Close() error {
 	return err
 }
 
+// abort closes the connection of a client that does not read. Close would wait for seconds to send the final alert of
+// TLS, and the caller holds a lock that an event loop may need.
+func (s *socket) abort() {
+	if tc, ok := s.Conn.(*tls.Conn); ok {
+		_ = tc.NetConn().Close() // on purpose
+	}
+	_ = s.Close() // on purpose
+}
+
 // descriptor returns the operating system's socket beneath the connection and any TLS, or nil if there is none.
 func (s *socket) descriptor() syscall.RawConn {
 	if s.transport != nil {

@@ -21,12 +21,22 @@ type deferrer interface {
 	Defer(ctx context.Context, keys *door.Keys, ops []node.Op, answers []node.Answer, blocking bool) bool
 	// Complete retries the deferred operations that have failed.
 	Complete(ctx context.Context)
+	// RunBegan returns when the loop began the current run.
+	RunBegan() time.Time
+}
+
+// deferrer returns the connection of a session that an event loop has served, or nil if it is of another type.
+func (s *session) deferrer() deferrer {
+	d, _ := s.client.conn.(deferrer)
+	return d
 }
 
 // Limits under which a run needs no memory beyond quota.Allowance, and therefore never waits for memory.
 const (
-	maxAsyncArgs  = 32      // of a command, and keys of a transaction
-	maxAsyncBytes = 8 << 10 // of the queued commands of a transaction, and of all results
+	maxAsyncArgs    = 32       // of a command, and keys of a transaction
+	maxAsyncQueued  = 8 << 10  // bytes of the queued commands of a transaction
+	maxAsyncReplies = 16 << 10 // bytes; see repliesAreSmall
+	replyOverhead   = 128      // bytes that a reply or an error may have besides values
 )
 
 // deferredRun is the state of a pipeline whose operations have been passed to deferrer.Defer.
@@ -42,20 +52,22 @@ type deferredRun struct {
 
 // Start begins a run, and reports whether Finish may be able to end it.
 func (s *session) Start(ctx context.Context, in []byte, r *door.Run) bool {
-	s.beginRun(ctx, r)
-	if s.deferrer == nil || !s.door.hasTxns() {
+	loop := s.deferrer()
+	if loop == nil || !s.door.hasTxns() {
 		return false
 	}
-	s.async = true
+	s.beginRun(ctx, r, loop.RunBegan())
+	p, ctx := s.pipeline, s.visitor.Context(ctx)
+	p.async = true
+	defer func() { p.async = false }()
 	tookAll := s.take(ctx, in, r)
-	s.async = false
-	switch p := s.pipeline; {
-	case !tookAll, s.closes, r.Skip != 0:
+	switch {
+	case !tookAll, s.closes, s.waits != nil, r.Skip != 0:
 		return false
 	case p.blocked != nil:
-		return s.deferPop(s.visitor.Context(ctx), p.blocked)
+		return s.deferPop(ctx, p.blocked)
 	default:
-		return p.deferAll(s.visitor.Context(ctx), s)
+		return p.deferAll(ctx, s)
 	}
 }
 
@@ -64,7 +76,7 @@ func (d *Door) hasTxns() bool { return d.atOwner() && d.cfg.Ring.Placement() == 
 
 // supportsTxn is door.Keys.SupportsTxn. It does not block during Start, which has checked hasTxns.
 func (s *session) supportsTxn(ctx context.Context, key []byte) bool {
-	return s.async || s.door.keys.SupportsTxn(ctx, key)
+	return s.pipeline.async || s.door.keys.SupportsTxn(ctx, key)
 }
 
 // takesAsync reports whether the session can take a command without blocking. last is set if no input follows it.
@@ -88,10 +100,10 @@ func (s *session) takesAsync(cmd *command, args [][]byte, last bool) bool {
 // execsAsync reports whether the session can take the queued commands without blocking.
 func (s *session) execsAsync() bool {
 	tx := &s.tx
-	if !tx.open || tx.watch != nil || tx.keys > maxAsyncArgs || tx.size > maxAsyncBytes {
+	if !tx.open || tx.watch != nil || tx.keys > maxAsyncArgs || tx.size > maxAsyncQueued {
 		return false
 	}
-	return !slices.ContainsFunc(tx.queue, func(args [][]byte) bool {
+	return !slices.ContainsFunc(tx.queued(), func(args [][]byte) bool {
 		cmd, err := s.door.commands.resolve(args)
 		return err != nil || len(args) > maxAsyncArgs || !s.onlyJoinsPipeline(cmd, args)
 	})
@@ -118,12 +130,11 @@ func declaresKeys(args [][]byte) bool {
 	return len(keys) > 0
 }
 
-// deferAll passes the pipeline's operations and programs to the event loop. If it reports false, it has changed nothing.
+// deferAll passes the pipeline's operations and programs to the event loop. If it reports false, it has changed
+// nothing.
 func (p *pipeline) deferAll(ctx context.Context, s *session) bool {
 	d := &p.deferred
-	s.async = true
 	d.plan = p.plan(ctx, s)
-	s.async = false
 	ops, ok := p.ops, true
 	if d.plan != nil {
 		d.dispatch.init(ctx, s, d.plan.atOwner)
@@ -135,7 +146,7 @@ func (p *pipeline) deferAll(ctx context.Context, s *session) bool {
 	}
 	if ok && len(ops) > 0 {
 		d.answers = slices.Grow(d.answers, len(ops))[:len(ops)]
-		ok = s.deferrer.Defer(ctx, s.door.keys, ops, d.answers, false)
+		ok = s.deferrer().Defer(ctx, s.door.keys, ops, d.answers, false)
 	}
 	if !ok {
 		for i := range p.steps {
@@ -176,7 +187,7 @@ func (s *session) deferPop(ctx context.Context, c *blockedCommand) bool {
 	d.answers = append(d.answers, node.Answer{})
 	ok := d.addProgram(g)
 	if ok {
-		ok = s.deferrer.Defer(ctx, s.door.keys, d.ops, d.answers, true)
+		ok = s.deferrer().Defer(ctx, s.door.keys, d.ops, d.answers, true)
 	}
 	if !ok {
 		p.resetPlan()
@@ -191,15 +202,13 @@ func (s *session) deferPop(ctx context.Context, c *blockedCommand) bool {
 func (s *session) Finish(r *door.Run) (taken int, ok bool) {
 	p := s.pipeline
 	d := &p.deferred
-	size := 0
 	for i := range d.answers {
 		result := &d.answers[i].Result
 		if result.Manifest || result.Form != node.Plain { // reading the value may need more operations
 			return 0, false
 		}
-		size += len(result.Value)
 	}
-	if size > maxAsyncBytes {
+	if !s.repliesAreSmall() {
 		return 0, false
 	}
 	if d.pop != nil {
@@ -215,6 +224,25 @@ func (s *session) Finish(r *door.Run) (taken int, ok bool) {
 	return s.endRun(r), true
 }
 
+// repliesAreSmall reports whether the replies to the deferred commands certainly need no memory from the pool.
+func (s *session) repliesAreSmall() bool {
+	p, d := s.pipeline, &s.pipeline.deferred
+	size := s.replyBytes() + replyOverhead*len(p.calls)
+	unshared := d.answers
+	if d.plan != nil {
+		unshared = d.answers[len(d.plan.ops):]
+		for i := range p.steps {
+			if st := &p.steps[i]; st.group == nil { // several steps may share one result
+				size += len(d.answers[st.index].Result.Value)
+			}
+		}
+	}
+	for i := range unshared {
+		size += len(unshared[i].Result.Value)
+	}
+	return size <= maxAsyncReplies
+}
+
 // finishPop is Finish for the first attempt of a blocking command.
 func (s *session) finishPop(r *door.Run) (taken int, ok bool) {
 	p := s.pipeline
@@ -225,9 +253,9 @@ func (s *session) finishPop(r *door.Run) (taken int, ok bool) {
 	}
 	c := d.pop
 	c.busy = time.Since(c.began)
-	s.waits = nil
 	s.replyToBlocked(c, result.Replies[0], nil)
 	p.reset()
+	c.recycle()
 	return s.endRun(r), true
 }
 
@@ -251,6 +279,10 @@ func (p *pipeline) completeDeferred(s *session) {
 		d.accept()
 		d.dispatch.retryFailed(d.plan.groups)
 		answers = p.endPlan(&d.dispatch, d.plan, answers[:len(d.plan.ops)])
+	}
+	if len(p.calls) == 0 { // as after MULTI, or an incomplete command
+		p.reset()
+		return
 	}
 	p.complete(d.ctx, s, d.plan, answers, p.began)
 }

@@ -58,7 +58,7 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 	if cmd.Cache != nil && len(keys) == 1 && s.level == node.LevelQuorum {
 		readOnly = !s.door.keys.Changes(ctx, append([]byte(s.prefix()), keys[0]...))
 	}
-	whole := &wholeCommand{readOnly: readOnly, Step: program.Step{Kind: program.Command, Args: s.pipeline.keep(args), ReadOnly: readOnly}}
+	whole := wholeCommand{readOnly: readOnly, Step: program.Step{Kind: program.Command, Args: s.pipeline.keep(args), ReadOnly: readOnly}}
 	s.pipeline.addWhole(s, cmd, keys, whole)
 	return true
 }

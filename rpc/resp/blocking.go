@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -31,11 +32,22 @@ type blockedCommand struct {
 	together bool       // it has several keys, and one program can use them all
 	servedBy *waitQueue // whose round has ended its wait
 	deferred *pipeline  // holds the first attempt, if an event loop has sent it and attempt has not completed it
+	memory   argStore   // of args
 }
 
-// wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
+// blockedCommands holds commands that have ended with their deferred attempt, so that no wait queue has known them.
+var blockedCommands recycle.Values[blockedCommand]
+
+func (c *blockedCommand) recycle() {
+	c.memory.reset()
+	*c = blockedCommand{memory: c.memory}
+	blockedCommands.Put(c)
+}
+
+// wait ends the run with a blocking command, which runs after the replies to earlier commands have been sent.
 func (s *session) wait(ctx context.Context, cmd *command, args [][]byte) {
-	args = copied(args)
+	c := blockedCommands.Get()
+	args = c.memory.copy(args)
 	b, err := cmd.ParseBlocking(args[cmd.Keys.First:])
 	if err == nil {
 		err = s.checkBlocking(b, true)
@@ -48,10 +60,9 @@ func (s *session) wait(ctx context.Context, cmd *command, args [][]byte) {
 		s.pipeline.add(s, cmd, args)
 		return
 	}
-	c := &blockedCommand{Blocking: b, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
+	c.Blocking, c.cmd, c.args, c.prefix, c.resp3, c.began = b, cmd, args, s.prefix(), s.RESP3, time.Now()
 	c.together = len(b.Keys) > 1 && s.checkAtomic(ctx, b.Keys) == nil
 	s.pipeline.blocked = c
-	s.schedule(cmd, c, func() ([]byte, error) { return s.await(c) })
 }
 
 // schedule makes the session call await, and reply with its result. An empty reply stands for a timeout.
@@ -232,9 +243,9 @@ const (
 // The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the
 // program was applied.
 func (s *session) attempt(key string, commands []*blockedCommand, steps []program.Step) ([][]byte, error) {
-	sent := commands[0].deferred
-	commands[0].deferred = nil
-	if sent != nil {
+	var sent *pipeline
+	if len(commands) == 1 && commands[0].deferred != nil {
+		sent, commands[0].deferred = commands[0].deferred, nil
 		steps = sent.firstGroup.program.Steps
 	} else if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
 		return nil, context.Canceled
@@ -272,6 +283,8 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 		x.run(g)
 	} else {
 		x.resume(g, &sent.deferred.answers[0])
+		sent.reset()
+		pipelines.Put(sent)
 	}
 	for i, c := range commands {
 		if i == 0 || c != commands[i-1] { // a command may have several steps
@@ -304,14 +317,4 @@ func withoutDisconnected(g *group, commands []*blockedCommand) door.Revise {
 			}
 		}
 	}
-}
-
-// copied returns a deep copy of args.
-func copied(args [][]byte) [][]byte {
-	own, all := make([][]byte, len(args)), make([]byte, 0, totalLen(args))
-	for i, a := range args {
-		all = append(all, a...)
-		own[i] = all[len(all)-len(a) : len(all) : len(all)]
-	}
-	return own
 }

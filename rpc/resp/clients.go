@@ -163,7 +163,7 @@ func (s *session) showSubscriptions() {
 func (s *session) showTransaction() {
 	var n int32
 	if s.tx.open {
-		n = int32(len(s.tx.queue)) + 1
+		n = int32(len(s.tx.queued())) + 1
 	}
 	if s.client.inMulti.Load() != n {
 		s.client.inMulti.Store(n)

@@ -21,7 +21,8 @@ const (
 	maxReplyBytes = program.MaxReplyBytes
 	// maxConcurrent limits how many programs of a pipeline run or are sent again at the same time.
 	maxConcurrent = 32
-	// shortScript is the size up to which a script's source is always sent. A longer one is sent when the owner asks.
+	// shortScript is the size up to which the source of a new script is sent with its first call. Any other source is
+	// sent when the owner asks for it, because an owner caches the scripts that it has run.
 	shortScript = 256
 	// memoryPause is the time after which a program is sent again if its owner was short of memory.
 	memoryPause = 20 * time.Millisecond
@@ -141,7 +142,7 @@ func (x *dispatch) run(g *group) {
 // resume is run for a program whose first attempt was deferred, and got the answer a.
 func (x *dispatch) resume(g *group, a *node.Answer) {
 	x.prepare(g)
-	x.s.deferrer.Complete(x.ctx)
+	x.s.deferrer().Complete(x.ctx)
 	if succeeded := x.accept(g, a.Result, a.Err); !succeeded {
 		x.retry(g)
 	}
@@ -206,18 +207,17 @@ func (x *dispatch) oneValue() int { return min(x.s.door.cfg.MaxValue+quota.Allow
 
 // encode returns the operation for the next attempt of a program.
 func (x *dispatch) encode(g *group) (node.Op, error) {
+	for i, st := range g.steps {
+		if script := st.whole; script != nil {
+			g.program.Steps[i].Source = nil
+			if script.sendSource || g.withSources || g.local {
+				g.program.Steps[i].Source = script.source
+			}
+		}
+	}
 	p := g.program
 	if deadline, ok := x.ctx.Deadline(); ok {
 		p.Timeout = max(time.Until(deadline), 1)
-	}
-	isLong := func(st program.Step) bool { return len(st.Source) > shortScript }
-	if slices.ContainsFunc(p.Steps, isLong) && !g.withSources && !g.local {
-		p.Steps = slices.Clone(p.Steps)
-		for i := range p.Steps {
-			if isLong(p.Steps[i]) {
-				p.Steps[i].Source = nil
-			}
-		}
 	}
 	code := p.Encode()
 	if len(code) > node.MaxProgramBytes {

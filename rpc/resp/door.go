@@ -130,6 +130,5 @@ func (d *Door) session(c net.Conn, standalone bool) *session {
 	s.client.set(func(c *details) { c.who = s.visitor.Who() }) // a tunneled connection is already logged in
 	s.parser.MaxBulk = d.cfg.MaxValue
 	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
-	s.deferrer, _ = c.(deferrer)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -45,12 +46,28 @@ const (
 // transaction is the state of a connection between WATCH or MULTI and EXEC.
 type transaction struct {
 	open    bool
-	broken  bool // a command was refused, so EXEC will be too
-	selects bool // a queued command may change the database
-	queue   [][][]byte
+	broken  bool          // a command was refused, so EXEC will be too
+	selects bool          // a queued command may change the database
+	queue   *commandQueue // nil while it is empty
 	size    int
 	keys    int // for how many keys EXEC is charged
 	watch   []*watched
+}
+
+// commandQueue holds the commands of a transaction.
+type commandQueue struct {
+	commands [][][]byte
+	memory   argStore
+}
+
+var commandQueues recycle.Values[commandQueue]
+
+// queued returns the queued commands. Like a connection's input, they must not be used after they have been executed.
+func (t *transaction) queued() [][][]byte {
+	if t.queue == nil {
+		return nil
+	}
+	return t.queue.commands
 }
 
 // watched is the state of a key at the time of WATCH.
@@ -73,7 +90,10 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	d.queued.Add(int64(size))
 	t.selects = t.selects || cmd.Name == "select"
 	t.size, t.keys = t.size+size, t.keys+keyCharge(cmd, args, s.standalone || s.singleShard() && !t.selects)
-	t.queue = append(t.queue, copied(args))
+	if t.queue == nil {
+		t.queue = commandQueues.Get()
+	}
+	t.queue.commands = append(t.queue.commands, t.queue.memory.copy(args))
 	return nil
 }
 
@@ -97,6 +117,11 @@ func (t *transaction) unwatch(d *Door) {
 func (t *transaction) end(d *Door) {
 	t.unwatch(d)
 	d.queued.Add(-int64(t.size))
+	if q := t.queue; q != nil {
+		q.commands = emptied(q.commands)
+		q.memory.reset()
+		commandQueues.Put(q)
+	}
 	*t = transaction{}
 }
 
@@ -216,9 +241,9 @@ func (s *session) beginExec(ctx context.Context) bool {
 	*x = execution{tx: s.tx, from: len(s.Out), cmd: s.client.cmd.Load(), silent: s.silent, db: s.db, level: s.level}
 	s.tx = transaction{}
 	s.silent = replies // CLIENT REPLY must not suppress parts of the array
-	s.Array(len(x.tx.queue))
+	s.Array(len(x.tx.queued()))
 	p.atomic, p.watch, p.exec = true, x.tx.watch, &x.outcome
-	for _, args := range x.tx.queue {
+	for _, args := range x.tx.queued() {
 		cmd, err := s.door.commands.resolve(args)
 		s.do(ctx, cmd, args, err)
 	}
@@ -230,7 +255,7 @@ func (s *session) admitExec(ctx context.Context) error {
 	if s.tx.broken {
 		return redis.Error("EXECABORT Transaction discarded because of previous errors.")
 	}
-	if err := s.checkWatched(s.tx.watch, s.tx.queue); err != nil {
+	if err := s.checkWatched(s.tx.watch, s.tx.queued()); err != nil {
 		return err
 	}
 	if err := admitKeys(ctx, s.tx.keys); err != nil {

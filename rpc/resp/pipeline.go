@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -39,12 +40,14 @@ type pipeline struct {
 
 	// These fields last for a whole run.
 	began   time.Time
+	async   bool            // an event loop is taking commands, and must not block; see async.go
 	taken   int             // bytes of input
 	blocked *blockedCommand // the last command, if it is a blocking pop
 	feeding feeding         // see precedence.go
 
 	// These fields save allocations.
-	v          redis.Value // of the current read
+	v          redis.Value    // of the current read
+	wholes     []wholeCommand // of the steps
 	planned    plan
 	firstGroup group          // of planned
 	oneAnswer  [1]node.Answer // if there is only one step
@@ -80,6 +83,9 @@ type wholeCommand struct {
 	program.Step
 	keys     [][]byte // in the ring; a script may use others too
 	readOnly bool
+
+	source     []byte // of a script; dispatch.encode decides whether Step.Source contains it
+	sendSource bool   // with the first attempt
 }
 
 // readOnly reports whether the step certainly changes nothing.
@@ -142,11 +148,19 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 }
 
 // addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.
-func (p *pipeline) addWhole(s *session, cmd *command, keys [][]byte, whole *wholeCommand) {
+func (p *pipeline) addWhole(s *session, cmd *command, keys [][]byte, command wholeCommand) {
+	// If the list grows, earlier steps keep using its old array.
+	p.wholes = append(p.wholes, command)
+	whole := &p.wholes[len(p.wholes)-1]
 	whole.RESP3, whole.Prefix = s.RESP3, s.prefix()
+	// The bytes are not reused, because the ring may still use them after the reply.
+	own, first := make([]byte, 0, len(keys)*len(whole.Prefix)+totalLen(keys)), len(p.args)
 	for _, key := range keys {
-		whole.keys = append(whole.keys, append([]byte(s.prefix()), key...))
+		from := len(own)
+		own = append(append(own, whole.Prefix...), key...)
+		p.args = append(p.args, slices.Clip(own[from:]))
 	}
+	whole.keys = slices.Clip(p.args[first:])
 	p.steps, p.ops = append(p.steps, step{cmd: cmd, whole: whole}), append(p.ops, node.Op{Key: whole.keys[0]})
 	p.calls = append(p.calls, call{cmd: cmd, steps: 1})
 	p.size, p.reads = p.size+totalLen(whole.Keys)+totalLen(whole.Args), p.reads+1
@@ -190,7 +204,7 @@ func emptied[T any](list []T) []T {
 // reset empties the pipeline and drops its references to arguments and values.
 func (p *pipeline) reset() {
 	p.calls, p.steps, p.ops, p.args = emptied(p.calls), emptied(p.steps), emptied(p.ops), emptied(p.args)
-	p.v, p.oneAnswer[0] = redis.Value{}, node.Answer{}
+	p.wholes, p.v, p.oneAnswer[0] = emptied(p.wholes), redis.Value{}, node.Answer{}
 	p.size, p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0, 0
 	p.resetPlan()
 	p.deferred.reset()

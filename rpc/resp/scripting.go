@@ -76,14 +76,15 @@ var scriptCommands = []command{
 }
 
 // compile returns a script from the cache, or compiles and caches it; see lua.LoadIf. An error is the reply.
-func (s *session) compile(ctx context.Context, source []byte, pinned bool) (*lua.Program, error) {
+func (s *session) compile(ctx context.Context, source []byte, pinned bool) (p *lua.Program, isNew bool, err error) {
 	reserved := 0
-	p, err := lua.LoadIf(s.door.scripts, source, pinned, func(bytes int) error {
+	p, err = lua.LoadIf(s.door.scripts, source, pinned, func(bytes int) error {
+		isNew = true
 		if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
 			return errSlow
 		}
 		err := quota.From(ctx).Take(bytes)
-		if err != nil && !s.async { // an event loop gets here only if the script has just been evicted
+		if err != nil && !s.pipeline.async { // an event loop gets here only if the script has just been evicted
 			err = quota.Acquire(ctx, bytes)
 		}
 		if err == nil {
@@ -92,13 +93,13 @@ func (s *session) compile(ctx context.Context, source []byte, pinned bool) (*lua
 		return err
 	})
 	if quota.From(ctx).Return(reserved); err != nil {
-		return nil, failureOf(err)
+		return nil, false, failureOf(err)
 	}
-	return p, nil
+	return p, isNew, nil
 }
 
 func loadScript(ctx context.Context, s *session, args [][]byte) {
-	p, err := s.compile(ctx, args[2], true)
+	p, _, err := s.compile(ctx, args[2], true)
 	if err != nil {
 		s.Fail(err)
 		return
@@ -131,7 +132,7 @@ func killScript(_ context.Context, s *session, _ [][]byte) {
 }
 
 func eval(ctx context.Context, s *session, args [][]byte) {
-	s.run(ctx, args, func(source []byte) (*lua.Program, error) { return s.compile(ctx, source, false) })
+	s.run(ctx, args, func(source []byte) (*lua.Program, bool, error) { return s.compile(ctx, source, false) })
 }
 
 func evalSum(ctx context.Context, s *session, args [][]byte) {
@@ -140,20 +141,21 @@ func evalSum(ctx context.Context, s *session, args [][]byte) {
 		s.pipeline.addError(unknown)
 		return
 	}
-	s.run(ctx, args, func(sum []byte) (*lua.Program, error) {
+	s.run(ctx, args, func(sum []byte) (*lua.Program, bool, error) {
 		if p := s.door.scripts.Find(strings.ToLower(string(sum))); p != nil {
-			return p, nil
+			return p, false, nil
 		}
-		return nil, unknown
+		return nil, false, unknown
 	})
 }
 
-// run adds a script to the pipeline.
-func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lua.Program, error)) {
+// run adds a script to the pipeline. find returns the script, and whether this server has just compiled it.
+func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lua.Program, bool, error)) {
 	keys, rest, err := scriptKeys(args)
 	var p *lua.Program
+	var isNew bool
 	if err == nil {
-		p, err = find(args[1])
+		p, isNew, err = find(args[1])
 	}
 	if err != nil {
 		s.pipeline.addError(err)
@@ -161,10 +163,11 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 	}
 	cmd := s.door.commands.find(args[0])
 	readOnly := p.ReadOnly || cmd.Flags&redis.ReadOnly != 0
-	whole := &wholeCommand{readOnly: readOnly, Step: program.Step{
+	whole := wholeCommand{readOnly: readOnly, Step: program.Step{
 		Kind: program.Script, Name: p.Sum, Source: p.Source, ReadOnly: readOnly, Seed: rand.Uint32(),
 		Keys: s.pipeline.keep(keys), Args: s.pipeline.keep(rest),
 	}}
+	whole.source, whole.sendSource = p.Source, isNew && len(p.Source) <= shortScript
 	if len(keys) == 0 {
 		key := s.probe(ctx, whole.Step)
 		if key == nil {

@@ -24,9 +24,7 @@ type session struct {
 	door    *Door
 	client  *client // what other connections can see of it
 	visitor *door.Visitor
-	// deferrer is the connection, if it belongs to a door.Server.
-	deferrer deferrer
-	parser   request.Parser
+	parser  request.Parser
 	redis.Reply
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
@@ -42,7 +40,6 @@ type session struct {
 	standalone bool // the connection is on the stand-alone port
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
-	async      bool // the session runs on an event loop, and must not block; see async.go
 }
 
 // silence is what CLIENT REPLY asks for.
@@ -58,25 +55,29 @@ const (
 // Serve implements door.Session. It also continues a run that Start has begun.
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
 	if s.pipeline == nil {
-		s.beginRun(ctx, r)
+		s.beginRun(ctx, r, time.Now())
 	}
-	switch p := s.pipeline; {
+	p := s.pipeline
+	switch {
 	case p.deferred.pop != nil: // Run.Wait continues the attempt
 	case p.deferred.ctx != nil:
-		s.deferrer.Complete(p.deferred.ctx)
+		s.deferrer().Complete(p.deferred.ctx)
 		p.completeDeferred(s)
 	default:
 		s.take(ctx, in, r)
 		p.flush(s.visitor.Context(ctx), s)
 	}
+	if c := p.blocked; c != nil {
+		s.schedule(c.cmd, c, func() ([]byte, error) { return s.await(c) })
+	}
 	return s.endRun(r)
 }
 
 // beginRun borrows a pipeline, and the run's buffer for replies.
-func (s *session) beginRun(ctx context.Context, r *door.Run) {
+func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
-	s.pipeline.began = time.Now()
-	s.client.active.Store(s.pipeline.began.UnixMilli())
+	s.pipeline.began = now
+	s.client.active.Store(now.UnixMilli())
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
@@ -85,7 +86,7 @@ func (s *session) beginRun(ctx context.Context, r *door.Run) {
 // take takes the run's remaining commands. During Start, it reports false if it has stopped before one that may block.
 func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll bool) {
 	p, memory := s.pipeline, ctx
-	if s.async {
+	if p.async {
 		memory = context.Background() // a command with so many arguments that it is charged will be parsed again
 	}
 	for p.taken < len(in) && s.takesMore(r) {
@@ -111,11 +112,15 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 			continue
 		}
 		cmd, err := s.door.commands.resolve(args)
-		if s.async && (err != nil || !s.takesAsync(cmd, args, p.taken+n == len(in))) {
+		if p.async && (err != nil || !s.takesAsync(cmd, args, p.taken+n == len(in))) {
 			return false
 		}
 		p.taken += n
-		s.do(s.visitor.Context(ctx), cmd, args, err)
+		if p.async { // Start has added the client's permissions, which its commands cannot change
+			s.do(ctx, cmd, args, err)
+		} else {
+			s.do(s.visitor.Context(ctx), cmd, args, err)
+		}
 		if s.Memory.ShouldSettle() {
 			break
 		}
@@ -144,7 +149,8 @@ func (s *session) endRun(r *door.Run) (taken int) {
 // takesMore reports whether the current run may take another command.
 func (s *session) takesMore(r *door.Run) bool {
 	p := s.pipeline
-	if s.closes || s.waits != nil || r.Skip != 0 || len(p.calls) >= maxRun || p.size >= maxRunBytes {
+	waits := s.waits != nil || p.blocked != nil
+	if s.closes || waits || r.Skip != 0 || len(p.calls) >= maxRun || p.size >= maxRunBytes {
 		return false
 	}
 	return !r.Enough(p.reads, s.replyBytes())
@@ -193,7 +199,7 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 	} else if err == nil && s.pipeline.exec == nil {
 		err = admitKeys(ctx, keyCharge(cmd, args, s.singleShard()))
 	}
-	if err == nil && !put && !s.async { // see takesAsync
+	if err == nil && !put && !s.pipeline.async { // see takesAsync
 		s.yield(ctx, cmd, args)
 	}
 	before := len(s.pipeline.calls)
@@ -227,7 +233,7 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 			s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
 		}
 		s.Out = s.Out[:from]
-	case s.async && cmd.Name == "exec":
+	case s.pipeline.async && cmd.Name == "exec":
 		s.client.cmd.Store(cmd)
 		s.pipeline.flush(ctx, s)
 		s.beginLazyExec(ctx, cmd, args)

@@ -83,7 +83,7 @@ func (s *session) addListing(cmd *command, args [][]byte) bool {
 	if cmd.mode&walksKeys == 0 || !s.pipeline.atomic || !s.singleShard() {
 		return false
 	}
-	whole := &wholeCommand{readOnly: true, Step: program.Step{Kind: program.Command, Args: s.pipeline.keep(args)}}
+	whole := wholeCommand{readOnly: true, Step: program.Step{Kind: program.Command, Args: s.pipeline.keep(args)}}
 	s.pipeline.addWhole(s, cmd, wholeDatabase, whole)
 	return true
 }

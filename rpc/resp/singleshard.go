@@ -69,7 +69,7 @@ func (s *session) admitSingleShard(ctx context.Context, cmd *command) error {
 	switch {
 	case s.standalone && cmd.Group == "cluster":
 		return errNoCluster
-	case cmd.usesKeys() && !s.async: // Start has checked the same
+	case cmd.usesKeys() && !s.pipeline.async: // Start has checked the same
 		return s.door.checkShards(ctx)
 	}
 	return nil
