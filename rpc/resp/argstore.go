@@ -20,8 +20,8 @@ func appendCopies(list [][]byte, all []byte, args [][]byte) ([][]byte, []byte) {
 
 // The capacity of an argStore.
 const (
-	storedArgs  = 64
-	storedBytes = 2 << 10
+	argStoreArgs  = 64
+	argStoreBytes = 2 << 10
 )
 
 // argStore holds copies of small commands in memory that can be reused.
@@ -33,7 +33,7 @@ type argStore struct {
 // copy returns a deep copy of args, which is valid until reset.
 func (a *argStore) copy(args [][]byte) [][]byte {
 	count, size := len(a.list)+len(args), len(a.bytes)+totalLen(args)
-	if count > storedArgs || size > storedBytes {
+	if count > argStoreArgs || size > argStoreBytes {
 		return copied(args)
 	}
 	// If the store grows, earlier copies keep using its old arrays.

@@ -121,7 +121,7 @@ func (s *session) onlyJoinsPipeline(cmd *command, args [][]byte) bool {
 	case cmd.Name == "evalsha", cmd.Name == "evalsha_ro":
 		return declaresKeys(args)
 	}
-	return cmd.Name == "ping"
+	return cmd.Name == "ping" && len(args) == 1 // a message could have to wait for memory
 }
 
 // declaresKeys reports whether a script names its keys, so that this server need not run it to find them.

@@ -236,6 +236,26 @@ func TestScriptSourceIsSentOnce(t *testing.T) {
 	})
 }
 
+// A short script is sent with its source when it is new, and again only if the owner has lost it.
+func TestShortScriptSource(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, c := startSpy(t)
+		owner := newDoor(t, s.Process, Config{})
+		const script = "return redis.call('incr', KEYS[1])"
+		for i, want := range []string{"program n", "program n", "program n; program n"} {
+			if i == 2 {
+				owner.scripts.Flush()
+			}
+			s.fail()
+			c.want(fmt.Sprint(":", i+1), "eval", script, "1", "n")
+			withSource := strings.Contains(string(s.batches[0][0].Value), script)
+			if s.sent() != want || withSource != (i == 0) {
+				t.Errorf("call %d: sent %s, first with the source: %t; want %s", i, s.sent(), withSource, want)
+			}
+		}
+	})
+}
+
 func TestLargeProgramIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, c := startSpy(t)
