@@ -15,7 +15,7 @@ import (
 
 // callbacks is the part of the result of Peers.Callbacks that these tests use.
 type callbacks interface {
-	StartExchange(ctx context.Context, to node.Member, parts []node.Part, done func([]node.PartAnswer))
+	StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer))
 	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error))
 }
 
@@ -61,7 +61,7 @@ func TestStartExchange(t *testing.T) {
 			}
 			done := make(chan []node.PartAnswer)
 			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr},
-				[]node.Part{{Records: records}}, func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
+				[]node.Part{{Records: records}}, size == 1, func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
 			if a := (<-done)[0]; a.Err != nil || !slices.Equal(a.Versions, want) || !slices.Equal(replica.stored, want) {
 				t.Errorf("values of %d bytes: got %v, %v, and %v were stored", size, a.Versions, a.Err, replica.stored)
 			}

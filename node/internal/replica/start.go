@@ -10,13 +10,14 @@ import (
 // RPC has succeeded. The list that done gets is then valid only until done returns.
 
 // StartExchange sends parts that write to another server, and passes one answer for each part to done. There must be at
-// least one part. The records may have any total size, and those of one part are stored in order.
-func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, done func([]kv.PartAnswer)) {
+// least one part. The records may have any total size, and those of one part are stored in order. If mayWait is
+// set, the message may wait a few milliseconds for the next one.
+func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, done func([]kv.PartAnswer)) {
 	if r.Callbacks == nil {
 		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })
 		return
 	}
-	r.Callbacks.StartExchange(r.RecordDeadlines.Get(r.Env), to, parts, func(answers []kv.PartAnswer) {
+	r.Callbacks.StartExchange(r.RecordDeadlines.Get(r.Env), to, parts, mayWait, func(answers []kv.PartAnswer) {
 		for i := range answers {
 			if a := &answers[i]; a.Err != nil || i == 0 {
 				a.Err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, a.Err)

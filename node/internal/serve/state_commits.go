@@ -22,6 +22,8 @@ type batch struct {
 	users   atomic.Int32
 	failed  atomic.Bool // a replica has responded with an error
 
+	acknowledged atomic.Bool // by another replica
+
 	mu        sync.Mutex // also guards the tallies of the commits
 	undecided int
 }

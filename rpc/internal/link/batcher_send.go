@@ -9,15 +9,17 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Pace says how long a call may wait for others to share its message. No call waits longer than maxHold, and a message
-// takes all queued calls along, whatever their pace.
+// Pace says how long a call may wait for others to share its message. A lazy call waits at most lazyHold, and any other
+// call at most maxHold. A message takes all queued calls along, whatever their pace.
 type Pace uint8
 
 // The paces, in order of increasing urgency.
 const (
+	// Lazy calls wait for a more urgent call. Nobody should be waiting for their replies.
+	Lazy Pace = iota
 	// Gathered calls wait while the peer has replied to none of the Gathered calls in the previous message. A caller
 	// that sends one call at a time therefore never waits.
-	Gathered Pace = iota
+	Gathered
 	// balanced calls, which come from blocking callers, are sent at once while fewer than promptCalls are in flight.
 	// Otherwise they wait until as many calls are queued as are in flight.
 	balanced
@@ -29,6 +31,8 @@ const (
 	promptCalls = 4
 	maxGathered = 32 << 10 // bytes of Gathered calls that are worth a message of their own
 	maxHold     = time.Millisecond
+	maxLazy     = 96 << 10 // bytes of Lazy calls that are worth a message of their own
+	lazyHold    = 5 * time.Millisecond
 )
 
 // outlet is the sending side of an open stream. The batcher's lock guards its state. Any goroutine may send a message
@@ -37,6 +41,7 @@ type outlet[C, R any] struct {
 	stream batchStream[C, R]
 	hold   *time.Timer // runs while queued calls are not due; the sender goroutine waits for it
 	held   bool        // the timer is running
+	lazy   bool        // it runs for lazyHold
 	late   bool        // the timer has expired, so the queued calls are due
 
 	busy    bool // a goroutine is sending the message in calls, and owns that field
@@ -47,6 +52,8 @@ type outlet[C, R any] struct {
 // due reports whether the queued calls should be sent now. The caller holds mu.
 func (b *batcher[C, R]) due() bool {
 	switch b.pace {
+	case Lazy:
+		return b.bytes >= maxLazy
 	case Gathered:
 		return b.awaited == 0 || b.bytes >= maxGathered
 	case balanced:
@@ -63,9 +70,14 @@ func (b *batcher[C, R]) dueOrHeld() (due bool) {
 		return false // the goroutine that opens the stream, or that is sending, checks the queue afterward
 	}
 	due = o.late || b.due()
-	if !due && !o.held {
-		o.held = true
-		o.hold.Reset(maxHold)
+	lazy := b.pace == Lazy
+	if !due && (!o.held || o.lazy && !lazy) {
+		o.held, o.lazy = true, lazy
+		if lazy {
+			o.hold.Reset(lazyHold)
+		} else {
+			o.hold.Reset(maxHold)
+		}
 	}
 	return due
 }
@@ -181,7 +193,7 @@ func (b *batcher[C, R]) take(o *outlet[C, R]) {
 	clear(b.queue[rest:])
 	b.queue = b.queue[:rest]
 	if rest == 0 {
-		b.pace = Gathered
+		b.pace = Lazy
 	}
 	if b.dequeued != nil {
 		close(b.dequeued)

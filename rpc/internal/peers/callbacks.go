@@ -47,7 +47,7 @@ var (
 )
 
 // StartExchange is the callback form of Exchange.
-func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, done func([]node.PartAnswer)) {
+func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
 	x, n := exchanges.Get(), len(parts)
 	x.calls, x.bytes, x.answers = slices.Grow(x.calls, n)[:n], slices.Grow(x.bytes, n)[:n], slices.Grow(x.answers, n)[:n]
 	complete := n > 0
@@ -69,7 +69,11 @@ func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 	}
 	x.p, x.remote, x.to, x.done = c.p, r, to, done
 	x.pending.Store(int32(n))
-	r.replica.Start(ctx, time.Time{}, link.AtOnce, n, func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
+	pace := link.AtOnce
+	if mayWait {
+		pace = link.Lazy
+	}
+	r.replica.Start(ctx, time.Time{}, pace, n, func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
 }
 
 // replied converts the outcome of the call for part i.
