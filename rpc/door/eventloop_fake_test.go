@@ -236,10 +236,18 @@ func (f *loopFixture) dial() *loopClient {
 		c.Conn = tls.Client(c.socket, &tls.Config{InsecureSkipVerify: true})
 	}
 	c.replies = bufio.NewReader(c.Conn)
+	c.park()
+	return c
+}
+
+// park makes the connection idle. It needs a command for that, because a connection that has found a reply still being
+// written waits for its next input on its goroutine.
+func (c *loopClient) park() {
+	c.t.Helper()
+	c.server.replies.flush()
 	c.send("slow\n")
 	c.expect("Serve: slow")
 	c.awaitIdle()
-	return c
 }
 
 func (c *loopClient) awaitIdle() {

@@ -51,7 +51,7 @@ func TestLoopHandsOver(t *testing.T) {
 			for reply := range strings.SplitSeq(test.replies, ",") {
 				c.expect(reply)
 			}
-			c.awaitIdle()
+			c.park()
 		}
 	})
 }

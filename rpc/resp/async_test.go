@@ -211,7 +211,13 @@ var varying = strings.Fields(`hrandfield srandmember zrandmember spop randomkey 
 
 // outcomeOf runs a request on fresh keys, and describes the replies, the statistics and the keys afterward.
 func (s *loopServer) outcomeOf(c talk, sample sample, inLoop bool, first string, wrap func(string) string) string {
-	c.say("flushdb\r\n")
+	var keys []string
+	for _, name := range append(strings.Split(keyTypes, ""), "n", "n1", "count") {
+		if name == "count" || slices.ContainsFunc(sample.words, func(word string) bool { return strings.HasPrefix(word, "$"+name[:1]) }) {
+			keys = append(keys, "{t}"+name)
+		}
+	}
+	defer c.ask(append([]string{"del"}, keys...)...)
 	for _, kind := range keyTypes {
 		if slices.Contains(sample.words, "$"+string(kind)) {
 			fillKey(c, kind, "{t}"+string(kind), 3, "long")
@@ -239,9 +245,9 @@ func (s *loopServer) outcomeOf(c talk, sample sample, inLoop bool, first string,
 		"+string": "get $", "+hash": "hgetall $", "+list": "lrange $ 0 -1", "+set": "smembers $", "+zset": "zrange $ 0 -1 withscores",
 		"+stream": "xrange $ - +",
 	}
-	for _, key := range slices.Sorted(strings.FieldsSeq(c.say("keys *\r\n"))) {
-		if strings.HasPrefix(key, "{t}") {
-			outcome += "; " + key + " " + c.say(strings.Replace(reads[c.ask("type", key)], "$", key, 1)+"\r\n")
+	for _, key := range keys {
+		if read := reads[c.ask("type", key)]; read != "" {
+			outcome += "; " + key + " " + c.say(strings.Replace(read, "$", key, 1)+"\r\n")
 		}
 	}
 	return outcome
@@ -255,7 +261,7 @@ func TestLoopAndGoroutineAgree(t *testing.T) {
 		wrap        func(string) string
 	}{
 		{"alone", "select 0", asItIs},
-		{"in MULTI", "select 0", func(request string) string { return inMulti(request, "incr {t}count\r\n") }},
+		{"in MULTI", "select 0", func(request string) string { return inMulti("incr {t}count\r\n", request) }},
 		{"READONLY", "readonly", asItIs},
 		{"single shard", "select 16", func(request string) string { return "incr {t}count\r\n" + request }},
 	} {
