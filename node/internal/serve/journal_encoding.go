@@ -43,24 +43,28 @@ const maxJournalBytes = 128 << 20
 // encodeRecords returns an inline journal with the records of all lists, except those for which omit, which may be nil,
 // reports true.
 func encodeRecords(omit func(r *kv.Record) bool, lists ...[]kv.Record) []byte {
-	size := 16
-	for _, records := range lists {
-		for i := range records {
-			size += records[i].Size() - 32
-		}
-	}
-	b := append(make([]byte, 0, size), journalInline)
-	previous := new(kv.Record)
+	included, size := make([]*kv.Record, 0, 64), 16
 	for _, records := range lists {
 		for i := range records {
 			if r := &records[i]; omit == nil || !omit(r) {
-				b = appendRecord(b, r, previous)
-				previous = r
+				included = append(included, r)
+				size += len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts) + usualOverhead
 			}
 		}
 	}
+	b := append(make([]byte, 0, size), journalInline)
+	previous := &noRecord
+	for _, r := range included {
+		b, previous = appendRecord(b, r, previous), r
+	}
 	return b
 }
+
+// usualOverhead exceeds what most records take in a journal, besides their fields of variable length.
+const usualOverhead = 32
+
+// noRecord precedes the first record of a journal. It is never modified.
+var noRecord kv.Record
 
 func appendRecord(b []byte, r, previous *kv.Record) []byte {
 	shared := 0

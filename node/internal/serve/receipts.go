@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -43,6 +44,21 @@ const (
 	replyInBlob
 	replyInline
 )
+
+// Every turn of programs decodes and encodes a table, so the memory for that is reused.
+var (
+	spareSenders  recycle.Slices[senderReceipts]
+	spareReceipts recycle.Slices[receipt]
+	spareBuffers  recycle.Values[[]byte]
+)
+
+// release recycles the memory of a table, which must not be used afterward. The results of its methods stay valid.
+func (t receiptTable) release() {
+	for i := range t {
+		spareReceipts.Put(t[i].receipts)
+	}
+	spareSenders.Put(t)
+}
 
 func byNumber(r receipt, number uint64) int { return cmp.Compare(r.number, number) }
 
@@ -84,7 +100,7 @@ func (t receiptTable) raiseFloor(request kv.RequestID, floor uint64) {
 func (s *senderReceipts) raiseFloor(floor uint64) {
 	if floor > s.floor {
 		i, _ := slices.BinarySearchFunc(s.receipts, floor, byNumber)
-		s.floor, s.receipts = floor, s.receipts[i:]
+		s.floor, s.receipts = floor, slices.Delete(s.receipts, 0, i)
 	}
 }
 
@@ -94,12 +110,17 @@ func (t *receiptTable) add(request kv.RequestID, floor uint64, now int64, r rece
 	sender, r.number = request.Sequence()
 	s := t.of(sender)
 	if s == nil {
-		*t = append(*t, senderReceipts{sender: sender})
+		*t = append(*t, senderReceipts{sender: sender, receipts: spareReceipts.Get(1)[:0]})
 		s = &(*t)[len(*t)-1]
 	}
 	s.raiseFloor(floor)
 	s.time = max(s.time, now)
 	if i, known := slices.BinarySearchFunc(s.receipts, r.number, byNumber); !known && r.number >= s.floor {
+		if len(s.receipts) == cap(s.receipts) {
+			full := s.receipts
+			s.receipts = append(spareReceipts.Get(2 * len(full))[:0], full...)
+			spareReceipts.Put(full)
+		}
 		s.receipts = slices.Insert(s.receipts, i, r)
 	}
 }
@@ -179,12 +200,12 @@ func (t receiptTable) encode() kv.Receipts {
 		return ""
 	}
 	latest := int64(0)
-	size := t.replyBytes() + 8
 	for _, s := range t {
 		latest = max(latest, s.time)
-		size = size + 20 + 4*len(s.receipts)
 	}
-	b := make([]byte, 0, size)
+	buffer := spareBuffers.Get()
+	defer spareBuffers.Put(buffer)
+	b := (*buffer)[:0]
 	put := func(numbers ...uint64) {
 		for _, n := range numbers {
 			b = binary.AppendUvarint(b, n)
@@ -211,6 +232,7 @@ func (t receiptTable) encode() kv.Receipts {
 			}
 		}
 	}
+	*buffer = b
 	return kv.Receipts(b)
 }
 
@@ -223,15 +245,15 @@ func lastReceipt(encoded kv.Receipts) int64 {
 // decodeReceipts decodes a table. The table is never nil unless there is an error, so callers can use nil for "not
 // decoded yet".
 func decodeReceipts(encoded kv.Receipts) (receiptTable, error) {
-	t := receiptTable{}
 	if encoded == "" {
-		return t, nil
+		return receiptTable{}, nil
 	}
+	t := receiptTable(spareSenders.Get(4)[:0])
 	in := fieldReader{rest: string(encoded)}
 	latest := int64(in.number())
 	for in.rest != "" {
 		s := senderReceipts{sender: in.id(), time: latest - int64(in.number()), floor: in.number()}
-		s.receipts = make([]receipt, in.upTo(len(in.rest)/2))
+		s.receipts = spareReceipts.Get(in.upTo(len(in.rest) / 2))
 		previous := s.floor
 		for i := range s.receipts {
 			r := &s.receipts[i]
@@ -265,6 +287,11 @@ type fieldReader struct {
 func (r *fieldReader) fail() { r.rest, r.malformed = "", true }
 
 func (r *fieldReader) number() uint64 {
+	if r.rest != "" && r.rest[0] < 0x80 { // most numbers take one byte
+		n := uint64(r.rest[0])
+		r.rest = r.rest[1:]
+		return n
+	}
 	n, size := binary.Uvarint([]byte(r.rest[:min(len(r.rest), binary.MaxVarintLen64)]))
 	if size <= 0 {
 		r.fail()

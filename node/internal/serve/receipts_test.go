@@ -67,6 +67,36 @@ func TestReceiptsWithinALimit(t *testing.T) {
 	}
 }
 
+// A table in reused memory has only its own receipts, and does not change the encodings of earlier tables.
+func TestReceiptsInReusedMemory(t *testing.T) {
+	requests := requestsOf(1, 200)
+	var encodings []kv.Receipts
+	var encoded kv.Receipts
+	floorAt := func(i int) int { return i / 40 * 30 }
+	for i, request := range requests {
+		table, err := decodeReceipts(encoded)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, floor := requests[floorAt(i)].Sequence()
+		table.add(request, floor, 1000, receipt{lost: i%3 == 0, reply: strings.Repeat("r", i%3)})
+		encoded = table.encode()
+		encodings = append(encodings, encoded)
+		table.release()
+	}
+	for last, encoded := range encodings {
+		table, _ := decodeReceipts(encoded)
+		for i, request := range requests {
+			r, found := table.find(request)
+			lost := i < floorAt(last) || i%3 == 0
+			if found != (i <= last) || found && (r.lost != lost || !lost && len(r.reply) != i%3) {
+				t.Fatalf("table %d, request %d: got %+v, found: %v", last, i, r, found)
+			}
+		}
+		table.release()
+	}
+}
+
 func FuzzDecodeReceipts(f *testing.F) {
 	f.Add(string(sampleReceipts().encode()))
 	f.Fuzz(func(t *testing.T, encoded string) {

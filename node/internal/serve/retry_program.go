@@ -2,6 +2,8 @@ package serve
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -70,10 +72,6 @@ func (s *Server) inheritReceipts(latest *kv.Record) kv.Receipts {
 // deduplicate answers the programs that have run before, or may have, and removes them from the turn. Only the programs
 // that certainly have not taken effect remain in t.jobs.
 func (t *turn) deduplicate() error {
-	var seen map[kv.RequestID]bool
-	if len(t.jobs) > 1 {
-		seen = make(map[kv.RequestID]bool, len(t.jobs))
-	}
 	fresh := t.jobs[:0]
 	defer func() { t.jobs = fresh }()
 	for i, j := range t.jobs {
@@ -81,7 +79,8 @@ func (t *turn) deduplicate() error {
 			fresh = append(fresh, j)
 			continue
 		}
-		if seen[j.Request] && !mutant.MessagesOverlap.On() {
+		seen := slices.ContainsFunc(fresh, func(other *job) bool { return other.Request == j.Request && other.Floor != 0 })
+		if seen && !mutant.MessagesOverlap.On() {
 			// Another attempt of this request is already part of the turn, and has no receipt yet. This attempt waits
 			// for the next turn, which will find the receipt (mutant.MessagesOverlap).
 			t.queue.putBack(t.jobs[i:])
@@ -117,9 +116,6 @@ func (t *turn) deduplicate() error {
 				continue
 			}
 			fresh = append(fresh, j)
-			if seen != nil {
-				seen[j.Request] = true
-			}
 		}
 	}
 	return nil
@@ -180,6 +176,7 @@ func (t *turn) needsReceipt(i int) bool {
 // large replies to a blob, so that no committed receipt refers to a reply that was never stored.
 func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 	table := c.table
+	c.table = nil // the table is about to change, and to be released
 	if table == nil {
 		if table, err = decodeReceipts(c.Receipts); err != nil {
 			return "", err
@@ -195,13 +192,14 @@ func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 		table.raiseFloor(j.Request, j.Floor)
 	}
 	room := kv.MaxReceiptsBytes/2 - table.replyBytes()
-	inline := make([]bool, len(t.jobs))
+	var inline [maxPrograms]bool
+	inlineBytes := 0
 	var large []byte
 	for i, r := range t.batch.Replies {
 		switch n := len(r.Value); {
 		case !t.needsReceipt(i):
 		case n <= tinyReply || n <= min(maxInlineReply, room):
-			inline[i], room = true, room-n
+			inline[i], room, inlineBytes = true, room-n, inlineBytes+n
 		default:
 			large = append(large, r.Value...)
 		}
@@ -212,10 +210,13 @@ func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 			return "", err
 		}
 	}
+	var copies strings.Builder // one allocation for all inline replies
+	copies.Grow(inlineBytes)
 	offset := 0
 	for i, j := range t.jobs {
 		if reply := t.batch.Replies[i].Value; inline[i] {
-			table.add(j.Request, j.Floor, now, receipt{reply: string(reply)})
+			copies.Write(reply)
+			table.add(j.Request, j.Floor, now, receipt{reply: copies.String()[copies.Len()-len(reply):]})
 		} else if t.needsReceipt(i) {
 			table.add(j.Request, j.Floor, now, receipt{lost: !stored, blob: t.blob, offset: offset, length: len(reply)})
 			offset += len(reply)
@@ -223,5 +224,6 @@ func (t *turn) newReceipts(c *cell) (receipts kv.Receipts, err error) {
 	}
 	receipts, err = table.encodeWithin(kv.MaxReceiptsBytes)
 	t.unused = table.without(before)
+	table.release()
 	return receipts, err
 }
