@@ -28,17 +28,21 @@ func format(f float64, digits int) string {
 	return strconv.FormatFloat(f, 'g', digits, 64)
 }
 
-// exact is a number as commands get it: the shortest text that reads back, and integers in full, as INCR wants them.
-func exact(f float64) []byte {
+// maxExactBytes is the length of the longest result of appendExact, such as -0.0000012345678901234567.
+const maxExactBytes = 25
+
+// appendExact formats a number as the argument of a command. It appends the shortest text that parses to the same
+// number, but writes integers in full, as INCR requires.
+func appendExact(b []byte, f float64) []byte {
 	switch size := math.Abs(f); {
 	case f == float64(int64(f)) && size < 1<<62:
-		return strconv.AppendInt(nil, int64(f), 10)
+		return strconv.AppendInt(b, int64(f), 10)
 	case size >= 1e-6 && size < 1e21:
-		return strconv.AppendFloat(nil, f, 'f', -1, 64)
+		return strconv.AppendFloat(b, f, 'f', -1, 64)
 	case math.IsInf(f, 0) || f != f:
-		return []byte(text(f))
+		return append(b, text(f)...)
 	default:
-		return strconv.AppendFloat(nil, f, 'e', -1, 64)
+		return strconv.AppendFloat(b, f, 'e', -1, 64)
 	}
 }
 

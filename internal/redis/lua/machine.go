@@ -25,7 +25,13 @@ type machine struct {
 	state   *lua.LState
 	globals *lua.LTable
 	fixed   map[*lua.LTable]struct{} // tables that scripts cannot write to
-	replies [256]byte                // the first buffer for the replies of a run's commands
+	entry   *lua.LFunction           // the function start
+
+	// Each run reuses this memory.
+	spare       *run
+	replies     [256]byte         // the first buffer for the replies of commands
+	commandArgs [shortList][]byte // for a command with few arguments
+	keys, args  reusedList
 }
 
 func newMachine() *machine {
@@ -33,7 +39,9 @@ func newMachine() *machine {
 		SkipOpenLibs: true, MinimizeStackMemory: true, CallStackSize: maxFrames,
 		RegistrySize: 1024, RegistryMaxSize: maxValues, RegistryGrowStep: 4096,
 	})
-	m := &machine{state: L, fixed: map[*lua.LTable]struct{}{}}
+	m := &machine{state: L, fixed: map[*lua.LTable]struct{}{}, entry: L.NewFunction(start), spare: new(run)}
+	m.keys.init(L)
+	m.args.init(L)
 	m.globals = m.table()
 	m.open("", baseLib, baseValues)
 	texts := m.open("string", stringLib, nil)
@@ -57,6 +65,8 @@ func newMachine() *machine {
 	meta.RawSetString("__newindex", L.NewFunction(readOnly))
 	front.Metatable = meta
 	m.globals.RawSetString("_G", front)
+	m.globals.RawSetString("KEYS", m.keys.table)
+	m.globals.RawSetString("ARGV", m.args.table)
 	L.Env = front
 	return m
 }
@@ -107,19 +117,11 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	L := m.state
 	L.SetContext(r)
 	r.machine, r.reply = m, m.replies[:0]
-	w := writer{L: L, out: out, resp: c.RESP}
-	L.Push(L.NewFunction(func(L *lua.LState) int {
-		defer trace(L)
-		m.globals.RawSetString("KEYS", list(L, c.Keys))
-		m.globals.RawSetString("ARGV", list(L, c.Args))
-		L.Push(L.NewFunctionFromProto(p.proto))
-		L.Call(0, 1)
-		w.value(L.Get(-1))
-		return 0
-	}))
+	r.program, r.keys, r.args, r.writer = p, c.Keys, c.Args, writer{L: L, out: out, resp: c.RESP}
+	L.Push(m.entry)
 	err := L.PCall(0, 0, nil)
 	if err == nil {
-		return w.out
+		return r.writer.out
 	}
 	v := r.caught(err)
 	text, ok := failure(v)
@@ -137,25 +139,33 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	return append(append(append(out, '-'), oneLine.Replace(text)...), '\r', '\n')
 }
 
+// start calls the program of a run, and writes its reply.
+func start(L *lua.LState) int {
+	defer trace(L)
+	r := of(L)
+	r.machine.keys.fill(L, r.keys)
+	r.machine.args.fill(L, r.args)
+	L.Push(L.NewFunctionFromProto(r.program.proto))
+	L.Call(0, 1)
+	r.writer.value(L.Get(-1))
+	return 0
+}
+
 // reset drops the references to the last run, so that an idle machine does not keep its arguments and values alive.
 func (m *machine) reset() {
 	m.state.RemoveContext()
-	m.globals.RawSetString("KEYS", lua.LFalse)
-	m.globals.RawSetString("ARGV", lua.LFalse)
+	m.keys.reset()
+	m.args.reset()
+	clear(m.commandArgs[:])
+	if m.spare.timer != nil { // it may be firing
+		m.spare = new(run)
+	} else {
+		*m.spare = run{}
+	}
 }
 
 // inScript finds the innermost function of the script in the list of those that were running.
 var inScript = regexp.MustCompile(sourceName + ":[0-9]+")
-
-func list(L *lua.LState, items [][]byte) *lua.LTable {
-	of(L).take(L, itemBytes*len(items))
-	t := L.CreateTable(len(items), 0)
-	for i, item := range items {
-		of(L).take(L, len(item))
-		t.RawSetInt(i+1, lua.LString(item))
-	}
-	return t
-}
 
 // caught returns the value of an error.
 func (r *run) caught(err error) lua.LValue {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -128,24 +129,28 @@ func command(L *lua.LState) lua.LValue {
 	r := of(L)
 	r.credit()
 	r.take(L, argumentBytes*L.GetTop())
-	args, size := make([][]byte, L.GetTop()), 0
+	args, size := slices.Grow(r.machine.commandArgs[:0], L.GetTop())[:L.GetTop()], 0
 	for i := range args {
 		switch v := L.Get(i + 1).(type) {
 		case lua.LString:
 			r.take(L, len(v))
 			size += len(v)
 		case lua.LNumber:
-			args[i] = exact(float64(v))
+			size += maxExactBytes
 		default:
 			return failed(L, "Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	all := make([]byte, size) // one allocation for all strings
+	all := make([]byte, 0, size) // one allocation for all arguments
 	for i := range args {
-		if s, ok := L.Get(i + 1).(lua.LString); ok {
-			n := copy(all, s)
-			args[i], all = all[:n:n], all[n:]
+		from := len(all)
+		switch v := L.Get(i + 1).(type) {
+		case lua.LString:
+			all = append(all, v...)
+		case lua.LNumber:
+			all = appendExact(all, float64(v))
 		}
+		args[i] = all[from:len(all):len(all)]
 	}
 	r.work(L, 100)
 	r.reply = r.command(r.reply[:0], r.resp, args)

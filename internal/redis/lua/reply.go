@@ -10,6 +10,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// smallIntegers holds the most common replies, because the conversion of a number to an LValue allocates.
+var smallIntegers = func() (values [64]lua.LValue) {
+	for i := range values {
+		values[i] = lua.LNumber(i)
+	}
+	return values
+}()
+
 // value turns the reply of a command into what a script gets, and returns what follows it.
 func value(L *lua.LState, in []byte) (v lua.LValue, rest []byte) {
 	end := bytes.IndexByte(in, '\r')
@@ -25,6 +33,9 @@ func value(L *lua.LState, in []byte) (v lua.LValue, rest []byte) {
 		return fields(L, "err", lua.LString(line), "ignore_error_stats_update", lua.LTrue), rest
 	case ':':
 		n, _ := strconv.ParseInt(string(line), 10, 64)
+		if n >= 0 && n < int64(len(smallIntegers)) {
+			return smallIntegers[n], rest
+		}
 		return lua.LNumber(n), rest
 	case ',':
 		f, _ := strconv.ParseFloat(string(line), 64)

@@ -41,6 +41,10 @@ type run struct {
 
 	timing
 
+	program    *Program
+	keys, args [][]byte
+	writer     writer // of the script's reply
+
 	machine *machine
 	command Command
 	stop    func() error  // see Call.Stop

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -174,10 +175,13 @@ type Call struct {
 // scripts. If the result ended is false, the program exceeded its step or memory limit, Call.Stop stopped it, or ctx
 // ended, and the caller should discard the effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
+	command := c.Command
+	c.Command = func(out []byte, resp int, args [][]byte) []byte { return command(out, resp, slices.Clone(args)) }
 	return RunUntil(ctx, s, noDeadline{}, out, p, c)
 }
 
-// RunUntil is s.Run, but also stops the program at a deadline, however the program spends its time.
+// RunUntil is s.Run, but also stops the program at a deadline, however the program spends its time. Call.Command
+// may keep each argument, but not the slice of arguments, which RunUntil reuses.
 func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p *Program, c Call) (reply []byte, ended bool) {
 	if acquired := s.acquire(ctx, deadline); !acquired {
 		return fmt.Appendf(out, "-ERR %v\r\n", errTime), false
@@ -188,7 +192,8 @@ func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p 
 		return fmt.Appendf(out, "-ERR %v\r\n", errMemory), false
 	}
 	m := s.idle.Get().(*machine)
-	r := &run{
+	r := m.spare
+	*r = run{
 		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
 		timing: timing{deadline: deadline}, resp: 2, random: seeded(c.Seed),
 	}
@@ -199,11 +204,12 @@ func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p 
 	if r.timer != nil {
 		r.timer.Stop()
 	}
+	ended = r.stopped == nil
 	if !r.unsound {
 		m.reset()
 		s.idle.Put(m)
 	}
-	return out, r.stopped == nil
+	return out, ended
 }
 
 // acquire waits for a CPU, and reports false if the script's time runs out first.
