@@ -23,7 +23,7 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	if v.found {
 		bytes = v.bytes
 	}
-	c, ok := v.backing.Cache.Open(form, v.backing.Key, bytes, v.backing.Ring, v.backing.Sizes, v.now)
+	c, ok := v.open(form, bytes)
 	if !ok || v.found && len(bytes) == 0 {
 		return nil, ErrWrongType
 	}
@@ -38,6 +38,14 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 		v.track(c)
 	}
 	return c, nil
+}
+
+func (v *Value) open(form node.Form, encoded []byte) (*collection.Collection, bool) {
+	b := &v.backing
+	if collection.Large(encoded) {
+		return b.Cache.Open(form, b.Key, encoded, b.Ring, b.Sizes, v.now)
+	}
+	return b.Arena.Open(form, b.Key, encoded, b.Ring, b.Sizes)
 }
 
 // commit makes a modified collection the value of the key, which keeps its expiry. An empty collection deletes the key.
@@ -89,15 +97,19 @@ func readCollection(form node.Form, say func(c *collection.Collection, w *Reply)
 // editCollection returns a change that may modify a collection. do writes the reply and reports whether it modified
 // anything.
 func editCollection(form node.Form, do func(c *collection.Collection, w *Reply) (changed bool)) Change {
-	return func(v *Value, w *Reply) {
-		c, err := v.collection(form)
-		if err != nil {
-			w.Fail(err)
-			return
-		}
-		if do(c, w) {
-			v.commit(form, c)
-		}
+	return func(v *Value, w *Reply) { v.editCollection(form, w, do) }
+}
+
+// editCollection runs the change that the function editCollection returns. Frequent commands call it directly, which
+// saves the allocation of do.
+func (v *Value) editCollection(form node.Form, w *Reply, do func(c *collection.Collection, w *Reply) (changed bool)) {
+	c, err := v.collection(form)
+	if err != nil {
+		w.Fail(err)
+		return
+	}
+	if do(c, w) {
+		v.commit(form, c)
 	}
 }
 

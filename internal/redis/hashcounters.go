@@ -12,9 +12,9 @@ import (
 // writes the reply unless it returns an error.
 func changeField(field []byte, next func(old []byte, w *Reply) ([]byte, error)) Change {
 	return editCollection(node.Hash, func(hash *collection.Collection, w *Reply) bool {
-		old := []byte("0")
-		if found := hash.Find(field)[0]; found != nil {
-			old = found[1]
+		old, found := collection.Get(hash, field)
+		if !found {
+			old = []byte("0")
 		}
 		value, err := next(old, w)
 		if err != nil {

@@ -94,12 +94,14 @@ func setFields(name string, say func(w *Reply, added int)) func([][]byte) (Chang
 		if len(fields)%2 != 0 {
 			return nil, WrongArity(name)
 		}
-		return editCollection(node.Hash, func(hash *collection.Collection, w *Reply) bool {
-			before := hash.Len()
-			hash.Put(fields)
-			say(w, hash.Len()-before)
-			return true
-		}), nil
+		return func(v *Value, w *Reply) {
+			v.editCollection(node.Hash, w, func(hash *collection.Collection, w *Reply) bool {
+				before := hash.Len()
+				hash.Put(fields)
+				say(w, hash.Len()-before)
+				return true
+			})
+		}, nil
 	}
 }
 

@@ -80,15 +80,17 @@ func parseEnds(args [][]byte) (from, to listEnd, err error) {
 // push returns the ParseKey of a command that pushes elements. If there is set, the list must already exist.
 func push(at listEnd, there bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
-		return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-			if there && list.Len() == 0 {
-				w.Integer(0)
-				return false
-			}
-			putAt(list, at, args[1:])
-			replyLen(list, w)
-			return true
-		}), nil
+		return func(v *Value, w *Reply) {
+			v.editCollection(node.List, w, func(list *collection.Collection, w *Reply) bool {
+				if there && list.Len() == 0 {
+					w.Integer(0)
+					return false
+				}
+				putAt(list, at, args[1:])
+				replyLen(list, w)
+				return true
+			})
+		}, nil
 	}
 }
 
@@ -98,8 +100,10 @@ func putAt(list *collection.Collection, at listEnd, elements items) {
 		list.Insert(list.Len(), elements)
 		return
 	}
-	elements = slices.Clone(elements)
-	slices.Reverse(elements)
+	if len(elements) > 1 {
+		elements = slices.Clone(elements)
+		slices.Reverse(elements)
+	}
 	list.Insert(0, elements)
 }
 
@@ -107,12 +111,13 @@ const errNegative Error = "ERR value is out of range, must be positive"
 
 // pop returns the ParseKey of LPOP or RPOP.
 func pop(name string, at listEnd) func([][]byte) (Change, error) {
+	popOne := orElse(editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		return w.popped(takeFrom(list, at, 1))
+	}), (*Reply).Null)
 	return func(args [][]byte) (Change, error) {
 		switch len(args) {
 		case 1:
-			return orElse(editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-				return w.popped(takeFrom(list, at, 1))
-			}), (*Reply).Null), nil
+			return popOne, nil
 		case 2:
 		default:
 			return nil, WrongArity(name)

@@ -9,14 +9,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// addition holds the arguments of ZADD or ZINCRBY.
+// addition holds the options of ZADD or ZINCRBY.
 type addition struct {
 	absent, present bool // NX, XX
 	greater, less   bool // GT, LT
 	changed         bool // CH: members with a new score count too
 	by              bool // INCR: there is one member, to whose score this one is added
-	members         [][]byte
-	scores          []float64
 }
 
 func addScored(args [][]byte) (Change, error) { return parseAddition(addition{}, args[1:]) }
@@ -39,14 +37,22 @@ func parseAddition(a addition, args [][]byte) (Change, error) {
 	case a.by && len(args) > 2:
 		return nil, Error("ERR INCR option supports a single increment-element pair")
 	}
-	for ; len(args) > 0; args = args[2:] {
+	if len(args) == 2 {
 		score, ok := redisfloat.ParseScore(args[0])
 		if !ok {
 			return nil, errFloat
 		}
-		a.scores, a.members = append(a.scores, score), append(a.members, args[1])
+		return a.one(scored{args[1], score}), nil
 	}
-	return a.change, nil
+	members, scores := make(items, len(args)/2), make([]float64, len(args)/2)
+	for i := range members {
+		score, ok := redisfloat.ParseScore(args[2*i])
+		if !ok {
+			return nil, errFloat
+		}
+		scores[i], members[i] = score, args[2*i+1]
+	}
+	return a.several(members, scores), nil
 }
 
 // option records word and reports true if it is an option.
@@ -73,52 +79,67 @@ func (a *addition) option(word []byte) bool {
 	return true
 }
 
-// change implements [Change].
-func (a *addition) change(v *Value, w *Reply) {
-	editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
+// one returns the change for a single member.
+func (a addition) one(m scored) Change {
+	return func(v *Value, w *Reply) {
+		v.editCollection(node.SortedSet, w, func(set *collection.Collection, w *Reply) bool {
+			stored, there := collection.Get(set, m.member)
+			old, _ := collection.Score(stored)
+			score, allowed := a.next(old, there, m.score)
+			if math.IsNaN(score) {
+				w.Fail(Error("ERR resulting score is not a number (NaN)"))
+				return false
+			}
+			changes := allowed && (!there || score != old)
+			if changes {
+				set.Put(items{m.member, collection.AppendScore(nil, score+0)}) // adding 0 turns -0 into 0, as Redis does
+			}
+			switch {
+			case a.by && allowed:
+				w.score(score)
+			case a.by:
+				w.Null()
+			case changes && (a.changed || !there):
+				w.Integer(1)
+			default:
+				w.Integer(0)
+			}
+			return changes
+		})
+	}
+}
+
+// several returns the change for more than one member, which excludes INCR.
+func (a addition) several(members items, scores []float64) Change {
+	return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
 		var put sorted
-		added, moved := 0, 0
-		score, allowed := 0.0, false       // of the last member
-		now := make(map[string]float64, 1) // the scores of those that this command has changed
-		for i, found := range set.Find(a.members...) {
-			name := a.members[i]
+		counted := 0
+		now := make(map[string]float64) // the scores that this command has changed
+		for i, found := range set.Find(members...) {
+			name := members[i]
 			old, there := now[string(name)]
 			if !there && found != nil {
 				old, there = scoredOf(found)[0].score, true
 			}
-			if score, allowed = a.next(old, there, a.scores[i]); !allowed || there && score == old {
+			score, allowed := a.next(old, there, scores[i])
+			if !allowed || there && score == old {
 				continue
 			}
-			if there {
-				moved++
-			} else {
-				added++
+			if a.changed || !there {
+				counted++
 			}
 			now[string(name)], put = score, append(put, scored{name, score})
-		}
-		if math.IsNaN(score) {
-			w.Fail(Error("ERR resulting score is not a number (NaN)"))
-			return false
 		}
 		if len(put) > 0 {
 			set.Put(put.items())
 		}
-		switch {
-		case a.by && allowed:
-			w.score(score)
-		case a.by:
-			w.Null()
-		case a.changed:
-			w.Integer(int64(added + moved))
-		default:
-			w.Integer(int64(added))
-		}
+		w.Integer(int64(counted))
 		return len(put) > 0
-	})(v, w)
+	})
 }
 
 // next returns a member's new score, and whether the options allow the update. old is valid only if there is set.
-func (a *addition) next(old float64, there bool, score float64) (float64, bool) {
+func (a addition) next(old float64, there bool, score float64) (float64, bool) {
 	if !there {
 		return score, !a.present
 	}

@@ -26,6 +26,9 @@ type Backing struct {
 	// owner, in a ring whose data format has such logs, and call [Value.Release] after the commit.
 	Cache *collection.Cache
 
+	// Arena provides the memory of small collections. It may be nil. Reset it only when the value is no longer used.
+	Arena *collection.Arena
+
 	// AllowStreams returns an [Error] if streams may not be created yet. It may be nil.
 	AllowStreams func() error
 
@@ -187,33 +190,41 @@ func (v *Value) dependOn(sources ...*Value) {
 // For a large collection it first writes the pages that the new head refers to. They are invisible until the operation
 // is applied; if it never will be, call [Value.Discard].
 func (v *Value) Write() (*node.Op, error) {
+	ops, err := v.AppendWrite(nil)
+	if len(ops) == 0 {
+		return nil, err
+	}
+	return &ops[0], nil
+}
+
+// AppendWrite is like [Value.Write], but appends the operation to ops, if there is one.
+func (v *Value) AppendWrite(ops []node.Op) ([]node.Op, error) {
 	switch {
 	case v.Err() != nil:
-		return nil, v.Err()
+		return ops, v.Err()
 	case !v.found && v.stored.Found:
-		return &node.Op{Kind: node.OpDelete}, nil
+		return append(ops, node.Op{Kind: node.OpDelete}), nil
 	case !v.found || !v.Modified():
-		return nil, nil
+		return ops, nil
 	}
-	op := &node.Op{Kind: node.OpTouch}
+	op := node.Op{Kind: node.OpTouch}
 	if v.written {
 		if err := v.charge(len(v.bytes)); err != nil { // COPY can make any number of values share their bytes
-			return nil, err
+			return ops, err
 		}
 		value := bytes.Clone(v.bytes)
 		if v.elements != nil {
 			var err error
 			if value, err = v.elements.Value(); err != nil {
-				return nil, err
+				return ops, err
 			}
 		}
-		op = &node.Op{Kind: node.OpPut, Value: value, Flags: v.flags, Form: v.form}
-		op.Shrinks = !v.Grown()
+		op.Kind, op.Value, op.Flags, op.Form, op.Shrinks = node.OpPut, value, v.flags, v.form, !v.Grown()
 	}
 	if v.timed {
 		op.TTL, op.Expires = v.expiry.op()
 	}
-	return op, nil
+	return append(ops, op), nil
 }
 
 // Crowded reports whether v should be written before more commands run on it. See [collection.Collection.Crowded].
@@ -232,6 +243,9 @@ func (v *Value) WriteSize() int {
 
 // HasCollection reports whether v holds an open collection. If it does not, Discard has nothing to do.
 func (v *Value) HasCollection() bool { return v.elements != nil }
+
+// HasPages reports whether v holds an open large collection. If it does not, [Value.Commit] has nothing to do.
+func (v *Value) HasPages() bool { return v.elements != nil && v.elements.Large() }
 
 // Discard deletes the pages that Write has written. Call it only if the operation certainly did not take effect.
 func (v *Value) Discard(ring collection.Ring) {

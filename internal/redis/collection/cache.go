@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"container/list"
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/node"
 )
@@ -115,6 +116,7 @@ func (k *Cache) Keep(c *Collection, written bool, now int64) {
 	entry := &cached{key: string(c.key), activity: c.activity, used: now, bytes: cacheEntryBytes + len(c.key)}
 	if written {
 		entry.activity = activity{writes: min(c.activity.recentWrites(now)+1, busyWrites), last: now}
+		c.pages.anew, c.pages.began = nil, time.Time{} // the stored head refers to those pages
 	}
 	if written && c.log.checkpoint != nil && c.log.appends && c.canCache() {
 		c.rebase()

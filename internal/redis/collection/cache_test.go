@@ -64,8 +64,9 @@ func TestCacheLimit(t *testing.T) {
 		s.update(cache, 0, 500, valueOf(1))
 		s.update(cache, 0, 20, valueOf(2))
 		before := s.ops
-		if s.update(cache, 0, 20, valueOf(1)); s.ops == before != cached {
-			t.Errorf("an update with a cache of %d bytes has used %d pages", limit, s.ops-before)
+		segments := s.update(cache, 0, 20, valueOf(1)) // each call writes one
+		if reads := s.ops - before - segments; reads == 0 != cached {
+			t.Errorf("an update with a cache of %d bytes has read %d pages", limit, reads)
 		}
 		s.want(500, valueOf(1))
 	}

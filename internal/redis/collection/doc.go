@@ -7,6 +7,6 @@
 //
 // A small collection is one value: a marker byte followed by length-prefixed items. A large one is a B-tree. The value
 // at the user's key is its head, and the items are in pages under other keys. pages.go describes how a change stays
-// atomic, log.go how a busy collection postpones the writing of pages, and docs/decisions/0024-pages.md gives the
-// reasons for the design.
+// atomic, log.go and segments.go describe how a busy collection postpones the writing of pages, and
+// docs/decisions/0024-pages.md gives the reasons for the design.
 package collection

@@ -142,7 +142,7 @@ func Free(key, value []byte, ring Ring) error {
 	for _, root := range roots {
 		p.free(root)
 	}
-	p.removeAll(slices.Concat(slices.Sorted(maps.Keys(p.kept)), p.gone, p.reusable))
+	p.removeAll(slices.Concat(slices.Sorted(maps.Keys(p.kept)), p.gone, p.reusable, p.segments))
 	p.removeAll([]uint64{p.id}) // the commit marker goes last, so that a Sweep can finish an interrupted Free
 	return p.err
 }

@@ -45,7 +45,10 @@ func (p *pages) encode(trees []*tree) []byte {
 	for _, t := range trees {
 		head = appendItem(head, t.root.encodeIn(p.generation))
 	}
-	head = binary.AppendUvarint(p.appendReusable(head), uint64(len(p.kept)))
+	if len(p.reusable) > 0 {
+		head = appendIDs(head, p.reusable)
+	}
+	head = binary.AppendUvarint(head, uint64(len(p.kept)))
 	for _, id := range slices.Sorted(maps.Keys(p.kept)) {
 		k := p.kept[id]
 		head = binary.BigEndian.AppendUint64(head, id)
@@ -58,12 +61,14 @@ func (p *pages) encode(trees []*tree) []byte {
 	return append(head, p.tag...)
 }
 
-// decode reads a head, apart from its log, and returns the roots of its trees. It returns nil if the head is invalid.
+// decode reads a head, apart from the effects, and returns the roots of its trees. It returns nil if the head is invalid.
 func (p *pages) decode(head []byte) (roots []*page) {
-	_, _, base, ok := splitHead(head)
+	parts, ok := splitHead(head)
 	if !ok {
 		return nil
 	}
+	base := parts.base
+	p.segments = parts.segments
 	p.id = binary.BigEndian.Uint64(head[1:])
 	var n int
 	if p.generation, n = binary.Uvarint(base); n <= 0 {
@@ -84,7 +89,9 @@ func (p *pages) decode(head []byte) (roots []*page) {
 		roots, rest = append(roots, page), behind
 	}
 	if trees&hasReusable != 0 {
-		rest = p.cutReusable(rest)
+		if p.reusable, rest, ok = cutIDs(rest); !ok {
+			return nil
+		}
 	}
 	p.keptFrom = len(base) - len(rest)
 	count, n := binary.Uvarint(rest)
@@ -120,7 +127,14 @@ func (p *page) encode() []byte { return p.encodeIn(0) }
 
 // encodeIn is encode for the root of a head with the given generation.
 func (p *page) encodeIn(generation uint64) []byte {
-	b := append(make([]byte, 0, p.size()+1+checksumsSize(len(p.below))), byte(p.level))
+	return p.appendTo(make([]byte, 0, p.encodedSize()), generation)
+}
+
+// encodedSize is an upper bound on the size of an encoded page.
+func (p *page) encodedSize() int { return 1 + p.size() + checksumsSize(len(p.below)) }
+
+func (p *page) appendTo(b []byte, generation uint64) []byte {
+	b = append(b, byte(p.level))
 	for _, item := range p.items {
 		b = appendItem(b, item)
 	}
@@ -164,7 +178,7 @@ func parsePage(b []byte) *page {
 	p := &page{level: int(b[0]), sum: checksum(b)}
 	if p.level == 0 {
 		var ok bool
-		if p.items, ok = parseItems(b[1:]); !ok {
+		if p.items, ok = parseItems(b[1:], nil); !ok {
 			return nil
 		}
 		return p

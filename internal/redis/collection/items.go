@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // small begins the value of a collection that is in one record. Other values with a Form are of programs that have
@@ -15,17 +16,21 @@ func Parse(value []byte) (items [][]byte, ok bool) {
 	if len(value) == 0 || value[0] != small {
 		return nil, false
 	}
-	return parseItems(value[1:])
+	return parseItems(value[1:], nil)
 }
 
-func parseItems(b []byte) (items [][]byte, ok bool) {
+// parseItems decodes a sequence of items. It uses the capacity of spare if that is enough.
+func parseItems(b []byte, spare [][]byte) (items [][]byte, ok bool) {
 	count := 0 // before there is a list: one that grows takes three times as long
 	for rest := b; len(rest) > 0; count++ {
 		if _, rest, ok = cut(rest); !ok {
 			return nil, false
 		}
 	}
-	items = make([][]byte, count, count+2) // with room for another element
+	if cap(spare) < count+2 {
+		spare = slices.Grow([][]byte(nil), count+2) // with room for another element
+	}
+	items = spare[:count]
 	for i := range items {
 		items[i], b, _ = cut(b)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
@@ -13,14 +12,17 @@ import (
 // The owner of a busy large collection does not rewrite pages for each update. It appends the update's effects to a log
 // in the head, and leaves the rest of the head, the base, as it is:
 //
-//	large | id (8) | redo.LogMarker | number of elements | length, effects | the base from its generation on
+//	large | id (8) | redo.LogMarker | number of elements
+//	length and IDs (8 each) of the segments, which hold the older effects: see segments.go
+//	length and bytes of the newer effects
+//	the base from its generation on
 //
 // An effect is its kind (1), two indexes, the number of its items, and the length and bytes of each item. Effects name
 // elements and positions but no pages, so a replay gives the same elements whatever the reader's [Sizes] are.
 //
-// The stored pages belong to the base, and the generation does not advance while the log grows. Code that deals with
-// pages instead of elements, such as [Free] and [Sweep], therefore ignores the log. A checkpoint is an ordinary update
-// of the base that includes all effects, and yields a head without a log.
+// The stored pages of the trees belong to the base, and the generation does not advance while the log grows. Code that
+// deals with pages instead of elements, such as [Free] and [Sweep], therefore ignores the effects. A checkpoint is an
+// ordinary update of the base that includes all effects, and yields a head without a log.
 
 // The kinds of effects. They are part of the data format.
 const (
@@ -32,8 +34,7 @@ const (
 )
 
 const (
-	// logPages limits a log, in units of Sizes.Page. Each update stores the whole log again, whereas a checkpoint stores
-	// every modified page once. For random updates of a collection of 1 MB, the two costs are about equal at this size.
+	// logPages limits the effects in a head, in units of Sizes.Page, because each update stores all of them again.
 	logPages = 8
 	// maxLoggedCut is the longest range of a sorted set whose removal is logged. Each member modifies a page.
 	maxLoggedCut = 128
@@ -41,12 +42,14 @@ const (
 
 // changeLog is the log of an open collection.
 type changeLog struct {
-	// complete means that effects describes every difference from the base. Once it is false, it stays so.
+	// complete means that the log describes every difference from the base. Once it is false, it stays so.
 	complete bool
 	// appends means that Value returns a head with a log if it can. Only a Cache sets it.
 	appends bool
+	// replayed means that the collection was opened from a head with a log, and has had no checkpoint since.
+	replayed bool
 
-	effects []byte // is only appended to, because the collection's items refer to it
+	effects []byte // since the last segment; is only appended to, because the collection's items refer to it
 	head    []byte // the stored head, or the one with a log that Value has returned
 	stored  int    // how many bytes of effects head contains
 	base    []byte // of head, from the generation on
@@ -54,21 +57,30 @@ type changeLog struct {
 	checkpoint []byte // the head without a log that Value has returned, if any
 }
 
-// splitHead returns the parts of a head. A head without a log has no effects, and a count of 0.
-func splitHead(head []byte) (count int, effects, base []byte, ok bool) {
+// headParts holds the parts of a head. A head without a log has only a base.
+type headParts struct {
+	count    int
+	segments []uint64
+	effects  []byte
+	base     []byte
+}
+
+func splitHead(head []byte) (h headParts, ok bool) {
 	if len(head) < headBytes || head[0] != large {
-		return 0, nil, nil, false
+		return h, false
 	}
 	if !redo.HasLog(head) {
-		return 0, nil, head[headBytes:], true
+		return headParts{base: head[headBytes:]}, true
 	}
 	rest := head[headBytes+len(redo.LogMarker):]
-	count, rest, ok = cutNumber(rest)
-	if !ok {
-		return 0, nil, nil, false
+	if h.count, rest, ok = cutNumber(rest); !ok {
+		return h, false
 	}
-	effects, base, ok = cut(rest)
-	return count, effects, base, ok
+	if h.segments, rest, ok = cutIDs(rest); !ok {
+		return h, false
+	}
+	h.effects, h.base, ok = cut(rest)
+	return h, ok
 }
 
 func cutNumber(b []byte) (number int, rest []byte, ok bool) {
@@ -87,15 +99,15 @@ func Count(form node.Form, value []byte) (int, bool) {
 		return 0, false
 	}
 	if redo.HasLog(value) {
-		count, _, _, _ := splitHead(value)
-		return count, true
+		parts, _ := splitHead(value)
+		return parts.count, true
 	}
 	return c.Len(), true
 }
 
 // record appends an effect to the log, and returns the items that the collection should hold. They refer to the log,
-// so that a cached collection does not keep the requests of its clients in memory.
-func (c *Collection) record(kind byte, from, to int, items [][]byte) [][]byte {
+// so that a cached collection does not keep the requests of its clients in memory. They are appended to copies.
+func (c *Collection) record(kind byte, from, to int, items, copies [][]byte) [][]byte {
 	l := &c.log
 	if !l.complete {
 		return items
@@ -109,10 +121,10 @@ func (c *Collection) record(kind byte, from, to int, items [][]byte) [][]byte {
 	b := append(slices.Grow(l.effects, size), kind)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(from)), uint64(to))
 	b = binary.AppendUvarint(b, uint64(len(items)))
-	copies := make([][]byte, len(items))
-	for i, item := range items {
+	copies = slices.Grow(copies, len(items))
+	for _, item := range items {
 		b = appendItem(b, item)
-		copies[i] = b[len(b)-len(item) : len(b) : len(b)]
+		copies = append(copies, b[len(b)-len(item):len(b):len(b)])
 	}
 	l.effects = b
 	return copies
@@ -148,18 +160,20 @@ func cutEffect(b []byte) (e effect, rest []byte, ok bool) {
 
 // replay applies the log of the head that the collection was opened from. It reads pages, but never writes any.
 func (c *Collection) replay() {
-	count, effects, _, _ := splitHead(c.log.head)
-	c.log.complete, c.log.effects, c.log.stored = true, effects, len(effects)
-	for len(effects) > 0 && c.Err() == nil {
-		e, rest, ok := cutEffect(effects)
-		if !ok || !c.applies(&e) {
-			c.pages.fail(errCorrupt)
-			return
+	h, _ := splitHead(c.log.head)
+	c.log.complete, c.log.replayed, c.log.effects, c.log.stored = true, true, h.effects, len(h.effects)
+	for _, effects := range append(c.pages.readSegments(), h.effects) {
+		for len(effects) > 0 && c.Err() == nil {
+			e, rest, ok := cutEffect(effects)
+			if !ok || !c.applies(&e) {
+				c.pages.fail(errCorrupt)
+				return
+			}
+			c.apply(&e)
+			effects = rest
 		}
-		c.apply(&e)
-		effects = rest
 	}
-	if c.Len() != count {
+	if c.Len() != h.count {
 		c.pages.fail(errCorrupt)
 	}
 	// The logged changes have been admitted already. They count neither as growth nor as reads of the next update.
@@ -209,9 +223,18 @@ func (c *Collection) canLog() bool {
 		return false
 	}
 	p := c.pages
+	// Segments must not be replayed for each update, and the last one is not followed by a long log in the head.
+	if len(p.segments) > 0 && c.log.replayed || len(p.segments) >= maxSegments && len(c.log.effects) > c.sizes.Page {
+		return false
+	}
 	freesSpace := c.all.size < -logPages*c.sizes.Page || len(p.gone)-p.older > 4*logPages
-	fits := headBytes+len(redo.LogMarker)+2*binary.MaxVarintLen64+len(c.log.effects)+len(c.log.base) <= c.sizes.Most
-	return fits && !freesSpace
+	return c.loggedSize() <= c.sizes.Most && !freesSpace
+}
+
+// loggedSize returns the size of a head with the log.
+func (c *Collection) loggedSize() int {
+	log := numberSize(c.Len()) + itemSize(8*len(c.pages.segments)) + itemSize(len(c.log.effects))
+	return headBytes + len(redo.LogMarker) + log + len(c.log.base)
 }
 
 // loggedValue returns a head with the log.
@@ -222,9 +245,15 @@ func (c *Collection) loggedValue() ([]byte, error) {
 			return nil, c.Err()
 		}
 	}
-	size := headBytes + len(redo.LogMarker) + numberSize(c.Len()) + itemSize(len(l.effects)) + len(l.base)
+	if c.wantsSegment() {
+		if c.writeSegment(); c.Err() != nil {
+			return nil, c.Err()
+		}
+	}
+	size := c.loggedSize()
 	head := append(append(make([]byte, 0, size), l.head[:headBytes]...), redo.LogMarker...)
-	head = append(appendItem(binary.AppendUvarint(head, uint64(c.Len())), l.effects), l.base...)
+	head = appendIDs(binary.AppendUvarint(head, uint64(c.Len())), c.pages.segments)
+	head = append(appendItem(head, l.effects), l.base...)
 	l.head, l.stored, l.base = head, len(l.effects), head[size-len(l.base):]
 	return head, nil
 }
@@ -264,7 +293,7 @@ func (c *Collection) rebase() {
 		t.root.changed, t.size = false, 0
 	}
 	clear(p.made)
-	p.older, p.anew, p.began, p.after, p.dirty = len(p.gone), nil, time.Time{}, followUp{}, 0
+	p.older, p.segments, p.after, p.dirty = len(p.gone), nil, followUp{}, 0
 	p.decoded = c.footprint() + len(head) // items still refer to the old head and log
 	c.log = changeLog{complete: true, head: head, base: head[headBytes:]}
 }

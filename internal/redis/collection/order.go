@@ -27,6 +27,17 @@ func (o order) key(element [][]byte) []byte {
 	return numberedKey(o.number(element), element[0])
 }
 
+// keyBuffer holds the key of an element with a name of a usual length, so that a search allocates nothing.
+type keyBuffer [64]byte
+
+// keyIn is like key, but uses buf if the key fits.
+func (o order) keyIn(buf *keyBuffer, element [][]byte) []byte {
+	if o == byKey {
+		return element[0]
+	}
+	return append(binary.BigEndian.AppendUint64(buf[:0], o.number(element)), element[0]...)
+}
+
 // keys returns the method key, or nil if the elements have no keys.
 func (o order) keys() func(element [][]byte) []byte {
 	if o == unordered {

@@ -22,7 +22,7 @@ func (c *Collection) ValueSize() int {
 		return Empty + c.all.size
 	}
 	if c.canLog() {
-		return len(c.log.effects) + len(c.log.base)
+		return c.loggedSize()
 	}
 	// Besides the modified pages, a head holds its roots, a few older pages and the IDs of dropped pages.
 	return min(p.dirty, p.maxChanged()) + (len(c.trees())+keptPages)*p.sizes.Page + 8*(len(p.gone)+len(p.reusable))

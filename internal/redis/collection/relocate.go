@@ -81,9 +81,7 @@ func holdMost(children []child, trees []*tree) bool {
 // assumption that every claim succeeds. A page whose claim fails moves to a new key. So do its ancestors, which have
 // been written with the wrong ID of their child.
 func (p *pages) relocateAll(children []child) {
-	if p.began.IsZero() {
-		p.began = p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
-	}
+	p.begin()
 	if p.err != nil {
 		return
 	}
@@ -101,6 +99,20 @@ func (p *pages) relocateAll(children []child) {
 	p.move(again, nil)
 }
 
+// begin must be called before an update writes a page that no stored head refers to.
+func (p *pages) begin() {
+	if p.began.IsZero() {
+		p.began = p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
+	}
+}
+
+// checkDuration must be called after the last such page has been written.
+func (p *pages) checkDuration() {
+	if !p.began.IsZero() && p.sizes.runtime().Now().Sub(p.began) > AbandonedAfter/2 {
+		p.fail(errTooSlow)
+	}
+}
+
 // errTooSlow ends a write before it stores the head, because a sweep may already have deleted the write's first pages.
 var errTooSlow error = tooSlow{}
 
@@ -115,7 +127,7 @@ func (tooSlow) Unwrap() error { return node.ErrUnreachable }
 
 // freeSpares returns the version of each page's spare, if the page has one that this update may claim.
 func (p *pages) freeSpares(children []child) map[*page]node.Version {
-	var gets []node.Op
+	gets := make([]node.Op, 0, len(children))
 	var paired []*page
 	for _, c := range children {
 		if spare, ok := spareOf(c.id); ok {
@@ -141,7 +153,7 @@ func (p *pages) move(children []child, spares map[*page]node.Version) (unclaimed
 		c.parent.changed = true
 		if version, ok := spares[c.page]; ok {
 			c.id ^= sideBit
-			claims, claiming = append(claims, p.put(c.id, p.generation+1, c.seal(), version)), append(claiming, c)
+			claims, claiming = append(claims, p.putSealed(c.ref, version)), append(claiming, c)
 		} else {
 			creations = p.moveToNewKey(c, creations)
 		}
@@ -200,5 +212,14 @@ func (p *pages) moveToNewKey(c child, ops []node.Op) []node.Op {
 		}
 	}
 	p.anew = append(p.anew, c.id)
-	return append(ops, p.put(c.id, p.generation+1, c.seal(), node.Version{}))
+	return append(ops, p.putSealed(c.ref, node.Version{}))
+}
+
+// putSealed is put for a modified page of the next head. It seals the page, and encodes it directly into the value.
+func (p *pages) putSealed(r *ref, version node.Version) node.Op {
+	op := p.put(r.id, p.generation+1, nil, version)
+	header := len(op.Value)
+	op.Value = r.page.appendTo(slices.Grow(op.Value, r.page.encodedSize()), 0)
+	r.sum = checksum(op.Value[header:])
+	return op
 }

@@ -1,7 +1,6 @@
 package collection
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/chordkv/chord/node"
@@ -63,27 +62,4 @@ func (p *pages) vacateRetired() {
 		}
 		p.do(puts)
 	}
-}
-
-func (p *pages) appendReusable(head []byte) []byte {
-	if len(p.reusable) > 0 {
-		head = binary.AppendUvarint(head, uint64(8*len(p.reusable)))
-	}
-	for _, id := range p.reusable {
-		head = binary.BigEndian.AppendUint64(head, id)
-	}
-	return head
-}
-
-// cutReusable decodes what appendReusable wrote, and returns the rest of the head. It returns nil if that is invalid.
-func (p *pages) cutReusable(b []byte) (rest []byte) {
-	ids, rest, _ := cut(b)
-	if len(ids)%8 != 0 {
-		return nil
-	}
-	p.reusable = make([]uint64, len(ids)/8)
-	for i := range p.reusable {
-		p.reusable[i] = binary.BigEndian.Uint64(ids[8*i:])
-	}
-	return rest
 }

@@ -17,6 +17,11 @@ const keptPages = 4
 
 // save makes the value of a collection with these trees.
 func (p *pages) save(trees []*tree) ([]byte, error) {
+	if p.busy && len(p.segments) > 0 { // another long log is likely to follow
+		for _, t := range trees {
+			t.shrinkRoot()
+		}
+	}
 	p.stamp(trees)
 	changed, size := changedBelow(trees)
 	if size > p.maxChanged() {
@@ -33,12 +38,10 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	}
 	p.writeBack(changed, size)
 	retired := p.retire()
-	dropped := slices.Clone(p.gone[p.older:])
+	dropped := slices.Concat(p.gone[p.older:], p.segments)
 	p.deleteGone()
 	p.gone = p.gone[:min(len(p.gone), p.sizes.Most/4/8)] // a Cleanup or a Sweep deletes the others
-	if !p.began.IsZero() && p.sizes.runtime().Now().Sub(p.began) > AbandonedAfter/2 {
-		p.fail(errTooSlow)
-	}
+	p.checkDuration()
 	if p.err != nil {
 		return nil, p.err
 	}

@@ -192,7 +192,7 @@ func (s Sweep) examineLive(set *PageSet, head node.Result, f *Findings) error {
 	for _, t := range c.trees() {
 		t.mark(t.root, inUse)
 	}
-	for _, id := range p.reusable {
+	for _, id := range slices.Concat(p.reusable, p.segments) {
 		inUse[id] = true
 	}
 	if p.err != nil {

@@ -65,7 +65,7 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b.readClock()
 	b.now = b.clock
 	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
-	b.backing.Sizes.Runtime = t
+	b.backing.Sizes.Runtime, b.backing.Arena = t, b.arena
 	b.backing.Reserve, _ = t.(redis.Reserve)
 	b.charge(ctx, quota.From(ctx))
 	return b
@@ -203,7 +203,7 @@ func (b *batch) full() bool {
 
 // replies returns the results of the programs, followed by failed unless that is nil.
 func (b *batch) replies(failed []byte) []node.Reply {
-	replies, from := make([]node.Reply, 0, len(b.results)+1), 0
+	replies, from := make([]node.Reply, 0, len(b.results)+min(len(failed), 1)), 0
 	for _, r := range b.results {
 		replies, from = append(replies, node.Reply{Value: b.out.Out[from:r.end:r.end], Wrote: r.wrote}), r.end
 	}

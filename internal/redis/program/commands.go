@@ -206,8 +206,7 @@ func (b *batch) part(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
 
 // eachKey runs a command that treats several keys separately, and combines the replies.
 func (b *batch) eachKey(w *redis.Reply, cmd *redis.Command, args [][]byte) (err error) {
-	var names [][]byte
-	var changes []redis.Change
+	names, changes := make([][]byte, 0, 4), make([]redis.Change, 0, 4)
 	if !cmd.EachKey(args, func(args [][]byte) {
 		if err == nil {
 			var do redis.Change

@@ -19,13 +19,14 @@ type reusable struct {
 	ring     collection.Ring // the method pages
 	finished func(error)     // the method end
 
+	arena        *collection.Arena
 	spareEntries []*entry
 	spareStates  []*state
 	lists        [][]byte // holds the keys and arguments of all steps
 }
 
 func (r *Runner) allocateBatch() any {
-	b := &batch{cfg: &r.cfg, reusable: reusable{runner: r}}
+	b := &batch{cfg: &r.cfg, reusable: reusable{runner: r, arena: new(collection.Arena)}}
 	b.ring, b.finished = b.pages, b.end
 	if r.cfg.Memory != nil {
 		b.scope = r.cfg.Memory.NewAccount().Attempt()
@@ -66,6 +67,7 @@ func (b *batch) recycle() {
 		*e = entry{}
 	}
 	b.spareEntries = append(b.spareEntries, b.entries...)
+	b.arena.Reset()
 	clear(b.lists)
 	b.lists = b.lists[:0]
 
