@@ -85,6 +85,8 @@ func (r *Replica) Journaled(key []byte) bool {
 	return err != nil || found.Exists()
 }
 
+var placeLists recycle.Slices[ring.ID]
+
 // Fetch implements Process.Fetch. It reads the wanted keys in order, and stops when the response has reached
 // Config.BatchBytes.
 //
@@ -98,17 +100,22 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err
 	}
+	places := placeLists.Get(len(wants))
+	defer placeLists.Put(places)
+	for i := range wants {
+		var err error
+		if places[i], err = r.PlaceOf(wants[i].Key); err != nil {
+			return nil, err
+		}
+	}
+	r.Prefetch(len(wants), func(i int) (ring.ID, []byte) { return places[i], wants[i].Key })
 	// Delay new promises until the records have been read. Otherwise they could belong to a newer ballot than the one
 	// that was checked.
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	found := recycle.Found.Get(len(wants))[:0]
 	size := 0
 	var unsynced []kv.Entry
-	for i := range wants {
-		at, err := r.PlaceOf(wants[i].Key)
-		if err != nil {
-			return nil, err
-		}
+	for i, at := range places {
 		var f kv.Found
 		if !by.IsZero() {
 			if err := r.Accepts(by, at); err != nil {

@@ -131,6 +131,7 @@ func (s *Server) runRound() {
 	s.proceed(next)
 	// CatchUp fails only if the server has stopped, and the turns then find that it owns no key.
 	_ = s.replica.Clock.CatchUp(s.Context)
+	s.prefetch(r)
 	out := outbox{server: s}
 	q, executed := r.next(nil)
 	// Bound: each iteration takes one of the round's queues.
@@ -140,6 +141,13 @@ func (s *Server) runRound() {
 		q, executed = r.next(t)
 	}
 	s.dispatch(executed, r)
+}
+
+// prefetch lets the CPU cache misses of a round's first reads overlap.
+func (s *Server) prefetch(r *round) {
+	keys := r.keys()
+	s.replica.Prefetch(len(keys), func(i int) (ring.ID, []byte) { return keys[i].Place, keys[i].Key })
+	keyLists.Put(keys)
 }
 
 // dispatch starts everything that executed turns are waiting for, and lets the turns share their messages. If r is not

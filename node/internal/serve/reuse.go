@@ -15,6 +15,7 @@ var (
 	ownerBatches recycle.Values[ownerBatch]
 	jobLists     recycle.Slices[*job]
 	indexLists   recycle.Slices[int]
+	keyLists     recycle.Slices[kv.Cursor]
 	nearReads    recycle.Slices[nearRead]
 )
 

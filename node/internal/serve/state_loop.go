@@ -3,6 +3,8 @@ package serve
 import (
 	"slices"
 	"sync"
+
+	"github.com/chordkv/chord/node/kv"
 )
 
 // loop decides when the next round starts; see loop.go. Its methods only change its state, and return what the caller
@@ -92,6 +94,21 @@ func (r *round) next(t *turn) (q *queue, executed []*turn) {
 	}
 	q, r.todo = r.todo[0], r.todo[1:]
 	return q, nil
+}
+
+// keys returns the keys of the queues that have not had their turn, in a list from keyLists. It returns none for a
+// single queue.
+func (r *round) keys() []kv.Cursor {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.todo) < 2 {
+		return nil
+	}
+	keys := keyLists.Get(len(r.todo))
+	for i, q := range r.todo {
+		keys[i] = kv.Cursor{Place: q.place, Key: q.key}
+	}
+	return keys
 }
 
 // steal removes and returns the queues that have not had their turn, and the executed turns.
