@@ -228,6 +228,14 @@ func (b *batch) restart() {
 	b.now = b.clock
 }
 
+// awaitsOutcome reports whether done has anything to do: to free pages or blocks, to cache a collection, or to give
+// memory back to the pool.
+func (b *batch) awaitsOutcome() bool {
+	return b.memory.Taken() > quota.Allowance || slices.ContainsFunc(b.entries, func(e *entry) bool {
+		return e.state != nil && (e.storedInParts() || e.value.HasPages())
+	})
+}
+
 // done acts on the outcome of the commit.
 func (b *batch) done(err error) {
 	defer b.settle()

@@ -133,6 +133,9 @@ func TestLogsAgainstModel(t *testing.T) {
 				if err != nil {
 					t.Fatalf("round %d: %v", round, err)
 				}
+				if b.Done == nil {
+					b.Done = func(error) {}
+				}
 				fault := r.IntN(100)
 				switch fault {
 				case 0, 1:

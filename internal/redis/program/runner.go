@@ -111,12 +111,25 @@ const maxMemoryWait = 500 * time.Millisecond
 // [collection.ErrStale]. An error that does not come from [node.Tag.Get] concerns only the first program.
 //
 // If the first program is a [redo.Checkpoint], the batch ends with it, and any failure is returned as an error.
+//
+// [node.Batch.Done] is nil unless the outcome of the commit matters to the runner. If it is nil, t is not used again.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
 	b := r.newOwnerBatch(t)
 	if key, ok := redo.CheckpointKey(programs[0]); ok {
 		// A checkpoint is not charged, because other operations wait for it. The limits of a log bound its memory.
 		return b.checkpoint(key)
 	}
+	done, err := b.runCharged(programs)
+	if done.Done != nil && !b.awaitsOutcome() {
+		b.settle()
+		b.recycle()
+		done.Done = nil
+	}
+	return done, err
+}
+
+// runCharged is like run, but charges the runner's pool, if there is one, and waits for memory.
+func (b *batch) runCharged(programs [][]byte) (node.Batch, error) {
 	if b.scope == nil {
 		return b.run(programs)
 	}
