@@ -8,4 +8,5 @@
 //
 // Each connection has a goroutine, on which its session may block (conn.go). On Linux, an idle connection of package
 // resp also parks in an event loop, which runs the most common commands without waking that goroutine (eventloop.go).
+// The hand-overs between the two are in parking.go, and the operations that no goroutine waits for in deferred.go.
 package door

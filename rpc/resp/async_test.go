@@ -57,6 +57,11 @@ func startLoopServer(t *testing.T) *loopServer {
 	return s
 }
 
+func (s *loopServer) clients() int {
+	n, _ := s.door.clients.count()
+	return n
+}
+
 func (s *loopServer) awaitLoop() {
 	s.inLoop.Lock()
 	defer s.inLoop.Unlock()
@@ -226,6 +231,7 @@ func (s *loopServer) outcomeOf(c talk, sample sample, inLoop bool, first string,
 	sha := strings.Fields(c.ask("script", "load", "return(redis.call([[get]],KEYS[1]):rep(100))"))[1]
 	words := strings.NewReplacer("$", "{t}", "BIG", "long", "MAX", "5", "GLOB", "*", "LASTBYTE", "9", "LASTBIT", "9", "SHA", sha, "170000", "2")
 	client := s.dial(inLoop, first)
+	defer client.await("its subscriptions have ended", func() bool { return s.clients() == 1 })
 	defer client.Close()
 	client.park()
 	stats := &s.door.stats
@@ -367,10 +373,7 @@ func TestDeferredPopOfClientThatLeaves(t *testing.T) {
 	c.request("blpop l 0\r\n")
 	attempt := <-attempts
 	_ = c.Close() // on purpose
-	c.await("the session has ended", func() bool {
-		clients, _ := s.door.clients.count()
-		return clients == 0
-	})
+	c.await("the session has ended", func() bool { return s.clients() == 0 })
 	_, _ = attempt() // the owner may reject it, or repeat the reply to the revised attempt
 	s.door.talk(t).want(":1", "llen", "l")
 }

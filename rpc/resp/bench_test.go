@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"net"
@@ -8,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/deadline"
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -19,6 +19,8 @@ type replaying struct {
 	*node.Process
 	results map[string]node.Result
 }
+
+func (replaying) ReleasesOps() {}
 
 func (p replaying) DoEach(ctx context.Context, ops []node.Op, answer func(int, node.Result, error)) {
 	for i := range ops {
@@ -42,17 +44,18 @@ func BenchmarkFrontend(b *testing.B) {
 	}
 	for _, test := range []struct {
 		name     string
+		lines    int // of the replies
 		commands []string
 	}{
-		{"get", []string{"GET k"}},
-		{"set", []string{"SET k " + value}},
-		{"get16", sixteen("GET k%d")},
-		{"set16", sixteen("SET k%d " + value)},
-		{"incr", []string{"INCR n"}},
-		{"multi", []string{"MULTI", "HSET h data " + value, "EXPIRE h 1800", "EXEC"}},
-		{"lpush", []string{"LPUSH l " + value}},
-		{"brpop", []string{"BRPOP l 1"}},
-		{"eval", []string{"EVAL return(redis.call('incr',KEYS[1]))--" + value + " 1 n 1"}},
+		{"get", 1, []string{"GET k"}},
+		{"set", 1, []string{"SET k " + value}},
+		{"get16", 16, sixteen("GET k%d")},
+		{"set16", 16, sixteen("SET k%d " + value)},
+		{"incr", 1, []string{"INCR n"}},
+		{"multi", 6, []string{"MULTI", "HSET h data " + value, "EXPIRE h 1800", "EXEC"}},
+		{"lpush", 1, []string{"LPUSH l " + value}},
+		{"brpop", 5, []string{"BRPOP l 1"}},
+		{"eval", 1, []string{"EVAL return(redis.call('incr',KEYS[1]))--" + value + " 1 n 1"}},
 	} {
 		b.Run(test.name, func(b *testing.B) {
 			var in []byte
@@ -67,24 +70,33 @@ func BenchmarkFrontend(b *testing.B) {
 			server.Process = p.Core
 			d := New(Config{
 				Keys: door.NewLocalKeys(p, server), MaxValue: 1 << 20, Metrics: door.NewMetrics("resp"),
-				Programs: func() bool { return true },
+				Programs: func() bool { return true }, Ring: slotRing{},
 			})
 			p.Core.SetRunner(d.Runner(nil), nil)
-			conn, _ := net.Pipe()
-			s := d.Session(conn)
-			defer s.Close()
-			ctx := (&deadline.Source{Timeout: time.Hour}).After(time.Now())
-			var r door.Run
-			s.Serve(ctx, []byte("RPUSH l element\r\n"), &r)
+			pipe, _ := net.Pipe()
+			d.Session(pipe).Serve(b.Context(), []byte("RPUSH l element\r\n"), new(door.Run))
 			clear(server.results)
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				b.Fatal(err)
+			}
+			frontend := door.NewServer(door.Config{Open: d.Session, Timeout: time.Hour})
+			go frontend.Serve(l)
+			defer frontend.Stop(context.Background())
+			c, err := net.Dial("tcp", l.Addr().String())
+			if err != nil {
+				b.Fatal(err)
+			}
+			defer c.Close()
+			replies := bufio.NewReader(c)
 			b.ReportAllocs()
 			for b.Loop() {
-				r = door.Run{Out: r.Out[:0]}
-				if s.Serve(ctx, in, &r); r.Wait != nil {
-					r.Out = r.Wait(ctx)
-				}
-				if isErrorReply(r.Out) {
-					b.Fatalf("got %q", r.Out)
+				_, _ = c.Write(in) // the read would fail too
+				for range test.lines {
+					line, err := replies.ReadSlice('\n')
+					if err != nil || isErrorReply(line) {
+						b.Fatalf("got %q, %v", line, err)
+					}
 				}
 			}
 		})

@@ -13,6 +13,8 @@
 //   - While some server cannot run programs, the receiving server runs them with [door.Keys.CompareAndSet].
 //   - Blocking commands wait on the receiving server, and only their attempts are programs (blocking.go,
 //     waitqueues.go, rounds.go). They are served before later commands (precedence.go, turns.go).
+//   - An event loop of the door.Server begins and ends the most common commands without blocking. The connection's
+//     goroutine continues whatever the loop cannot finish (async.go).
 //
 // The supported commands are listed at https://github.com/chordkv/chord/blob/main/docs/redis.md#commands. That list is
 // generated from the table in command.go.
