@@ -47,6 +47,46 @@ func (r *recordingReplica) Exchange(_ context.Context, _ node.Member, parts []no
 	return answers
 }
 
+// refusingReplica refuses the parts of odd epochs.
+type refusingReplica struct{ recordingReplica }
+
+func (r *refusingReplica) Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer {
+	answers := r.recordingReplica.Exchange(ctx, to, parts)
+	for i, part := range parts {
+		if part.By.Epoch%2 == 1 {
+			answers[i] = node.PartAnswer{Err: node.ErrStoreFull}
+		}
+	}
+	return answers
+}
+
+// Each part keeps its own ballot and its own answer, both in calls of their own and when all share one call.
+func TestStartExchangeWithSeveralParts(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		peers := newPeers(t)
+		s := serve(t, new(refusingReplica), rpc.ServerOptions{})
+		var parts []node.Part
+		for epoch := range uint64(5) {
+			part := node.Part{By: node.Ballot{Epoch: 1 + epoch, Owner: ring.ID{1}}}
+			for i := range 1 + int(epoch)%3 {
+				part.Records = append(part.Records, node.Record{Key: key(i), Version: node.Version{Time: 10*epoch + uint64(i), Origin: 1}})
+			}
+			parts = append(parts, part)
+		}
+		for _, when := range []string{"before the server's release is known", "afterward"} {
+			done := make(chan []node.PartAnswer)
+			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr}, parts, false,
+				func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
+			for i, a := range <-done {
+				stored := slices.EqualFunc(a.Versions, parts[i].Records, func(v node.Version, r node.Record) bool { return v == r.Version })
+				if refuse := parts[i].By.Epoch%2 == 1; errors.Is(a.Err, node.ErrStoreFull) != refuse || stored == refuse {
+					t.Errorf("%s, part %d: got %v, %v", when, i, a.Versions, a.Err)
+				}
+			}
+		}
+	})
+}
+
 // StartExchange stores records in order, whether or not they fit in one message.
 func TestStartExchange(t *testing.T) {
 	for _, size := range []int{1, 400 << 10} {

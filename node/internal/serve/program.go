@@ -33,6 +33,7 @@ type atomicChange struct {
 	batch   kv.Batch // the result of the Runner
 	outcome error    // of the commit; ErrUnknown until it has ended
 	ended   bool     // the Runner has been told the outcome
+	oneKey  bool     // the turn commits without the journal
 	blob    blob     // holds the turn's large replies
 	unused  []blob   // the blobs that no receipt will refer to after the commit
 
@@ -55,7 +56,8 @@ func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.serve
 
 // runPrograms executes the turn's jobs, which are programs, and creates their commit.
 func (t *turn) runPrograms() {
-	t.atomicChange = &atomicChange{outcome: kv.ErrUnknown}
+	t.atomicChange = atomicChanges.Get()
+	t.outcome = kv.ErrUnknown
 	if len(t.jobs) > maxPrograms {
 		t.queue.putBack(t.jobs[maxPrograms:])
 		t.jobs = t.jobs[:maxPrograms]
@@ -204,6 +206,7 @@ func (t *turn) commitKey(key *cell) error {
 	if _, err := s.build(&record, &op, &key.Record, recordOptions{history: keepHistory, receipts: receipts}); err != nil {
 		return err
 	}
+	t.oneKey = true
 	c := t.newCommit(keyCommitted)
 	c.records = append(c.records, record)
 	c.cells = append(c.cells, key)
@@ -255,7 +258,7 @@ func (t *turn) reply(out *outbox, err error) {
 	acks := s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.keyRange.Group))
 	t.leave()
 	t.outcome = err
-	if !t.ended && (t.batch.Done != nil || t.blob.size > 0 || len(t.unused) > 0) {
+	if !t.ended && t.needsEnd() {
 		q.unended = t // end may block, and so must wait for the next round
 	}
 	if len(t.jobs) > 0 && t.jobs[0].kind == transaction {
@@ -298,6 +301,9 @@ func (t *turn) reply(out *outbox, err error) {
 	}
 	t.jobs = nil
 }
+
+// needsEnd reports whether the method end has anything to do.
+func (t *turn) needsEnd() bool { return t.batch.Done != nil || t.blob.size > 0 || len(t.unused) > 0 }
 
 // endNow ends an earlier turn on the task of this turn, before the Runner is called again.
 func (t *turn) endNow(earlier *turn) {

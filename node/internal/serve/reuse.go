@@ -9,14 +9,15 @@ import (
 // has succeeded return memory. After a failure, a recall or a trace, a late response may still refer to a job or a turn.
 
 var (
-	pooledJobs   recycle.Values[pooledJob]
-	pooledTurns  recycle.Values[turn]
-	batches      recycle.Values[batch]
-	ownerBatches recycle.Values[ownerBatch]
-	jobLists     recycle.Slices[*job]
-	indexLists   recycle.Slices[int]
-	keyLists     recycle.Slices[kv.Cursor]
-	nearReads    recycle.Slices[nearRead]
+	pooledJobs    recycle.Values[pooledJob]
+	pooledTurns   recycle.Values[turn]
+	atomicChanges recycle.Values[atomicChange]
+	batches       recycle.Values[batch]
+	ownerBatches  recycle.Values[ownerBatch]
+	jobLists      recycle.Slices[*job]
+	indexLists    recycle.Slices[int]
+	keyLists      recycle.Slices[kv.Cursor]
+	nearReads     recycle.Slices[nearRead]
 )
 
 // pooledJob is a job with its own copy of the operation, so that its caller can reuse the original.
@@ -41,10 +42,23 @@ func (j *job) recycle() {
 	}
 }
 
-// onlyWrites reports whether a turn that has run waits for nothing but one commit of single-key writes. Once every
-// replica has acknowledged that commit, nothing refers to the turn.
-func (t *turn) onlyWrites() bool {
-	return !t.shared && len(t.commits) == 1 && len(t.commits[0].jobs) > 0 && len(t.confirms)+len(t.gathers) == 0
+// endsWithCommit reports whether a turn that has run waits for nothing but the commit of one key. Once every replica has
+// acknowledged that commit, nothing refers to the turn.
+func (t *turn) endsWithCommit() bool {
+	if t.shared || len(t.commits) != 1 || len(t.confirms)+len(t.gathers) > 0 {
+		return false
+	}
+	return len(t.commits[0].jobs) > 0 || (t.atomicChange != nil && t.oneKey && !t.needsEnd())
+}
+
+// recycle ends the life of a turn.
+func (t *turn) recycle() {
+	if change := t.atomicChange; change != nil {
+		*change = atomicChange{}
+		atomicChanges.Put(change)
+	}
+	*t = turn{}
+	pooledTurns.Put(t)
 }
 
 // release drops a reference to the batch. The sender holds one, and so does each response until it has been handled.
@@ -54,9 +68,8 @@ func (b *batch) release() {
 		return
 	}
 	for _, c := range b.commits {
-		if t := c.turn; t.reusable {
-			*t = turn{}
-			pooledTurns.Put(t)
+		if c.turn.reusable {
+			c.turn.recycle()
 		}
 	}
 	if cap(b.bySpan) > 2*roundSize || cap(b.records) > 4*roundSize {

@@ -46,7 +46,7 @@ type turn struct {
 
 	histories historyWindow
 	shared    bool // something other than the turn's commits may refer to it for any length of time
-	reusable  bool // see onlyWrites
+	reusable  bool // see endsWithCommit
 
 	inline inlineParts
 }
@@ -77,7 +77,7 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 	t.parts.Store(1)
 	t.run()
 	waits := len(t.commits)+len(t.confirms)+len(t.gathers) > 0
-	t.reusable = t.onlyWrites()
+	t.reusable = t.endsWithCommit()
 	t.partDone(out)
 	if !waits {
 		return nil

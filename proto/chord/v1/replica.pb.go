@@ -1350,7 +1350,12 @@ type ReplicaCall struct {
 	// If this field is set, the call asks whether the replica still recognizes the owners of these key ranges, and
 	// carries no records or keys. Each entry holds the owner's epoch (8 bytes), the owner's node ID (20) and both ends of
 	// the range (20 each), big-endian.
-	Ranges        [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	Ranges [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// If this field is set, the call stores the records of several key ranges, each under its own ballot. It lists those
+	// parts in the order of part_records. Each has the owner's epoch (8 bytes), the owner's node ID (20) and the number of
+	// its records (2), big-endian. Only a server that can read data format 8 knows these two fields.
+	Parts         []byte    `protobuf:"bytes,8,opt,name=parts,proto3" json:"parts,omitempty"`
+	PartRecords   []*Record `protobuf:"bytes,9,rep,name=part_records,json=partRecords,proto3" json:"part_records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1427,14 +1432,31 @@ func (x *ReplicaCall) GetRanges() [][]byte {
 	return nil
 }
 
+func (x *ReplicaCall) GetParts() []byte {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *ReplicaCall) GetPartRecords() []*Record {
+	if x != nil {
+		return x.PartRecords
+	}
+	return nil
+}
+
 // ReplicaReply holds the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
-	Versions      []*Version             `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
-	Found         []*Found               `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
-	Error         *ItemError             `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	Refused       []byte                 `protobuf:"bytes,5,opt,name=refused,proto3" json:"refused,omitempty"` // one byte per range, 1 if it was refused; empty if all were accepted
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Seq      uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Versions []*Version             `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	Found    []*Found               `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
+	Error    *ItemError             `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Refused  []byte                 `protobuf:"bytes,5,opt,name=refused,proto3" json:"refused,omitempty"` // one byte per range, 1 if it was refused; empty if all were accepted
+	// For a call with parts, refused has one byte per part instead, and this field has the error of each refused part.
+	// The versions of a refused part are zero.
+	PartErrors    []*ItemError `protobuf:"bytes,6,rep,name=part_errors,json=partErrors,proto3" json:"part_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1500,6 +1522,13 @@ func (x *ReplicaReply) GetError() *ItemError {
 func (x *ReplicaReply) GetRefused() []byte {
 	if x != nil {
 		return x.Refused
+	}
+	return nil
+}
+
+func (x *ReplicaReply) GetPartErrors() []*ItemError {
+	if x != nil {
+		return x.PartErrors
 	}
 	return nil
 }
@@ -1690,20 +1719,24 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"tombstones\x18\x04 \x03(\bR\n" +
 	"tombstones\x12\x18\n" +
 	"\aomitted\x18\x05 \x01(\x06R\aomitted\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"\xce\x01\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\"\x99\x02\n" +
 	"\vReplicaCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12*\n" +
 	"\arecords\x18\x02 \x03(\v2\x10.chord.v1.RecordR\arecords\x12$\n" +
 	"\x05wants\x18\x03 \x03(\v2\x0e.chord.v1.WantR\x05wants\x12\x14\n" +
 	"\x05terms\x18\x06 \x01(\fR\x05terms\x12-\n" +
 	"\breplaces\x18\x05 \x03(\v2\x11.chord.v1.VersionR\breplaces\x12\x16\n" +
-	"\x06ranges\x18\a \x03(\fR\x06ranges\"\xbb\x01\n" +
+	"\x06ranges\x18\a \x03(\fR\x06ranges\x12\x14\n" +
+	"\x05parts\x18\b \x01(\fR\x05parts\x123\n" +
+	"\fpart_records\x18\t \x03(\v2\x10.chord.v1.RecordR\vpartRecords\"\xf1\x01\n" +
 	"\fReplicaReply\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12-\n" +
 	"\bversions\x18\x02 \x03(\v2\x11.chord.v1.VersionR\bversions\x12%\n" +
 	"\x05found\x18\x03 \x03(\v2\x0f.chord.v1.FoundR\x05found\x12)\n" +
 	"\x05error\x18\x04 \x01(\v2\x13.chord.v1.ItemErrorR\x05error\x12\x18\n" +
-	"\arefused\x18\x05 \x01(\fR\arefused\";\n" +
+	"\arefused\x18\x05 \x01(\fR\arefused\x124\n" +
+	"\vpart_errors\x18\x06 \x03(\v2\x13.chord.v1.ItemErrorR\n" +
+	"partErrors\";\n" +
 	"\fReplicaBatch\x12+\n" +
 	"\x05calls\x18\x01 \x03(\v2\x15.chord.v1.ReplicaCallR\x05calls\"E\n" +
 	"\x11ReplicaBatchReply\x120\n" +
@@ -1795,30 +1828,32 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	26, // 31: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
 	8,  // 32: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
 	25, // 33: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	25, // 34: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 35: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 36: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	20, // 37: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 38: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 39: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 40: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 41: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 42: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 43: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 44: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 45: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 46: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 47: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 48: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 49: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 50: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 51: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 52: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	46, // [46:53] is the sub-list for method output_type
-	39, // [39:46] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	26, // 34: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
+	25, // 35: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 36: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 37: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	27, // 38: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
+	20, // 39: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 40: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 41: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 42: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 43: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 44: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 45: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 46: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 47: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 48: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 49: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 50: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 51: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 52: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 53: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 54: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	48, // [48:55] is the sub-list for method output_type
+	41, // [41:48] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

@@ -13,6 +13,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
+	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // Frames configures the frames streams of a link, which carry batches without the overhead of HTTP/2 if the server
@@ -62,6 +63,7 @@ func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, er
 		if err != nil {
 			return nil, err
 		}
+		l.takesParts.Store(hello.GetDataFormat() >= wire.PartsFormat)
 		if hello.GetFrames() {
 			if stream, err := l.open(ctx, method); err == nil {
 				return stream, nil

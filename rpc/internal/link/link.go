@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,6 +17,8 @@ type Link struct {
 	addr     string
 	liveness *liveness
 	frames   *Frames // nil if all traffic uses gRPC
+
+	takesParts atomic.Bool
 
 	programs, replies transfers // limit the large programs and replies in flight
 }
@@ -38,6 +41,10 @@ func Dial(addr string, within time.Duration, ask func(ctx context.Context) error
 	}
 	return l, nil
 }
+
+// TakesParts reports whether the server accepted wire.ReplicaCall.Parts when a stream was last opened. If it has been
+// replaced by an older release since then, it rejects such a call.
+func (l *Link) TakesParts() bool { return l.takesParts.Load() }
 
 // Ops returns a batcher of client operations. If observe is not nil, it receives the number of calls in each message.
 func (l *Link) Ops(observe func(calls int)) *KVBatcher {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/stats"
 
+	"github.com/chordkv/chord/internal/histogram"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -32,6 +33,8 @@ type Metrics struct {
 
 	ops        [node.OpProgram + 1][2]prometheus.Observer // opSeconds, looked up once
 	readOnly   [2]prometheus.Observer                     // the same for read-only programs
+	direct     [node.OpProgram + 1]*histogram.Buffer      // for ops[kind][1], which gets most observations
+	buffers    histogram.Buffers
 	collectors []prometheus.Collector
 	open       atomic.Int64 // client operations in flight
 	held       atomic.Int64 // bytes held for unread responses
@@ -77,6 +80,7 @@ func NewMetrics() *Metrics {
 		m.ops[kind] = [2]prometheus.Observer{
 			m.opSeconds.WithLabelValues(kind.String(), "false"), m.opSeconds.WithLabelValues(kind.String(), "true"),
 		}
+		m.direct[kind] = m.buffers.Of(m.ops[kind][1])
 	}
 	m.readOnly = [2]prometheus.Observer{m.opSeconds.WithLabelValues(readProgram, "false"), m.opSeconds.WithLabelValues(readProgram, "true")}
 	m.unread = prometheus.NewGauge(prometheus.GaugeOpts{
@@ -100,6 +104,7 @@ func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
+	m.buffers.Flush()
 	m.inFlight.Set(float64(m.open.Load()))
 	m.unread.Set(float64(m.held.Load()))
 	for _, c := range m.collectors {
@@ -148,6 +153,8 @@ func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error
 	label, seconds := kind.String(), c.m.ops[kind][by]
 	if kind == node.OpProgram && op.Floor == 0 {
 		label, seconds = readProgram, c.m.readOnly[by]
+	} else if direct {
+		seconds = c.m.direct[kind]
 	}
 	seconds.Observe(end.Sub(start).Seconds())
 	if err != nil {
@@ -161,7 +168,7 @@ func (c Counter) Batches(service, direction string) func(calls int) {
 	if c.m == nil {
 		return nil
 	}
-	o := c.m.batch.WithLabelValues(service, direction)
+	o := c.m.buffers.Of(c.m.batch.WithLabelValues(service, direction))
 	return func(calls int) { o.Observe(float64(calls)) }
 }
 
@@ -268,6 +275,7 @@ func (t *Traffic) HandleConn(_ context.Context, s stats.ConnStats) {
 // The other counts all remaining operations. Read-only programs have two more histograms, which are reported as
 // node.OpGet.
 func (m *Metrics) Operations(fn func(kind node.Kind, durations *dto.Histogram)) {
+	m.buffers.Flush()
 	report := func(kind node.Kind, histograms [2]prometheus.Observer) {
 		for _, o := range histograms {
 			var figures dto.Metric

@@ -48,38 +48,85 @@ var (
 
 // StartExchange is the callback form of Exchange.
 func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
-	x, n := exchanges.Get(), len(parts)
-	x.calls, x.bytes, x.answers = slices.Grow(x.calls, n)[:n], slices.Grow(x.bytes, n)[:n], slices.Grow(x.answers, n)[:n]
-	complete := n > 0
-	for i := range parts {
-		x.calls[i], x.bytes[i] = partCall(to, &parts[i])
-		complete = complete && len(x.calls[i].Records) == len(parts[i].Records)
-	}
-	if !complete {
-		go func() { done(c.p.Exchange(ctx, to, parts)) }()
-		return
-	}
 	r, err := c.p.acquire(to.Addr)
 	if err != nil {
-		go done(slices.Repeat([]node.PartAnswer{{Err: err}}, n))
+		go done(slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts)))
+		return
+	}
+	x := exchanges.Get()
+	planned := r.conn.TakesParts() && x.planOneCall(to, parts)
+	if !planned {
+		planned = x.planCallPerPart(to, parts)
+	}
+	if !planned {
+		r.release()
+		go func() { done(c.p.Exchange(ctx, to, parts)) }()
 		return
 	}
 	if x.onReply == nil {
 		x.onReply = x.replied
 	}
 	x.p, x.remote, x.to, x.done = c.p, r, to, done
-	x.pending.Store(int32(n))
+	x.answers = slices.Grow(x.answers, len(parts))[:len(parts)]
+	x.pending.Store(int32(len(x.calls)))
 	pace := link.AtOnce
 	if mayWait {
 		pace = link.Lazy
 	}
-	r.replica.Start(ctx, time.Time{}, pace, n, func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
+	r.replica.Start(ctx, time.Time{}, pace, len(x.calls), func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
 }
 
-// replied converts the outcome of the call for part i.
+// planOneCall puts several parts that write into one call. It reports false, and does nothing, if they do not fit.
+func (x *exchange) planOneCall(to node.Member, parts []node.Part) bool {
+	records, bytes := 0, 0
+	for i := range parts {
+		if len(parts[i].Records) == 0 {
+			return false
+		}
+		records += len(parts[i].Records)
+		bytes += wire.ItemOverhead
+		for n := range parts[i].Records {
+			bytes += parts[i].Records[n].Size()
+		}
+	}
+	if len(parts) < 2 || records > wire.MaxItems || bytes > wire.MaxBatchBytes {
+		return false
+	}
+	x.calls, x.bytes = append(x.calls, wire.ReplicaCall{Terms: wire.Terms{To: to}, Parts: parts}), append(x.bytes, bytes)
+	return true
+}
+
+// planCallPerPart makes one call for each part, and reports whether each part fits in a call.
+func (x *exchange) planCallPerPart(to node.Member, parts []node.Part) bool {
+	for i := range parts {
+		call, bytes := partCall(to, &parts[i])
+		if len(call.Records) < len(parts[i].Records) {
+			return false
+		}
+		x.calls, x.bytes = append(x.calls, call), append(x.bytes, bytes)
+	}
+	return len(parts) > 0
+}
+
+// setAnswers converts the outcome of call i.
+func (x *exchange) setAnswers(i int, reply *wire.ReplicaReply, err error) {
+	call := &x.calls[i]
+	if call.Parts == nil {
+		x.answers[i] = x.p.partAnswer(x.remote, x.to, call, reply, err)
+		x.answers[i].Found = slices.Clone(x.answers[i].Found) // it may have to outlive the reply
+		return
+	}
+	if err = x.p.replyError(x.remote, reply, err); err == nil {
+		err = wire.PartAnswers(x.to.Addr, call.Parts, reply, x.answers)
+	}
+	for n := 0; err != nil && n < len(x.answers); n++ {
+		x.answers[n] = node.PartAnswer{Err: err}
+	}
+}
+
+// replied handles the outcome of call i.
 func (x *exchange) replied(i int, reply *wire.ReplicaReply, err error) {
-	x.answers[i] = x.p.partAnswer(x.remote, x.to, &x.calls[i], reply, err)
-	x.answers[i].Found = slices.Clone(x.answers[i].Found) // it may have to outlive the reply
+	x.setAnswers(i, reply, err)
 	pending := x.pending.Add(-1)
 	if pending > 0 {
 		return

@@ -41,10 +41,7 @@ func splitBatch(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCa
 
 type replicaAnswer = pendingReply[wire.ReplicaReply]
 
-var (
-	replicaAnswers recycle.Slices[replicaAnswer]
-	partLists      recycle.Slices[node.Part]
-)
+var replicaAnswers recycle.Slices[replicaAnswer]
 
 // joinAnswers appends more to list, and takes over both.
 func joinAnswers(list, more []replicaAnswer) []replicaAnswer {
@@ -131,12 +128,15 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		if err == nil {
 			err = gate.SpeaksBy(b.ctx, call.Terms.By)
 		}
+		for i := 0; err == nil && i < len(call.Parts); i++ {
+			err = gate.SpeaksBy(b.ctx, call.Parts[i].By)
+		}
 		switch {
 		case err != nil:
 			ready = append(ready, b.failed(call, err))
 		case len(call.Ranges) > 0: // a confirmation never blocks, so it runs inline
 			ready = append(ready, b.confirm(call)...)
-		case len(call.Records) > 0:
+		case len(call.Records) > 0, len(call.Parts) > 0:
 			applies = append(applies, call)
 		default:
 			fetches = append(fetches, call)
@@ -197,30 +197,6 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
-// fetchAll executes all reads in sequence, and sends their replies and those in ready in as few messages as possible.
-// If a quorum read finds a record that is still being synced, the other reads of the message wait for that sync too.
-// Answering them separately would not isolate keys, because an owner puts the reads of several keys into one call.
-func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall, ready []replicaAnswer) {
-	bytes := 0
-	for len(fetches) > 0 {
-		var same []*wire.ReplicaCall
-		same, fetches = splitBatch(fetches, func(first, item *wire.ReplicaCall) bool { return first.Terms == item.Terms })
-		for len(same) > 0 {
-			answers := b.fetch(same)
-			same = same[len(answers):]
-			for i := range answers {
-				bytes += answers[i].bytes
-			}
-			ready = joinAnswers(ready, answers)
-			if bytes > wire.MaxBatchBytes {
-				b.replies.reply(ready...) // waits for room, which bounds the memory for large values
-				ready, bytes = nil, 0
-			}
-		}
-	}
-	b.post(ready)
-}
-
 func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
 	if len(call.Wants) > 0 {
 		return b.reserved
@@ -271,6 +247,11 @@ func (b *replicaBatch) apply(items []*wire.ReplicaCall) (answers []replicaAnswer
 	defer cancel()
 	stored := b.store(ctx, items)
 	return answerEach(items, func(item *wire.ReplicaCall) replicaAnswer {
+		if n := len(item.Parts); n > 0 {
+			reply, bytes := wire.ReplyToParts(item.Parts, stored[:n])
+			stored = stored[n:]
+			return b.answer(item, reply, bytes)
+		}
 		a := stored[0]
 		stored = stored[1:]
 		if a.Err != nil {
@@ -280,24 +261,32 @@ func (b *replicaBatch) apply(items []*wire.ReplicaCall) (answers []replicaAnswer
 	})
 }
 
+// store returns one answer for each part of the calls. A call without Parts is one part.
 func (b *replicaBatch) store(ctx context.Context, items []*wire.ReplicaCall) []node.PartAnswer {
+	n := 0
+	for _, item := range items {
+		n += max(len(item.Parts), 1)
+	}
+	parts := wire.PartLists.Get(n)[:0]
+	for _, item := range items {
+		if item.Parts == nil {
+			parts = append(parts, node.Part{By: item.Terms.By, Records: item.Records})
+		}
+		parts = append(parts, item.Parts...)
+	}
+	if b.reuses {
+		defer wire.PartLists.Put(parts)
+	}
 	p, err := b.s.process()
-	to := items[0].Terms.To
-	if all, ok := p.(exchanger); ok && items[0].Replaces == nil {
-		parts := partLists.Get(len(items))
-		if b.reuses {
-			defer partLists.Put(parts)
-		}
-		for i, item := range items {
-			parts[i] = node.Part{By: item.Terms.By, Records: item.Records}
-		}
+	to, replaces := items[0].Terms.To, items[0].Replaces // a call that replaces records is alone in items
+	if all, ok := p.(exchanger); ok && replaces == nil {
 		return all.Exchange(ctx, to, parts)
 	}
-	answers := make([]node.PartAnswer, len(items))
-	for i, item := range items {
+	answers := make([]node.PartAnswer, len(parts))
+	for i, part := range parts {
 		answers[i].Err = err
 		if err == nil {
-			answers[i].Versions, answers[i].Err = p.Apply(ctx, to, item.Terms.By, item.Records, item.Replaces)
+			answers[i].Versions, answers[i].Err = p.Apply(ctx, to, part.By, part.Records, replaces)
 		}
 	}
 	return answers
@@ -309,75 +298,3 @@ type exchanger interface {
 }
 
 var _ exchanger = (*node.Process)(nil)
-
-// fetch reads the records for a prefix of items, which must all have the same terms. It answers at least one item, and
-// as many as fit in one result of Processor.Fetch. The last item may be answered only in part, which callers must
-// expect anyway.
-//
-// If the read fails, fetch retries with the first half of the items, so that one bad call does not fail the others.
-func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer) {
-	defer b.recovered(items, &answers)
-	ctx, cancel := b.ctx, context.CancelFunc(func() {})
-	if !b.prompt && !items[0].Terms.By.IsZero() { // only a read under a ballot waits for a sync
-		ctx, cancel = b.s.bounded(b.ctx, 0)
-	}
-	defer cancel()
-	wants := items[0].Wants
-	if len(items) > 1 {
-		n := 0
-		for _, item := range items {
-			n += len(item.Wants)
-		}
-		wants = recycle.Wants.Get(n)[:0]
-		for _, item := range items {
-			wants = append(wants, item.Wants...)
-		}
-	}
-	found, err := b.fetchRecords(ctx, items[0].Terms, wants)
-	if b.reuses && len(items) > 1 {
-		recycle.Wants.Put(wants)
-	}
-	switch {
-	case err != nil && len(items) > 1 && !failsAloneToo(ctx, err):
-		return b.fetch(items[:len(items)/2])
-	case err != nil:
-		return answerEach(items, func(item *wire.ReplicaCall) replicaAnswer { return b.failed(item, err) })
-	}
-	reached, left := 0, len(found)
-	for reached < len(items) && (left > 0 || len(items[reached].Wants) == 0) {
-		left -= min(left, len(items[reached].Wants))
-		reached++
-	}
-	rest := found
-	answers = answerEach(items[:reached], func(item *wire.ReplicaCall) replicaAnswer {
-		n := min(len(rest), len(item.Wants))
-		answer := b.found(item, rest[:n])
-		rest = rest[n:]
-		return answer
-	})
-	if b.reuses { // replies are sent in order, so the last one outlives the others
-		answers[reached-1].reply.Owned = found
-	}
-	return answers
-}
-
-func (b *replicaBatch) fetchRecords(ctx context.Context, t wire.Terms, wants []node.Want) ([]node.Found, error) {
-	p, err := b.s.process()
-	if err != nil || len(wants) == 0 {
-		return nil, err
-	}
-	found, err := p.Fetch(ctx, t.To, t.By, wants)
-	if err == nil && len(found) == 0 {
-		err = errors.New("fetch: the replica returned no result for the first key")
-	}
-	return found, err
-}
-
-func (b *replicaBatch) found(to *wire.ReplicaCall, found []node.Found) replicaAnswer {
-	bytes := 0
-	for i := range found {
-		r := &found[i].Record
-		bytes += wire.ItemOverhead + wire.VersionBytes + len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts)
-	}
-	return b.answer(to, wire.ReplicaReply{Found: found}, bytes)
-}

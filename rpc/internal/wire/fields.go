@@ -128,8 +128,8 @@ func count(message []byte, number protowire.Number) (n int) {
 	return n
 }
 
-// countAll returns the number of occurrences of each field whose number is below 8.
-func countAll(message []byte) (n [8]int) {
+// countAll returns the number of occurrences of each field whose number is below 10.
+func countAll(message []byte) (n [10]int) {
 	for f := (fields{rest: message}); f.next(); {
 		if int(f.number) < len(n) {
 			n[f.number]++

@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ReplicaCall is a chordv1.ReplicaCall. It does exactly one of three things: it stores Records, reads Wants, or
-// confirms Ranges.
+// ReplicaCall is a chordv1.ReplicaCall. It does exactly one of four things: it stores Records, stores Parts, reads
+// Wants, or confirms Ranges.
 type ReplicaCall struct {
 	Seq      uint64
 	Terms    Terms
@@ -20,18 +20,22 @@ type ReplicaCall struct {
 	Replaces []node.Version
 	Wants    []node.Want
 	Ranges   []node.OwnedRange // key ranges whose ownership the caller wants confirmed
+	Parts    []node.Part       // records under several ballots; see parts.go
 	Err      error             // set by the decoder if the call is invalid
 	Bytes    int               // set by the decoder: the approximate memory that the call uses
+
+	partRecords []node.Record // backs the decoded Parts
 }
 
 // ReplicaReply is a chordv1.ReplicaReply: the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
-	Seq      uint64
-	Versions []node.Version
-	Found    []node.Found
-	Refused  []bool // for each of the call's Ranges, whether it was refused; nil if none was
-	Error    *chordv1.ItemError
-	Err      error // set by the decoder if the reply is invalid
+	Seq        uint64
+	Versions   []node.Version
+	Found      []node.Found
+	Refused    []bool               // for each of the call's Ranges or Parts, whether it was refused; nil if none was
+	PartErrors []*chordv1.ItemError // one for each refused part
+	Error      *chordv1.ItemError
+	Err        error // set by the decoder if the reply is invalid
 
 	// Owned is a list that nothing needs once the reply has been used. It is not encoded. The decoder sets it to Found.
 	Owned []node.Found
@@ -77,7 +81,7 @@ func (c *ReplicaCall) appendTo(b []byte) []byte {
 	for i := range c.Ranges {
 		b = appendRange(b, 7, &c.Ranges[i])
 	}
-	return b
+	return appendParts(b, c.Parts)
 }
 
 func (c *ReplicaCall) read(message []byte) error {
@@ -98,6 +102,10 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 	if n := counts[3]; n > 0 {
 		c.Wants = recycle.Wants.Get(min(n, MaxItems))[:0]
 	}
+	if n := counts[9]; n > 0 {
+		c.partRecords = recycle.Records.Get(min(n, len(message)/minRecord+1))[:0]
+	}
+	var packedParts []byte
 	f := fields{rest: message}
 	for f.next() && err == nil {
 		switch f.number {
@@ -123,14 +131,27 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 			var owned node.OwnedRange
 			owned, err = readRange(f.bytes)
 			c.Ranges = append(c.Ranges, owned)
+		case 8:
+			packedParts = f.bytes
+		case 9:
+			if err = checkCount("part_records", len(c.partRecords)+1, MaxItems); err == nil {
+				c.partRecords = append(c.partRecords, node.Record{})
+				err = readRecord(f.bytes, &c.partRecords[len(c.partRecords)-1], false)
+			}
 		}
 	}
-	c.Bytes = len(message) + ItemOverhead*(1+len(c.Records)+len(c.Wants))
-	return cmp.Or(f.err, err)
+	c.Bytes = len(message) + ItemOverhead*(1+len(c.Records)+len(c.partRecords)+len(c.Wants))
+	if err = cmp.Or(f.err, err); err != nil {
+		return err
+	}
+	return c.readParts(packedParts)
 }
 
 func (c *ReplicaCall) check() error {
 	switch {
+	case len(c.Parts) > 0 && len(c.Records)+len(c.Wants)+len(c.Ranges)+len(c.Replaces) > 0:
+		return BadField("parts", "a call with parts must have no other list")
+	case len(c.Parts) > 0:
 	case min(len(c.Records), 1)+min(len(c.Wants), 1)+min(len(c.Ranges), 1) != 1:
 		return BadField("call", `exactly one of the lists "records", "wants" and "ranges" must be non-empty, but they have %d, %d and %d entries`, len(c.Records), len(c.Wants), len(c.Ranges))
 	case len(c.Replaces) > 0 && len(c.Replaces) != len(c.Records):
@@ -155,6 +176,9 @@ func (r *ReplicaReply) appendTo(b []byte) []byte {
 		for _, refused := range r.Refused {
 			b = append(b, byte(protowire.EncodeBool(refused)))
 		}
+	}
+	for _, m := range r.PartErrors {
+		b = appendGenerated(b, 6, m)
 	}
 	return b
 }
@@ -191,6 +215,8 @@ func (r *ReplicaReply) read(message []byte) error {
 			for i, b := range f.bytes {
 				r.Refused[i] = b != 0
 			}
+		case 6:
+			err = r.readPartError(f.bytes)
 		}
 	}
 	return cmp.Or(f.err, err)

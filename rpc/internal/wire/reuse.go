@@ -24,7 +24,9 @@ func (*OpReply) Release() {}
 // Release implements Item. The call must come from the decoder.
 func (c *ReplicaCall) Release() {
 	recycle.Records.Put(c.Records)
+	recycle.Records.Put(c.partRecords)
 	recycle.Wants.Put(c.Wants)
+	PartLists.Put(c.Parts)
 }
 
 // Release implements Item.
