@@ -92,7 +92,9 @@
 //	record.go          building the next record of a key
 //	batch.go           sending the records of a round to the replicas
 //	commit.go          the outcome of a list of records, and whether a failed write may have been applied
+//	spare.go           holding the message for the slower replica
 //	outbox.go          delivering answers
+//	reuse.go           reusing the memory of jobs, turns and batches
 //
 // Reads:
 //

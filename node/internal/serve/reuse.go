@@ -6,7 +6,8 @@ import (
 )
 
 // An ordinary write reuses the memory of earlier ones; package recycle explains why. Only the paths on which everything
-// has succeeded return memory. After a failure, a recall or a trace, a late response may still refer to a job or a turn.
+// has succeeded return memory. After a failure, a recall or a trace, a late response may still refer to a job or a
+// turn.
 
 var (
 	pooledJobs    recycle.Values[pooledJob]
@@ -42,8 +43,14 @@ func (j *job) recycle() {
 	}
 }
 
-// endsWithCommit reports whether a turn that has run waits for nothing but the commit of one key. Once every replica has
-// acknowledged that commit, nothing refers to the turn.
+// reuse says whether the memory of a turn may be used again.
+type reuse struct {
+	shared   bool // something other than the turn's commits may refer to it for any length of time
+	reusable bool // the result of endsWithCommit
+}
+
+// endsWithCommit reports whether a turn that has run waits for nothing but the commit of one key. Once every replica
+// has acknowledged that commit, nothing refers to the turn.
 func (t *turn) endsWithCommit() bool {
 	if t.shared || len(t.commits) != 1 || len(t.confirms)+len(t.gathers) > 0 {
 		return false

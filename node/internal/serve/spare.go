@@ -6,12 +6,12 @@ import (
 )
 
 // A batch commits as soon as the faster of two other replicas has it. The message to the slower one costs just as much,
-// and on disk it costs a sync, but nobody waits for it. A busy owner therefore lets the transport hold that message for a
-// few milliseconds, so that several batches share it. If the faster replica has become slow or has failed, the held
+// and on disk it costs a sync, but nobody waits for it. A busy owner therefore lets the transport hold that message for
+// a few milliseconds, so that several batches share it. If the faster replica has become slow or has failed, the held
 // message still commits the batch, and the two replicas change roles.
 
-// raceInterval is how often a batch goes to both replicas at once. That sends the held messages, and shows which replica
-// is faster now.
+// raceInterval is how often a batch goes to both replicas at once. That sends the held messages, and shows which
+// replica is faster now.
 const raceInterval = 4
 
 // pacing chooses the replica whose message may wait.

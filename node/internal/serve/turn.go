@@ -41,14 +41,16 @@ type turn struct {
 	journal  *cell // the record of the tag's journal, or nil for a key without a tag
 	previous *turn // the turn whose keys this turn writes, as long as it has not created their commit
 
-	checkpoints  []*job // that postpone must put into the queue
-	checkpointed []*job // the jobs that wait for them
-
-	histories historyWindow
-	shared    bool // something other than the turn's commits may refer to it for any length of time
-	reusable  bool // see endsWithCommit
+	pendingCheckpoints
+	reuse
 
 	inline inlineParts
+}
+
+// pendingCheckpoints holds the checkpoints that a turn has scheduled.
+type pendingCheckpoints struct {
+	checkpoints  []*job // that postpone must put into the queue
+	checkpointed []*job // the jobs that wait for them
 }
 
 // inlineParts is storage inside a turn. Most turns have one key and one commit, which then need no allocations.
@@ -58,6 +60,8 @@ type inlineParts struct {
 	cells   [1]*cell
 	commits [1]*commit
 	jobs    [1]*job
+
+	histories historyWindow
 }
 
 // runTurn runs the next turn of a queue. It returns the turn if it waits for something that its round must start.

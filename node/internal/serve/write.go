@@ -226,7 +226,7 @@ func (w *write) evaluate(latest *kv.Record) (err error) {
 	}
 	how := recordOptions{history: keepHistory, receipts: s.inheritReceipts(latest)}
 	if len(w.turn.jobs) > 1 {
-		how.window = &w.turn.histories
+		how.window = &w.turn.inline.histories
 	}
 	if w.own {
 		how.history = briefHistory

@@ -1352,8 +1352,8 @@ type ReplicaCall struct {
 	// the range (20 each), big-endian.
 	Ranges [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// If this field is set, the call stores the records of several key ranges, each under its own ballot. It lists those
-	// parts in the order of part_records. Each has the owner's epoch (8 bytes), the owner's node ID (20) and the number of
-	// its records (2), big-endian. Only a server that can read data format 8 knows these two fields.
+	// parts in the order of part_records. Each has the owner's epoch (8 bytes), the owner's node ID (20) and the number
+	// of its records (2), big-endian. Only a server that can read data format 8 knows these two fields.
 	Parts         []byte    `protobuf:"bytes,8,opt,name=parts,proto3" json:"parts,omitempty"`
 	PartRecords   []*Record `protobuf:"bytes,9,rep,name=part_records,json=partRecords,proto3" json:"part_records,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -15,8 +15,8 @@
 // Start reading at convert.go for ring messages, or at ops.go for client operations.
 //
 //   - convert.go and convert_*.go convert the generated message types.
-//   - batch.go, ops.go, program.go, replica.go and records.go encode the messages of the Batch methods by hand, with
-//     the helpers in fields.go.
+//   - batch.go, ops.go, program.go, replica.go, parts.go and records.go encode the messages of the Batch methods by
+//     hand, with the helpers in fields.go. reuse.go has the pools of their lists.
 //   - errors.go has the error table, and convert_error.go applies it to gRPC statuses.
 //   - codec.go is the gRPC codec, limits.go has the size limits, and protocol.go the protocol versions.
 //   - roundtrip.go and roundtrip_data.go define [Wire], with which the simulator encodes and decodes every call.

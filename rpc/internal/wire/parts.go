@@ -88,8 +88,8 @@ func ReplyToParts(parts []node.Part, answers []node.PartAnswer) (reply ReplicaRe
 	return reply, bytes
 }
 
-// PartAnswers sets one answer for each part, from the reply of the server at addr. It returns an error if the reply does
-// not match the parts.
+// PartAnswers sets one answer for each part, from the reply of the server at addr. It returns an error if the reply
+// does not match the parts.
 func PartAnswers(addr string, parts []node.Part, reply *ReplicaReply, answers []node.PartAnswer) error {
 	versions, failures := reply.Versions, reply.PartErrors
 	if reply.Refused != nil && len(reply.Refused) != len(parts) {
