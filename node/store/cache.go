@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -19,9 +20,13 @@ import (
 // random so that a client cannot construct a collision. A lookup compares 16 fingerprints, so it mistakes another key
 // for its own with a probability of 2^-60.
 //
+// If the version index was given every record of the store, it also knows which keys have no record: those that are
+// missing from a bucket that has never evicted a record's version. Creating a key then does not search the database.
+//
 // The zero cache is empty and stores nothing.
 type cache struct {
 	generation      atomic.Uint64 // a bucket of an earlier generation is empty
+	complete        bool          // generation 0 was given every record; set only while the store opens
 	idSeed, keySeed maphash.Seed
 	memory          []byte // backs all shards; nil if the cache is disabled
 	buckets         int    // per shard
@@ -61,11 +66,14 @@ const (
 
 // A bucket contains no pointers, because the garbage collector does not scan it.
 type bucket struct {
-	generation   uint64
+	stamp        uint64              // the cache's generation times two, plus overflowed
 	fingerprints [bucketSlots]uint64 // 0 marks a free slot
 	states       [bucketSlots]slotState
 	versions     [bucketSlots]kv.Version // zero if the key is known to have no record
 }
+
+// overflowed is the bit of a bucket's stamp which means that the bucket has evicted the version of a record.
+const overflowed = 1
 
 // A slotState holds the flags of a slot and the location of its record.
 type slotState uint32
@@ -124,6 +132,7 @@ type cacheCursor struct {
 	slot        int // within the bucket; -1 if the key is not cached
 	home        int // the slot at which the search starts
 	fingerprint uint64
+	complete    bool // the bucket contains each of its keys that has a record
 }
 
 // locate returns the numbers of a position's shard, bucket and first slot. It uses the last bytes of the position,
@@ -169,9 +178,11 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 	at.bucket = &at.shard.buckets[n]
 	at.first = n * bucketSlots
 	at.slot = -1
-	if generation := c.generation.Load(); at.bucket.generation != generation {
-		*at.bucket = bucket{generation: generation}
+	generation := c.generation.Load()
+	if at.bucket.stamp/2 != generation {
+		*at.bucket = bucket{stamp: 2 * generation}
 	}
+	at.complete = c.complete && generation == 0 && at.bucket.stamp&overflowed == 0
 	for n := range bucketSlots {
 		if i := at.probe(n); at.bucket.fingerprints[i] == at.fingerprint {
 			at.slot = i
@@ -189,14 +200,14 @@ func (at *cacheCursor) unlock() { at.shard.mu.Unlock() }
 
 func (at *cacheCursor) version() (v kv.Version, ok bool) {
 	if at.slot < 0 {
-		return v, false
+		return v, at.complete
 	}
 	return at.bucket.versions[at.slot], true
 }
 
 func (at *cacheCursor) head() (h head, ok bool) {
 	if at.slot < 0 {
-		return h, false
+		return h, at.complete
 	}
 	state := at.bucket.states[at.slot]
 	h = head{version: at.bucket.versions[at.slot], tombstone: state&slotTombstone != 0}
@@ -242,7 +253,10 @@ func (at *cacheCursor) appendBody(prefix []byte) []byte {
 }
 
 // absent reports whether the key is known to have no record.
-func (at *cacheCursor) absent() bool { return at.slot >= 0 && at.bucket.versions[at.slot].IsZero() }
+func (at *cacheCursor) absent() bool {
+	v, known := at.version()
+	return known && v.IsZero()
+}
 
 func (at *cacheCursor) entry() []byte {
 	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
@@ -317,13 +331,21 @@ func (at *cacheCursor) remove() {
 	}
 }
 
-// victim chooses the slot for a new key. It prefers a free slot, and then a key whose record has already been evicted.
+// victim chooses the slot for a new key. It prefers a free slot. Next, it avoids losing the first version of a
+// complete bucket. Otherwise it prefers a key whose record has already been evicted.
 func (at *cacheCursor) victim() int {
 	for n := range bucketSlots {
 		if i := at.probe(n); at.bucket.fingerprints[i] == 0 {
 			return i
 		}
 	}
+	if at.complete {
+		if i := slices.Index(at.bucket.versions[:], kv.Version{}); i >= 0 {
+			return i
+		}
+	}
+	at.bucket.stamp |= overflowed
+	at.complete = false
 	at.shard.hand = (at.shard.hand + 1) % bucketSlots
 	for n := range bucketSlots {
 		if i := (at.shard.hand + n) % bucketSlots; at.bucket.states[i]&slotEntry == 0 {

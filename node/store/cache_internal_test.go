@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -111,5 +113,74 @@ func TestCacheCapacity(t *testing.T) {
 	})
 	if withVersion < 700_000/16 || withRecord < 280_000/16 {
 		t.Errorf("of %d keys, %d have a version and %d have a record", keys, withVersion, withRecord)
+	}
+}
+
+// A complete cache may call a key absent only if it has no record, however full its bucket has been.
+func TestCompleteCacheKnowsAbsentKeys(t *testing.T) {
+	for _, keys := range []int{bucketSlots / 2, 3 * bucketSlots} {
+		c, rng := openCache(t, cacheShards*500, cacheShards*2000), rand.New(rand.NewPCG(1, 2)) // one bucket per shard
+		c.complete = true
+		lock := func(n int) cacheCursor {
+			key := fmt.Append(nil, n)
+			id := ring.Hash(key)
+			id[len(id)-1] = 0
+			at, _ := c.lock(id, key)
+			return at
+		}
+		model := map[int]kv.Version{}
+		for step := range 10_000 {
+			n := rng.IntN(10 * keys) // most keys are only read
+			at := lock(n)
+			got, known := at.version()
+			if (known && got != model[n]) || (!known && keys <= bucketSlots/2) {
+				t.Fatalf("%d keys, step %d: got %v, %v, want %v", keys, step, got, known, model[n])
+			}
+			switch {
+			case n >= keys:
+				at.set(head{}, nil)
+			case step%4 == 0:
+				at.remove()
+				delete(model, n)
+			default:
+				model[n] = kv.Version{Time: uint64(step)}
+				at.set(head{version: model[n]}, nil)
+			}
+			at.unlock()
+		}
+		c.clear()
+		at := lock(-1)
+		if at.absent() {
+			t.Errorf("%d keys: a cleared cache calls a key absent", keys)
+		}
+		at.unlock()
+	}
+}
+
+func TestSmallStoreLoadsItsVersions(t *testing.T) {
+	for _, test := range []struct {
+		records, valueBytes int
+		complete            bool
+	}{{0, 0, true}, {100, 10, true}, {100, 20_000, false}, {6000, 10, false}} {
+		opts := DefaultPebbleOptions()
+		opts.FS, opts.BallastBytes, opts.CacheBytes = vfs.NewMem(), 0, 1<<20
+		p := must(OpenPebble("store", opts))
+		records := make([]kv.Record, test.records)
+		for i := range records {
+			c := cursorOf(fmt.Sprint(i))
+			records[i] = kv.Record{Place: c.Place, Key: c.Key, Version: kv.Version{Time: 2}, Value: make([]byte, test.valueBytes)}
+		}
+		must(p.Apply(records))
+		must(0, p.Close())
+		p = must(OpenPebble("store", opts))
+		if got := p.Prefetch([]kv.Cursor{cursorOf("absent")}); got != test.complete {
+			t.Errorf("%+v: the cache knows of an absent key: %v", test, got)
+		}
+		for _, r := range records {
+			if got := must(p.VersionAt(r.Place, r.Key)); got != r.Version {
+				t.Fatalf("%+v: key %s has version %v, want %v", test, r.Key, got, r.Version)
+			}
+		}
+		must(0, p.Close())
 	}
 }

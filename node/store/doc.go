@@ -65,6 +65,9 @@
 // version, so neither a write nor VersionAt usually searches the database. The store clears both caches when it finds
 // corruption or a commit fails, so they never hide a record's loss from repair.
 //
+// A store that is small when it opens loads all its versions. While they fit in memory, it also knows without a search
+// that a key is new.
+//
 // # Capacity
 //
 // A write that is rejected for lack of space fails with kv.ErrStoreFull, and has stored nothing. Both stores accept

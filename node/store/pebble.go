@@ -127,6 +127,7 @@ func (p *Pebble) open() error {
 	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree(), p.openIndex()); err != nil {
 		return errors.Join(err, db.Close())
 	}
+	p.loadVersions()
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	p.helpers.Go(func() { p.maintainTree(ctx) })

@@ -16,6 +16,8 @@ import (
 //   - Whenever the database may have lost a record, the cache is cleared before the store acts on the loss. This covers
 //     corruption, salvage and failed commits. Otherwise a cached version would make the store refuse the repair.
 //
+// A cleared cache is never complete again, so from then on it knows only the absent keys that reads have found.
+//
 // Scrubs, listings, digests and snapshots always read the database.
 
 // cacheShares divides PebbleOptions.CacheBytes. The block cache needs little more than the tables' indexes and filters,
@@ -23,6 +25,37 @@ import (
 func (o PebbleOptions) cacheShares() (versions, records, blocks int64) {
 	versions, records = o.CacheBytes/16*5, o.CacheBytes/16*9
 	return versions, records, o.CacheBytes - versions - records
+}
+
+// loadVersions fills the version index while the store opens, if the store is small enough for the index to be
+// complete. It reads at most CacheBytes, and gives up at any error: reads and scrubs deal with corruption.
+func (p *Pebble) loadVersions() {
+	slots := int64(cacheShards * p.cache.buckets * bucketSlots)
+	if slots == 0 || p.tree.root.count.Load() > slots/2 || len(p.Lost()) > 0 {
+		return
+	}
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte{recordSpace}, UpperBound: []byte{recordSpace + 1}})
+	if err != nil {
+		return
+	}
+	budget := p.opts.CacheBytes
+	more := it.First()
+	for ; more && budget > 0; more = it.Next() {
+		raw, err := it.ValueAndErr()
+		var h head
+		if err == nil {
+			h, err = decodeHead(it.Key(), raw)
+		}
+		if err != nil {
+			break
+		}
+		budget -= int64(len(it.Key()) + len(raw))
+		at, _ := p.cache.lock(placeIn(it.Key()), userKey(it.Key())) // the cache is enabled
+		at.set(h, nil)
+		at.unlock()
+	}
+	err = it.Close()
+	p.cache.complete = !more && err == nil
 }
 
 // A ticket records the state in which a read missed the cache.
@@ -50,6 +83,9 @@ func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok
 	}
 	t = p.ticket(id)
 	absent, both := at.absent(), at.appendBody(key)
+	if absent && at.slot < 0 && !t.committing() {
+		at.set(head{}, nil) // tells cacheBatch that this server reads the key
+	}
 	at.unlock()
 	if t.committing() || both == nil {
 		return r, t, absent && !t.committing()
@@ -151,7 +187,7 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 		if kind == pebble.InternalKeyKindSet {
 			body := bodyOf(raw)
 			h, _, _ := decodeBody(body) // the caller has just encoded it
-			wasRead := at.absent() || at.data() != nil
+			wasRead := (at.slot >= 0 && at.absent()) || at.data() != nil
 			if !wasRead && int64(len(body)) > roomPerRecord {
 				body = nil
 			}
