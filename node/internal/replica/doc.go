@@ -66,5 +66,5 @@
 //	state_requests.go  the versions of recent requests, with requesttable.go
 //	witness.go         how far back that memory reaches, with state_witness.go
 //	disposable.go      which tombstones may be purged early, and how far those purges have come
-//	state_outcomes.go  the outcomes of recent writes to busy keys, with linklist.go and trace.go
+//	state_outcomes.go  the outcomes of recent writes to busy keys, with state_links.go and trace.go
 package replica
