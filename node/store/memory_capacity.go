@@ -81,11 +81,12 @@ func addNoData(s kv.Store, records []kv.Record) bool {
 	})
 }
 
-// The overhead of an item, measured on the heap. treeBytes is the item's leaf, and timeBytes is its entry in a time
-// index. The method weight adds another sixteenth, because the allocator rounds sizes up.
+// The overhead of an item, measured on the heap. treeBytes is the item's leaf, and the others are its entry in the
+// index of tombstones or expiry times. The method weight adds another sixteenth, because the allocator rounds sizes up.
 const (
-	treeBytes = 27
-	timeBytes = 65
+	treeBytes           = 30
+	tombstoneEntryBytes = 65
+	expiryEntryBytes    = 30
 )
 
 // weight returns the number of bytes that an item uses, or 0 for a nil item.
@@ -95,8 +96,10 @@ func (it *item) weight() int64 {
 	}
 	n := int64(unsafe.Sizeof(*it)) + int64(it.keyBytes) + int64(it.bodyBytes)
 	n += n/16 + treeBytes
-	if h := it.head(); h.tombstone || h.expiring() {
-		n += timeBytes
+	if h := it.head(); h.tombstone {
+		n += tombstoneEntryBytes
+	} else if h.expiring() {
+		n += expiryEntryBytes
 	}
 	return n
 }

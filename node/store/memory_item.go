@@ -10,14 +10,15 @@ import (
 
 // item is the header of a record in memory. The key and the record's disk value, without its checksum, follow the
 // header in the same allocation. An item contains no pointers, so the garbage collector does not scan it. An item is
-// immutable.
+// immutable, except for expiryIndex.
 type item struct {
 	place               ring.ID
 	keyBytes, bodyBytes uint32
+	expiryIndex         uint32 // the position in the shard's expiries, if the record expires; guarded by the shard's lock
 }
 
 func newItem(r *kv.Record) *item {
-	of := item{r.Place, uint32(len(r.Key)), uint32(encodedBytes(r) - checksumBytes)}
+	of := item{place: r.Place, keyBytes: uint32(len(r.Key)), bodyBytes: uint32(encodedBytes(r) - checksumBytes)}
 	it := (*item)(unsafe.Pointer(unsafe.SliceData(make([]byte, int(unsafe.Sizeof(of))+int(of.keyBytes)+int(of.bodyBytes)))))
 	*it = of
 	copy(it.key(), r.Key)
