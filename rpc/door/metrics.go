@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chordkv/chord/internal/histogram"
 )
 
 // Metrics is a prometheus.Collector for the listeners of one protocol. A nil *Metrics records nothing.
@@ -20,6 +22,7 @@ type Metrics struct {
 	in, out  prometheus.Counter
 
 	collectors []prometheus.Collector
+	buffers    histogram.Buffers // of seconds
 }
 
 // NewMetrics returns metrics labeled with the name of the protocol. The caller registers them.
@@ -62,6 +65,7 @@ func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
+	m.buffers.Flush()
 	for _, c := range m.collectors {
 		c.Collect(out)
 	}
@@ -76,7 +80,7 @@ type Command struct {
 
 type usedCommand struct {
 	succeeded prometheus.Counter
-	seconds   prometheus.Observer
+	seconds   *histogram.Buffer
 }
 
 // Command returns the recorder for the named command. Call it once for each command name, and reuse the result.
@@ -90,7 +94,8 @@ func (c *Command) Done(took time.Duration, failure Failure) {
 	}
 	u := c.used.Load()
 	if u == nil {
-		u = &usedCommand{c.m.commands.WithLabelValues(c.name, Failure(0).String()), c.m.seconds.WithLabelValues(c.name)}
+		seconds := c.m.buffers.Of(c.m.seconds.WithLabelValues(c.name))
+		u = &usedCommand{c.m.commands.WithLabelValues(c.name, Failure(0).String()), seconds}
 		c.used.Store(u)
 	}
 	u.seconds.Observe(took.Seconds())

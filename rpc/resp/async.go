@@ -43,11 +43,11 @@ const (
 type deferredRun struct {
 	ctx      context.Context // nil unless there is such a run
 	plan     *plan           // may be nil
-	dispatch dispatch
-	ops      []node.Op // unless plan is nil: its single operations, and then its programs
+	ops      []node.Op       // unless plan is nil: its single operations, and then its programs
 	answers  []node.Answer
 	accepted bool            // the groups have got their answers
 	pop      *blockedCommand // set if the only operation is the first attempt of this command
+	dispatch dispatch        // of the programs
 }
 
 // Start begins a run, and reports whether Finish may be able to end it.
@@ -180,7 +180,7 @@ func (s *session) deferPop(ctx context.Context, c *blockedCommand) bool {
 	if step.Ticket == nil { // another client has blocked on the key in the meantime
 		return false
 	}
-	d, g := &p.deferred, &p.firstGroup
+	d, g := &p.deferred, p.newGroup()
 	g.keys, g.program.Steps, g.mayWrite = append(g.keys, key), append(g.program.Steps, step), true
 	d.dispatch.init(ctx, s, s.door.atOwner())
 	d.dispatch.rights = nil // see checkBlocking
@@ -289,5 +289,9 @@ func (p *pipeline) completeDeferred(s *session) {
 
 // reset drops the state of a run, and keeps the memory of its lists.
 func (d *deferredRun) reset() {
-	*d = deferredRun{ops: emptied(d.ops), answers: emptied(d.answers)}
+	if d.plan != nil || len(d.ops) > 0 {
+		d.dispatch = dispatch{}
+	}
+	d.ctx, d.plan, d.pop, d.accepted = nil, nil, nil, false
+	d.ops, d.answers = emptied(d.ops), emptied(d.answers)
 }

@@ -25,6 +25,7 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		answers = p.endPlan(x, plan, x.runAll(plan.ops, plan.groups))
 	} else if len(p.ops) == 1 {
 		answers = p.oneAnswer[:]
+		defer clear(answers)
 		answers[0].Result, answers[0].Err = s.door.keys.Do(ctx, p.ops[0])
 	} else if len(p.ops) > 1 {
 		answers = s.door.keys.DoAll(ctx, p.ops)

@@ -46,11 +46,11 @@ type pipeline struct {
 	feeding feeding         // see precedence.go
 
 	// These fields save allocations.
-	v          redis.Value    // of the current read
+	v          redis.Value    // of the current read; zero between reads
 	wholes     []wholeCommand // of the steps
 	planned    plan
 	firstGroup group          // of planned
-	oneAnswer  [1]node.Answer // if there is only one step
+	oneAnswer  [1]node.Answer // if there is only one step; cleared by flush
 }
 
 // pipelines is a pool of empty pipelines. A session borrows one while it runs commands.
@@ -201,10 +201,11 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
-// reset empties the pipeline and drops its references to arguments and values.
+// reset empties the pipeline and drops its references to arguments and values. It does not write to the large
+// fields that the commands have not used, which are probably not in the CPU's cache.
 func (p *pipeline) reset() {
 	p.calls, p.steps, p.ops, p.args = emptied(p.calls), emptied(p.steps), emptied(p.ops), emptied(p.args)
-	p.wholes, p.v, p.oneAnswer[0] = emptied(p.wholes), redis.Value{}, node.Answer{}
+	p.wholes = emptied(p.wholes)
 	p.size, p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0, 0
 	p.resetPlan()
 	p.deferred.reset()

@@ -154,9 +154,10 @@ func (p *pipeline) newGroup() *group {
 
 // resetPlan empties the plan and its first group, and keeps their memory for the next commands.
 func (p *pipeline) resetPlan() {
-	g := &p.firstGroup
+	if g := &p.firstGroup; len(p.planned.groups) > 0 {
+		*g = group{steps: emptied(g.steps), keys: emptied(g.keys), program: program.Program{Steps: emptied(g.program.Steps)}}
+	}
 	p.planned = plan{groups: emptied(p.planned.groups)}
-	*g = group{steps: emptied(g.steps), keys: emptied(g.keys), program: program.Program{Steps: emptied(g.program.Steps)}}
 }
 
 // oneKey reports whether all steps have the same first key.
