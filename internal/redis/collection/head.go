@@ -61,7 +61,7 @@ func (p *pages) encode(trees []*tree) []byte {
 	return append(head, p.tag...)
 }
 
-// decode reads a head, apart from the effects, and returns the roots of its trees. It returns nil if the head is invalid.
+// decode reads a head, apart from the effects, and returns the roots of its trees, or nil if the head is invalid.
 func (p *pages) decode(head []byte) (roots []*page) {
 	parts, ok := splitHead(head)
 	if !ok {

@@ -43,12 +43,12 @@ const maxJournalBytes = 128 << 20
 // encodeRecords returns an inline journal with the records of all lists, except those for which omit, which may be nil,
 // reports true.
 func encodeRecords(omit func(r *kv.Record) bool, lists ...[]kv.Record) []byte {
-	included, size := make([]*kv.Record, 0, 64), 16
+	included, size := make([]*kv.Record, 0, 64), 32
 	for _, records := range lists {
 		for i := range records {
 			if r := &records[i]; omit == nil || !omit(r) {
 				included = append(included, r)
-				size += len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts) + usualOverhead
+				size += estimateSize(r)
 			}
 		}
 	}
@@ -60,8 +60,17 @@ func encodeRecords(omit func(r *kv.Record) bool, lists ...[]kv.Record) []byte {
 	return b
 }
 
-// usualOverhead exceeds what most records take in a journal, besides their fields of variable length.
-const usualOverhead = 32
+// estimateSize returns a little more than a record usually takes in a journal.
+func estimateSize(r *kv.Record) int {
+	size := 10 + len(r.Key)
+	if r.Request != (kv.RequestID{}) {
+		size += len(r.Request)
+	}
+	if !r.Tombstone {
+		size += 16 + len(r.Value) // with its length, type and expiry
+	}
+	return size + len(r.History) + len(r.Receipts)
+}
 
 // noRecord precedes the first record of a journal. It is never modified.
 var noRecord kv.Record
