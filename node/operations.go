@@ -20,7 +20,8 @@ func (p *Process) Do(ctx context.Context, op Op) (Result, error) {
 }
 
 // DoEach is the asynchronous form of DoBatch. It calls the answer function once for each operation, as soon as that
-// operation's outcome is known. The function may be called from any task, and must not block.
+// operation's outcome is known. The function may be called from any task, and must not block. The caller must not
+// modify an element of ops until that operation has been answered.
 func (p *Process) DoEach(ctx context.Context, ops []Op, answer func(i int, r Result, err error)) {
 	p.serving().DoEach(ctx, ops, answer)
 }

@@ -180,8 +180,8 @@ type Store interface {
 	Get(key []byte) (r Record, ok bool, err error)
 	// Version is like VersionAt, but uses the SHA-256 hash of the key as the ring position.
 	Version(key []byte) (Version, error)
-	// Apply durably stores each record that is newer than the stored record for its key. For each record, Apply returns
-	// the version that the key has afterward. A call may contain several records for one key.
+	// Apply durably stores each record that is newer than its key's stored record. For each record, it returns the
+	// key's resulting version. Several records may have the same key. The caller reuses the slice after the call.
 	Apply(records []Record) ([]Version, error)
 	// Replace performs a durable compare-and-swap for each record. It writes records[i] only if the key's current version
 	// equals expected[i]. If expected[i] is zero, the key must have no record. The result reports which records were

@@ -37,7 +37,7 @@ func (o *Op) CheckProgram() error {
 type Runner func(t Tag, programs [][]byte) (Batch, error)
 
 // Tag gives a Runner access to the keys of one hash tag. A key without a hash tag forms a Tag by itself, as does every
-// key in a ring with SHA-256 placement. A Tag is valid until Batch.Done returns, and is not safe for concurrent use.
+// key under SHA-256 placement. A Tag is valid until the Runner and any Batch.Done return. It is not concurrency-safe.
 type Tag interface {
 	// Get returns the state of a key at the start of the batch. The batch commits only if the key is still in that
 	// state. Get returns ErrApart for a key that does not belong to the Tag. After any other error, the Runner must

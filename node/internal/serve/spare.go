@@ -23,7 +23,7 @@ type pacing struct {
 // spareTarget returns the message that the batch does not need for its commit, or nil if it should send all at once.
 func (b *batch) spareTarget() *exchange {
 	p := &b.server.pacing
-	busy := len(b.commits) > 1 || len(b.commits[0].turn.jobs) > 1
+	busy := len(b.commits) > 1 || b.commits[0].busy
 	needsOneOfTwo := len(b.targets) == 3 && !slices.ContainsFunc(b.commits, func(c *commit) bool { return c.need != 2 || c.asked != 3 })
 	if !busy || !needsOneOfTwo {
 		return nil

@@ -81,7 +81,9 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 	t.parts.Store(1)
 	t.run()
 	waits := len(t.commits)+len(t.confirms)+len(t.gathers) > 0
-	t.reusable = t.endsWithCommit()
+	if t.endsWithCommit() { // otherwise a late response to commitNow may be reading the field
+		t.reusable = true
+	}
 	t.partDone(out)
 	if !waits {
 		return nil
@@ -187,6 +189,7 @@ func (t *turn) newCommit(done func(c *commit, out *outbox, err error)) *commit {
 		c = new(commit)
 	}
 	c.init(t, done)
+	c.busy = len(t.jobs) > 1
 	t.commits = append(t.commits, c)
 	t.parts.Add(1)
 	return c

@@ -72,7 +72,7 @@ func (t *turn) open(key []byte) (*cell, error) {
 		return nil, err
 	}
 	t.keep(c)
-	if cache := s.Events.Cache; cache != nil && t.jobs[0].kind == program {
+	if cache := s.Events.Cache; cache != nil && len(t.jobs) > 0 && t.jobs[0].kind == program {
 		cache.Touch(key)
 	}
 	return c, nil
