@@ -97,10 +97,10 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
 	inner := opts.FS
 	if inner == nil {
-		inner = newDiskFS(&logFS{FS: vfs.Default}, max(1, runtime.GOMAXPROCS(0)/2))
+		inner = newDiskFS(vfs.Default, max(1, runtime.GOMAXPROCS(0)/2))
 	}
 	p.space = newSpace(inner, dir, opts)
-	p.damage.FS = inner
+	p.damage.FS = &logFS{FS: inner}
 	p.fs = &spaceFS{FS: &p.damage, space: p.space}
 	versions, records, _ := opts.cacheShares()
 	if err := p.cache.open(versions, records); err != nil {
