@@ -32,7 +32,7 @@ const (
 	maxGathered = 32 << 10 // bytes of Gathered calls that are worth a message of their own
 	maxHold     = time.Millisecond
 	maxLazy     = 96 << 10 // bytes of Lazy calls that are worth a message of their own
-	lazyHold    = 5 * time.Millisecond
+	lazyHold    = 10 * time.Millisecond
 )
 
 // outlet is the sending side of an open stream. The batcher's lock guards its state. Any goroutine may send a message
