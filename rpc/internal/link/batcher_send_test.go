@@ -33,7 +33,7 @@ func TestLazyCallsWait(t *testing.T) {
 		time.Sleep(lazyHold - 1)
 		start(Lazy, 1) // does not extend the wait of the first call
 		read("just before the longest wait", 0)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		held := read("after the longest wait", 2)
 
 		start(Lazy, 1)
