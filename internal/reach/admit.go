@@ -82,7 +82,10 @@ func (t *Table) AdmitProbe(addr string) Answer {
 // called records an incoming call from a peer that is down. The peer is evidently running, so called probes it.
 func (t *Table) called(p *peer) {
 	now := t.net.Now()
-	if !p.outage.calling(now) {
+	// A peer that has rejected connections well after its previous call may have restarted since. The calls that it
+	// made while it shut down must not use up the time for which its first calls are held.
+	previousCall := p.outage.callingUntil - callingFor
+	if !p.outage.calling(now) || p.outage.rejected > previousCall+2*t.step(p) {
 		p.outage.holding = false
 	}
 	p.outage.needed = now

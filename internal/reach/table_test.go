@@ -280,6 +280,28 @@ func TestRestartedCallerIsHeldUntilItAnswers(t *testing.T) {
 	}
 }
 
+// A server that shuts down closes its listener first, and then makes its last calls.
+func TestCallBeforeARestartDoesNotUseUpTheHold(t *testing.T) {
+	n := newNetwork(t, ms)
+	reject := func(rejects bool) {
+		for _, via := range []string{"", "b", "c"} {
+			n.rejected[path{"a", via}] = rejects
+		}
+	}
+	reject(true)
+	n.call("a")
+	n.until("a", down)
+	if admitted, _ := admit(n); admitted {
+		t.Fatal("a peer that rejects connections was admitted")
+	}
+	n.run(2 * time.Second)
+
+	reject(false)
+	if admitted, held := admit(n); !admitted {
+		t.Errorf("the first call after the restart was refused after %v", held)
+	}
+}
+
 func TestCallJustAfterALostProbeIsNotRefused(t *testing.T) {
 	n := newNetwork(t, ms)
 	lose(n)
