@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -145,11 +147,37 @@ func killAll(e *engagement) {
 	}
 }
 
+// signal sends s to the process. After SIGSTOP it waits until the process has stopped, because the threads of a busy
+// process can answer requests for some time after the signal was sent.
 func (d *chordd) signal(s os.Signal) {
 	d.t.Helper()
 	if err := d.cmd.Process.Signal(s); err != nil {
 		d.t.Fatalf("%s: %v", d.name, err)
 	}
+	deadline := time.Now().Add(10 * time.Second)
+	for s == syscall.SIGSTOP && hasUnstoppedThread(d.cmd.Process.Pid) {
+		if time.Now().After(deadline) {
+			d.t.Fatalf("%s still runs 10 s after SIGSTOP", d.name)
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// hasUnstoppedThread reports whether a thread of the process can still run. It reports false on a system without /proc.
+func hasUnstoppedThread(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	for _, thread := range threads {
+		stat, err := os.ReadFile(thread)
+		if err != nil {
+			continue // the thread has ended
+		}
+		// The state follows the name, which is in parentheses and may contain any character.
+		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+		if len(fields) > 0 && bytes.ContainsAny(fields[0], "RSD") {
+			return true
+		}
+	}
+	return false
 }
 
 // pause stops processes for less and for more than the others wait for an answer.
