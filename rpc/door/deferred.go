@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
@@ -22,7 +23,9 @@ type deferredOps struct {
 // timedRequest is a request for which no goroutine waits, so that a timer must enforce its deadline. A connection
 // reuses its request. The timer is not reset for each run: when it fires, it looks at the run that is then in progress.
 type timedRequest struct {
-	request // its lock guards the other fields
+	pace requestPace // belongs to whoever uses the connection
+
+	request // its lock guards the following fields
 
 	timer    *time.Timer
 	timed    bool // the timer is running
@@ -102,10 +105,11 @@ func (c *conn) submitDeferred(l *eventLoop) {
 	r := d.request.Load()
 	if r == nil || r.abandoned {
 		d.stopTimer()
-		r = &timedRequest{request: request{done: c.finishRun}}
+		r = c.newTimedRequest()
 		d.request.Store(r)
 	}
-	batcher, blocking := &d.keys.Ring.(*localRing).batcher, d.blocking
+	batcher, blocking, began := &d.keys.Ring.(*localRing).batcher, d.blocking, c.latest.began
+	r.pace.class = classOf(d.ops)
 	r.mu.Lock()
 	r.init(c.latest.ctx, d.ops, d.answers)
 	r.blocking = blocking
@@ -113,10 +117,28 @@ func (c *conn) submitDeferred(l *eventLoop) {
 		c.watchDeadline(r)
 	}
 	r.mu.Unlock()
-	l.submit(batcher, &r.request)
+	l.submit(batcher, r, began)
 	if blocking && c.parking.interrupted() {
 		time.AfterFunc(watchDelay, c.abandonBlocking)
 	}
+}
+
+func (c *conn) newTimedRequest() *timedRequest {
+	r := new(timedRequest)
+	r.done = func() {
+		r.pace.answered(time.Since(r.pace.flight.sent))
+		c.finishRun()
+	}
+	return r
+}
+
+func classOf(ops []node.Op) requestClass {
+	for i := range ops {
+		if retry.Writes(&ops[i]) {
+			return writeRequest
+		}
+	}
+	return readRequest
 }
 
 // watchDeadline sets the timer to the deadline of the request. The caller holds the request's lock.

@@ -36,9 +36,10 @@ type eventLoop struct {
 	lastID int32
 
 	// These fields belong to the loop's goroutine.
-	ready    []*conn
-	batcher  *Batcher   // of requests
-	requests []*request // started, but not sent yet
+	ready     []*conn
+	batcher   *Batcher // of the gathered requests
+	gatherers [requestClasses]gatherer
+	alarm     time.Time // as last passed to WakeAfter
 }
 
 // join adds a connection to one of the loops.
@@ -88,7 +89,7 @@ func (l *eventLoop) add(c *conn) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastID++
-	for l.conns[l.lastID] != nil {
+	for l.conns[l.lastID] != nil || l.lastID == epoll.TimerID {
 		l.lastID++
 	}
 	l.conns[l.lastID] = c
@@ -115,46 +116,66 @@ func (l *eventLoop) run() {
 			l.ready = append(l.ready, l.conns[e.ID])
 		}
 		l.mu.Unlock()
-		now := time.Now()
+		// A system call evicts the parser from the CPU's caches, so all reads come first.
+		withInput := l.ready[:0]
 		for i, c := range l.ready {
 			switch {
 			case c == nil:
 			case events[i].Closed:
 				c.interrupt()
 			default:
-				c.serveInput(l, now)
+				if hasInput := c.readInput(); hasInput {
+					withInput = append(withInput, c)
+				}
 			}
 		}
+		now := time.Now()
+		for _, c := range withInput {
+			c.serveInput(l, now)
+		}
 		l.ready = emptied(l.ready)
-		l.flush()
+		l.flush(false)
 	}
 }
 
-// submit adds a request to the loop's next batch.
-func (l *eventLoop) submit(b *Batcher, r *request) {
+// submit adds a request to the next batch of its class.
+func (l *eventLoop) submit(b *Batcher, r *timedRequest, now time.Time) {
 	if b != l.batcher {
-		l.flush()
+		l.flush(true)
 	}
-	l.batcher, l.requests = b, append(l.requests, r)
+	l.batcher = b
+	l.gatherers[r.pace.class].add(&r.request, &r.pace, now)
 }
 
-// flush sends the requests that have been submitted.
-func (l *eventLoop) flush() {
-	if len(l.requests) > 0 {
-		l.send()
-		l.requests = emptied(l.requests)
+// flush sends the batches that are due, or all of them. It sets the alarm for those that remain.
+func (l *eventLoop) flush(all bool) {
+	now := time.Now()
+	var alarm time.Time
+	for i := range l.gatherers {
+		switch g := &l.gatherers[i]; {
+		case len(g.requests) == 0:
+		case all || g.due(now):
+			l.send(g.take(now))
+		case alarm.IsZero() || g.deadline.Before(alarm):
+			alarm = g.deadline
+		}
+	}
+	if !alarm.IsZero() && !alarm.Equal(l.alarm) {
+		l.alarm = alarm
+		l.sockets.WakeAfter(time.Until(alarm))
 	}
 }
 
 // send survives a panic, as a connection's goroutine does. The unanswered requests then fail at their deadlines.
-func (l *eventLoop) send() {
+func (l *eventLoop) send(requests []*request) {
 	defer func() {
 		if p := recover(); p != nil {
 			l.cfg.Metrics.panicked()
 			l.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a batch of operations panicked")
 		}
 	}()
-	l.batcher.sendAll(l.requests)
+	l.batcher.sendAll(requests)
+	clear(requests)
 }
 
 func emptied[T any](list []T) []T {

@@ -152,21 +152,26 @@ func (c *conn) interrupt() {
 	}
 }
 
-// serveInput is called by the event loop when input has arrived.
-func (c *conn) serveInput(l *eventLoop, now time.Time) {
+// readInput is called by the event loop when input has arrived. If it reports true, the loop must call serveInput.
+func (c *conn) readInput() bool {
 	claimed := c.parking.claim(0, unread)
 	if !claimed {
-		return
+		return false
 	}
 	usable := c.readAvailable()
-	if usable && c.in == nil {
-		c.becomeIdle()
-		return
-	}
 	if !usable {
 		c.resume()
-		return
+		return false
 	}
+	if c.in == nil {
+		c.becomeIdle()
+		return false
+	}
+	return true
+}
+
+// serveInput starts the commands that readInput has read.
+func (c *conn) serveInput(l *eventLoop, now time.Time) {
 	c.renewDeadline(now)
 	c.beginRun()
 	started := c.startRun()

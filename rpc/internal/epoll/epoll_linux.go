@@ -5,7 +5,10 @@ import (
 	"errors"
 	"os"
 	"syscall"
+	"time"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -17,6 +20,10 @@ const (
 type Set struct {
 	file *os.File
 	raw  syscall.RawConn
+
+	// A timer of the Go runtime would fire up to a millisecond late on an idle server.
+	timer    *os.File
+	rawTimer syscall.RawConn
 
 	// These fields belong to the goroutine that calls Wait.
 	poll   func(fd uintptr) bool
@@ -39,7 +46,34 @@ func New() (*Set, error) {
 	if s.raw, err = s.file.SyscallConn(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	if err := s.addTimer(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	return s, nil
+}
+
+// addTimer adds the timer of WakeAfter. Nothing reads it, because setting it again resets it.
+func (s *Set) addTimer() error {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	s.timer = os.NewFile(uintptr(fd), "timer")
+	if s.rawTimer, err = s.timer.SyscallConn(); err != nil {
+		return err
+	}
+	return s.Add(s.rawTimer, TimerID)
+}
+
+// WakeAfter causes an event with TimerID after d. It cancels the previous call.
+func (s *Set) WakeAfter(d time.Duration) {
+	_ = s.rawTimer.Control(func(fd uintptr) { // fails only after Close
+		when := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(d, 1)))} // zero would stop the timer
+		_, _, errno := syscall.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&when)), 0, 0, 0)
+		if errno != 0 {
+			panic("timerfd: " + errno.Error())
+		}
+	})
 }
 
 // Add adds a socket, whose events have the given ID. If the socket has unread input, an event follows.
@@ -84,4 +118,7 @@ func (s *Set) collect(fd uintptr) bool {
 }
 
 // Close ends any call of Wait.
-func (s *Set) Close() error { return s.file.Close() }
+func (s *Set) Close() error {
+	_ = s.timer.Close() // it is nil if New has failed
+	return s.file.Close()
+}

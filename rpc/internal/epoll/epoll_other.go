@@ -5,6 +5,7 @@ package epoll
 import (
 	"errors"
 	"syscall"
+	"time"
 )
 
 // Set is a set of sockets. This system has none.
@@ -18,6 +19,9 @@ func (*Set) Add(syscall.RawConn, int32) error { return errors.ErrUnsupported }
 
 // Repeat fails.
 func (*Set) Repeat(syscall.RawConn, int32) error { return errors.ErrUnsupported }
+
+// WakeAfter does nothing.
+func (*Set) WakeAfter(time.Duration) {}
 
 // Wait fails.
 func (*Set) Wait() ([]Event, error) { return nil, errors.ErrUnsupported }

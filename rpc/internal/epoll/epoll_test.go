@@ -6,6 +6,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func check(t *testing.T, err error) {
@@ -97,5 +98,19 @@ func TestCloseEndsWait(t *testing.T) {
 	check(t, s.Close())
 	if <-ended == nil || s.Repeat(socket, 1) == nil {
 		t.Error("a closed set still works")
+	}
+}
+
+func TestWakeAfter(t *testing.T) {
+	s := newSet(t)
+	for _, d := range []time.Duration{time.Millisecond, -time.Second, 0, 5 * time.Millisecond} {
+		s.WakeAfter(time.Hour)
+		began := time.Now()
+		s.WakeAfter(d)
+		events, err := s.Wait()
+		check(t, err)
+		if took := time.Since(began); took < d || !slices.Equal(events, []Event{{ID: TimerID}}) {
+			t.Errorf("WakeAfter(%v): got %v after %v", d, events, took)
+		}
 	}
 }
