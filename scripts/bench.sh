@@ -4,10 +4,12 @@
 # operation, and the highest resident memory of a server at the end of a turn. docs/performance.md explains more.
 #
 # --workloads spreads 48 Redis clients over --servers servers (default 3), once for each of --stores. It accepts all, or
-#   set get set16 get16 counter session queue limiter leaderboard jobs
+#   set get set16 get16 mixed counter session queue limiter leaderboard jobs
 # The baselines are a primary with two replicas and a single server, if valkey-server or redis-server is installed.
 # --tls encrypts the traffic within each ring and to its clients. The Redis port uses TLS only on a non-loopback
 # address, so it then listens on all interfaces, and requires a token. The defaults are five rounds of 1.5 seconds.
+# --clients and --value-bytes change the number of clients and the size of values (default 100). --at-owner connects all
+# clients to the owner of a single-shard database.
 #
 # --rows uses other load generators. A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N for Redis pipelines of N commands.
 # WHAT is one of
@@ -27,19 +29,20 @@
 #   --chord-only       omit all other baselines
 #   --keys N           number of keys for the workloads and the Go client (default 100000); they are written first
 #   --settle SECONDS   minimum age of a ring before writes are measured (default 65). For a minute after a server
-#                      becomes the owner of a key range, each write costs an extra message, because it may be a retry.
+#                      becomes the owner of a key range, writes cost more, because they may be retries.
 set -euo pipefail
 export LC_ALL=C # decimal points
 unset CHORD_CONTEXT
 
 usage() {
   echo "usage: scripts/bench.sh [--workloads 'NAME ...' [--stores 'memory pebble'] [--servers N] | --rows 'ROW ...']"
+  echo "         [--clients N] [--value-bytes N] [--at-owner]"
   echo "         [--build BUILD] [--against BUILD] [--chord-only] [--tls] [--keys N]"
   echo "         [--duration SECONDS] [--rounds N] [--settle SECONDS] [--port P]"
 }
 
 duration='' rounds='' against='' tls='' port=7400 rows='' workloads='' stores=''
-build='' servers='' peers=yes keys=100000 settle=65
+build='' servers='' peers=yes keys=100000 settle=65 clients='' value_bytes='' at_owner=''
 all_rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
   redis:set:64 redis:get:64 redis:set:64:16 redis:get:64:16 redis1:set:64 redis1:get:64 redis1:set:64:16 redis1:get:64:16
   memcached:set:64 memcached:get:64 memcached1:set:64 memcached1:get:64'
@@ -53,6 +56,9 @@ while [ $# -gt 0 ]; do
     --against) against=$2; shift 2 ;;
     --build) build=$2; shift 2 ;;
     --servers) servers=$2; shift 2 ;;
+    --clients) clients=$2; shift 2 ;;
+    --value-bytes) value_bytes=$2; shift 2 ;;
+    --at-owner) at_owner=yes; shift ;;
     --keys) keys=$2; shift 2 ;;
     --settle) settle=$2; shift 2 ;;
     --chord-only) peers=''; shift ;;
@@ -69,7 +75,8 @@ if [ -n "$workloads" ]; then
   [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || refuse "--stores must be memory, pebble or both"
   [[ $servers =~ ^[1-9]$ ]] || refuse "--servers must be between 1 and 9"
 else
-  [ -z "$stores$servers" ] || refuse "--stores and --servers require --workloads"
+  [ -z "$stores$servers$clients$value_bytes$at_owner" ] ||
+    refuse "--stores, --servers, --clients, --value-bytes and --at-owner require --workloads"
   : "${duration:=15}" "${rounds:=1}" "${rows:=$all_rows}"
 fi
 [[ $keys =~ ^[1-9][0-9]*$ && $rounds =~ ^[1-9][0-9]*$ ]] || refuse "--keys and --rounds must be positive integers"
@@ -111,7 +118,8 @@ provide() {
 
 if [ -n "$workloads" ]; then
   go -C "$root/tools" build -o "$dir/workloads" ./workloads
-  generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s" -keys "$keys")
+  generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s" -keys "$keys"
+    -clients "${clients:-48}" -value-bytes "${value_bytes:-100}")
   read -ra names <<<"$workloads"
   "${generator[@]}" -check "${names[@]}"
 fi
@@ -173,7 +181,7 @@ ring() {
       memcached) args+=(--store memory --memcached "127.0.0.1:$p") ;;
       *) args+=(--store "$what") ;;
     esac
-    if [ -n "$workloads" ]; then args+=(--resp "$host:$p"); fi
+    if [ -n "$workloads" ]; then args+=("--resp${at_owner:+-single}" "$host:$p"); fi
     if [ "$p" -gt "$first" ]; then args+=(--join "127.0.0.1:$((first + 1))"); fi
     if encrypted "$1"; then args+=(--tls on --secret-file "$dir/secret"); fi
     serve $((p + 1)) "$dir/$1-bin/chordd" "${args[@]}"
@@ -322,6 +330,18 @@ primary() {
   exit 1
 }
 
+# redis_addresses SIDE SCHEME lists the addresses that the clients of a workload connect to.
+redis_addresses() {
+  if [ -z "$at_owner" ]; then
+    addresses "$1" 0 "$2"
+    return
+  fi
+  local owner tag=db16.151 # of the first single-shard database; see internal/keyspace
+  client "$1"
+  owner=$("${chord[@]}" lookup "$tag" -o json --server "$(addresses "$1" 1)" | grep -oE '"owner":[^}]*' | grep -oE '[0-9]+"$')
+  echo "${2}127.0.0.1:$((${owner%\"} - 1))"
+}
+
 # compare_workloads prints one table for each store. The servers of both stores start together, so that they share the
 # wait of --settle.
 compare_workloads() {
@@ -339,7 +359,7 @@ compare_workloads() {
   for what in $stores; do
     for side in new ${against:+old}; do
       ring "$side"
-      systems[$what]+="$side;$(addresses "$side" 0 "$scheme");${pids[*]: -processes}"$'\n'
+      systems[$what]+="$side;$(redis_addresses "$side" "$scheme");${pids[*]: -processes}"$'\n'
     done
     [ -n "$peer" ] || continue
     if [ "$what" = memory ]; then after='WAIT 1 0'; else after='WAITAOF 1 1 0'; fi

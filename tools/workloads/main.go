@@ -18,6 +18,7 @@ type comparison struct {
 	systems               []*system
 	workloads             []workload
 	clients, rounds, keys int
+	valueBytes            int
 	duration, warmup      time.Duration
 }
 
@@ -29,7 +30,8 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 5, "measurements of each workload on each system")
 	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")
 	flag.DurationVar(&c.warmup, "warmup", 0, "minimum time before the first measurement")
-	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of set, get, set16, get16 and session")
+	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of set, get, set16, get16, mixed and session")
+	flag.IntVar(&c.valueBytes, "value-bytes", 100, "size of a value")
 	authority := flag.String("authority", "", "`FILE` with the CA certificate for addresses that start with "+tlsScheme+
 		". The password for these addresses is in $CHORD_TOKEN")
 	check := flag.Bool("check", false, "only check the flags and the names of the workloads")
@@ -65,8 +67,11 @@ func (c *comparison) addSystem(text string) error {
 
 // configure selects the named workloads, and checks the flags.
 func (c *comparison) configure(names []string, checkOnly bool) error {
+	if c.valueBytes <= 0 {
+		return errors.New("value-bytes must be positive")
+	}
 	known := []string{"all"}
-	for _, w := range allWorkloads(c.keys) {
+	for _, w := range allWorkloads(c.keys, c.valueBytes) {
 		known = append(known, w.name)
 		if slices.Contains(names, w.name) || slices.Contains(names, "all") {
 			c.workloads = append(c.workloads, w)

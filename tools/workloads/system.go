@@ -134,7 +134,7 @@ type tally struct {
 func (s *system) drive(c *conn, w workload, state *client, clock func() time.Time, end time.Time) (t tally, err error) {
 	for began := clock(); began.Before(end); state.done++ {
 		commands := w.next(state)
-		if !w.readOnly && len(s.after) > 0 {
+		if !w.readOnly && len(s.after) > 0 && commands[0][0] != "GET" {
 			commands = append(commands, s.after)
 		}
 		o, err := c.do(commands)

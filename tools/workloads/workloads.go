@@ -40,10 +40,8 @@ return redis.call('lpush', KEYS[2], ARGV[1])`
 redis.call('zadd', KEYS[2], 1, id) redis.call('zrem', KEYS[2], id) return redis.call('del', ARGV[1] .. id)`
 )
 
-var value = strings.Repeat("v", 100)
-
-func stringKeys(keys int) *dataset {
-	const batch = 50
+func stringKeys(keys int, value string) *dataset {
+	batch := min(50, 1+(256<<10)/len(value))
 	return &dataset{pipelines: (keys + batch - 1) / batch, parallel: true, pipeline: func(i int) (commands []command) {
 		for k := batch * i; k < min(batch*(i+1), keys); k++ {
 			commands = append(commands, command{"SET", "k" + strconv.Itoa(k), value})
@@ -61,8 +59,9 @@ var scores = &dataset{pipelines: players / 500, pipeline: func(i int) []command 
 }}
 
 // allWorkloads returns the workloads. Those that spread over many keys use the given number of keys.
-func allWorkloads(keys int) []workload {
-	plain := stringKeys(keys)
+func allWorkloads(keys, valueBytes int) []workload {
+	value := strings.Repeat("v", valueBytes)
+	plain := stringKeys(keys, value)
 	set := func(c *client) command { return command{"SET", c.pick("k", keys), value} }
 	get := func(c *client) command { return command{"GET", c.pick("k", keys)} }
 	return []workload{
@@ -70,6 +69,12 @@ func allWorkloads(keys int) []workload {
 		{name: "get", data: plain, readOnly: true, next: repeat(1, get)},
 		{name: "set16", data: plain, next: repeat(16, set)},
 		{name: "get16", data: plain, readOnly: true, next: repeat(16, get)},
+		{name: "mixed", data: plain, next: repeat(1, func(c *client) command {
+			if c.IntN(4) == 0 {
+				return set(c)
+			}
+			return get(c)
+		})},
 		{name: "counter", next: func(*client) []command { return []command{{"INCR", "counter"}} }},
 		{name: "session", next: func(c *client) []command {
 			key := c.pick("session:", keys)

@@ -72,7 +72,7 @@ func TestDriveCountsOperations(t *testing.T) {
 }
 
 func TestDatasetsCoverTheirWorkloads(t *testing.T) {
-	for _, w := range allWorkloads(1234) {
+	for _, w := range allWorkloads(1234, 100) {
 		if w.data == nil {
 			continue
 		}
