@@ -95,10 +95,16 @@ func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok
 
 // Prefetch loads the cached records of some keys into the CPU cache, which speeds up reading them soon afterward. It
 // reports whether the store's cache can answer GetAt for all keys, so that reading them would not wait for the disk.
-// A concurrent write or eviction can make that answer outdated.
+// A concurrent write or eviction can make that answer outdated. For a position without a key, Prefetch loads only
+// what VersionAt needs, and reports false.
 func (p *Pebble) Prefetch(keys []kv.Cursor) (cached bool) {
 	p.cache.prefetch(len(keys), func(i int) place { return place{keys[i].Place, keys[i].Key} })
+	cached = true
 	for i := range keys {
+		if keys[i].Key == nil {
+			cached = false
+			continue
+		}
 		at, ok := p.cache.lock(keys[i].Place, keys[i].Key)
 		if !ok {
 			return false
@@ -111,7 +117,7 @@ func (p *Pebble) Prefetch(keys []kv.Cursor) (cached bool) {
 			return false
 		}
 	}
-	return true
+	return cached
 }
 
 // cachedVersion is like cachedRecord, but needs only the version index.

@@ -34,6 +34,7 @@ type Env struct {
 	Ring            neighborhood // implemented by package overlay
 	Callbacks       callbacks    // nil if Peers has only blocking RPCs
 	delays          delays       // the timers of hedged requests
+	Placer          Placer
 }
 
 // neighborhood holds the callbacks into package overlay, which this package must not import.
@@ -139,5 +140,5 @@ func (e *Env) PlaceOf(key []byte) (ring.ID, error) {
 	if err != nil {
 		return ring.ID{}, err
 	}
-	return rule.Of(key), nil
+	return e.Placer.Of(rule, key), nil
 }

@@ -55,8 +55,8 @@ func (k *Timekeeper) Now() time.Time {
 // read returns the results of both Now and Check, from one reading of the clocks.
 func (k *Timekeeper) read() (time.Time, error) {
 	estimate := k.found.Load()
-	now, wall, right := k.clocks(estimate)
-	jump := wall.Sub(right) - estimate.off
+	now, _, ahead := k.clocks(estimate)
+	jump := ahead - estimate.off
 	if jump.Abs() > k.maxSkew/2 {
 		k.onJump()
 	}
@@ -66,16 +66,21 @@ func (k *Timekeeper) read() (time.Time, error) {
 	return now, estimate.err
 }
 
-// clocks returns three times: wall is the reading of the system clock, right is the correct time according to the
-// estimate f and the monotonic clock, and now is the time that the server uses. The server uses the system clock if it
+// clocks returns the time that the server uses, the reading of the system clock, and how far that reading is ahead of
+// the correct time, which follows from the estimate and the monotonic clock. The server uses the system clock if it
 // agrees with the correct time.
-func (k *Timekeeper) clocks(estimate *timeEstimate) (now, wall, right time.Time) {
+func (k *Timekeeper) clocks(estimate *timeEstimate) (now, wall time.Time, ahead time.Duration) {
 	wall = k.Steadier.Now()
-	right = estimate.began.Add(k.Steady().Sub(k.began))
-	if wall.Sub(right).Abs() <= k.maxSkew/2 {
-		return wall, wall, right
+	steady := wall // a real reading includes the monotonic clock
+	if _, live := k.Steadier.(*kv.Live); !live {
+		steady = k.Steady()
 	}
-	return right, wall, right
+	elapsed := steady.Sub(k.began)
+	ahead = time.Duration(wall.UnixNano()-estimate.began.UnixNano()) - elapsed
+	if ahead.Abs() <= k.maxSkew/2 {
+		return wall, wall, ahead
+	}
+	return estimate.began.Add(elapsed), wall, ahead
 }
 
 // Off returns how far the system clock is ahead of Now, or 0 if the Timekeeper follows the system clock.
@@ -117,7 +122,8 @@ func (k *Timekeeper) Recheck() { k.onJump() }
 func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
 	estimate := *last
-	now, wall, right := k.clocks(&estimate)
+	now, wall, ahead := k.clocks(&estimate)
+	right := wall.Round(0).Add(-ahead)
 	told := now
 	// All clocks are offsets from now. This machine's system clock comes first, so it is preferred if a majority agrees
 	// with it.

@@ -1,7 +1,9 @@
 package owner
 
 import (
+	"encoding/binary"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 
@@ -62,7 +64,11 @@ func (s *Ranges) At(id ring.ID) *Range {
 	if len(list) == 0 {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(list, id, func(rng *Range, id ring.ID) int { return rng.Arc.Through.Compare(id) })
+	prefix := binary.BigEndian.Uint64(id[:]) // nearly always decides, and needs no call
+	i := sort.Search(len(list), func(i int) bool {
+		other := binary.BigEndian.Uint64(list[i].Arc.Through[:])
+		return other > prefix || other == prefix && !list[i].Arc.Through.Less(id)
+	})
 	if rng := list[i%len(list)]; rng.Arc.Contains(id) {
 		return rng
 	}

@@ -62,6 +62,9 @@ func BusyKey(record *kv.Record) bool {
 
 // rememberOverwritten records the requests of a full History, back to the first one that is already known.
 func (r *Replica) rememberOverwritten(h kv.History) {
+	for i := range kv.MaxOutcomes - 1 {
+		r.Requests().Prefetch(h.At(i).Request)
+	}
 	for i := kv.MaxOutcomes - 2; i >= 0; i-- {
 		o := h.At(i)
 		if o.Request == (kv.RequestID{}) {
@@ -108,7 +111,12 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			return nil, err
 		}
 	}
-	r.Prefetch(len(wants), func(i int) (ring.ID, []byte) { return places[i], wants[i].Key })
+	r.Prefetch(len(wants), func(i int) (ring.ID, []byte) {
+		if wants[i].Bare && !wants[i].Have.IsZero() && !r.inMemory {
+			return places[i], nil
+		}
+		return places[i], wants[i].Key
+	})
 	// Delay new promises until the records have been read. Otherwise they could belong to a newer ballot than the one
 	// that was checked.
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())

@@ -21,7 +21,7 @@ func (r *Replica) placeEach(n int, at func(i int) ([]byte, *ring.ID)) error {
 	rule, err := r.Placing()
 	for i := range n {
 		if key, place := at(i); err == nil && key != nil && place.IsZero() {
-			*place = rule.Of(key)
+			*place = r.Placer.Of(rule, key)
 		}
 	}
 	return err

@@ -17,7 +17,8 @@ var spareKeys recycle.Slices[kv.Cursor]
 
 // Prefetch prepares for reading a batch of n keys, so that their CPU cache misses overlap. It reports whether Vote, and
 // Fetch without a ballot, can read all of them without waiting for a disk. A concurrent write or eviction can make that
-// answer outdated, so it suits only callers that tolerate a rare disk read.
+// answer outdated, so it suits only callers that tolerate a rare disk read. A nil key means that the caller needs
+// only the version, and ignores the result.
 func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached bool) {
 	if r.prefetcher == nil || (r.inMemory && n < 2) {
 		return r.inMemory

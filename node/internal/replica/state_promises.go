@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"slices"
 	"sort"
 	"sync"
@@ -189,7 +190,11 @@ func (d *Promises) saved(change uint64, err error) (over []waiter, more bool) {
 // find returns the index of the promise that ends at a ring position, or the index where it would be inserted.
 func find(table []kv.Promise, through ring.ID) (i int, found bool) {
 	// slices.BinarySearchFunc would copy a whole promise for each comparison.
-	i = sort.Search(len(table), func(i int) bool { return table[i].Arc.Through.Compare(through) >= 0 })
+	prefix := binary.BigEndian.Uint64(through[:])
+	i = sort.Search(len(table), func(i int) bool {
+		other := binary.BigEndian.Uint64(table[i].Arc.Through[:])
+		return other > prefix || other == prefix && !table[i].Arc.Through.Less(through)
+	})
 	return i, i < len(table) && table[i].Arc.Through == through
 }
 

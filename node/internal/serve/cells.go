@@ -86,7 +86,7 @@ func (t *turn) keep(c *cell) {
 	if t.byKey != nil {
 		t.byKey[string(c.Key)] = c
 	} else if len(t.cells) > maxScanned {
-		t.byKey = make(map[string]*cell)
+		t.byKey = make(map[string]*cell, 2*len(t.jobs))
 		for _, c := range t.cells {
 			t.byKey[string(c.Key)] = c
 		}

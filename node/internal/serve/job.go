@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -87,6 +88,9 @@ func (s *Server) admitAndStart(from *caller, jobs []*job) {
 	var refused []kv.Answer
 	admitted := jobs[:0]
 	for _, j := range jobs {
+		if n := len(admitted); n > 0 && bytes.Equal(j.Key, admitted[n-1].Key) {
+			j.place = admitted[n-1].place
+		}
 		if err := s.admit(j); err != nil {
 			refused = append(refused, kv.Answer{Index: j.index, Err: err})
 			continue
@@ -100,8 +104,8 @@ func (s *Server) admitAndStart(from *caller, jobs []*job) {
 	}
 }
 
-// admit completes a job that has only its operation and its caller. It returns an error if the operation is invalid, or
-// if this server does not own the key.
+// admit completes a job that has only its operation, its caller and perhaps its place. It returns an error if the
+// operation is invalid, or if this server does not own the key.
 func (s *Server) admit(j *job) (err error) {
 	if err := s.validate(j.Op); err != nil {
 		return err
@@ -109,8 +113,10 @@ func (s *Server) admit(j *job) (err error) {
 	if s.Phase.Load() == env.Gone {
 		return kv.ErrNotReady
 	}
-	if j.place, err = s.PlaceOf(j.Key); err != nil {
-		return err
+	if j.place.IsZero() {
+		if j.place, err = s.PlaceOf(j.Key); err != nil {
+			return err
+		}
 	}
 	if j.keyRange = s.owner.Owning(j.place, j.Op); j.keyRange == nil {
 		return s.owner.WhyUnowned(j.place)

@@ -97,7 +97,7 @@ func (b *ownerBatch) release() {
 		return
 	}
 	b.server, b.answer, b.ops, b.from.ctx = nil, nil, nil, nil
-	b.index, b.noted = b.index[:0], b.noted[:0]
+	b.index, b.places, b.noted = b.index[:0], b.places[:0], b.noted[:0]
 	ownerBatches.Put(b)
 }
 

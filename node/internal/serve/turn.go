@@ -105,6 +105,7 @@ func (t *turn) run() {
 		return
 	}
 	t.readAll(reads)
+	t.prefetchRequests()
 	if t.mustFinishJournal() {
 		q.putBack(t.jobs)
 		t.jobs = nil
@@ -122,6 +123,15 @@ func (t *turn) run() {
 		}
 	}
 	t.finishJournal()
+}
+
+// prefetchRequests lets the CPU cache misses in the request table overlap.
+func (t *turn) prefetchRequests() {
+	for _, j := range t.jobs {
+		if j.Request != (kv.RequestID{}) {
+			t.server.replica.Requests().Prefetch(j.Request)
+		}
+	}
 }
 
 // bind gives jobs the key range that this server owns now, and returns them. It fails the jobs whose keys the server no

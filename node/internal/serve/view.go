@@ -60,7 +60,7 @@ func (t *turn) open(key []byte) (*cell, error) {
 		return nil, fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, len(key), s.Config.MaxKeyBytes)
 	case q.tagged:
 		key = bytes.Clone(key)
-		place = ring.BySlot.Of(key)
+		place = s.Placer.Of(ring.BySlot, key)
 	default:
 		key = q.key
 	}

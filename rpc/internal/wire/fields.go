@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"encoding/binary"
+
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/chordkv/chord/node"
@@ -10,12 +12,19 @@ import (
 // need an allocation for nearly every field of every record. The wire format is the same, and the .proto files describe
 // it.
 
+// appendVarint is like protowire.AppendVarint, but can be inlined. Nearly all tags and lengths have one byte.
+func appendVarint(b []byte, v uint64) []byte { return binary.AppendUvarint(b, v) }
+
+func appendTag(b []byte, field protowire.Number, kind protowire.Type) []byte {
+	return appendVarint(b, protowire.EncodeTag(field, kind))
+}
+
 // appendUint appends a varint field, which may also be a bool or an enum. It omits the field if v is 0.
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
-	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
+	return appendVarint(appendTag(b, field, protowire.VarintType), v)
 }
 
 func appendBool(b []byte, field protowire.Number, v bool) []byte {
@@ -29,20 +38,20 @@ func appendFixed(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
-	return protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), v)
+	return protowire.AppendFixed64(appendTag(b, field, protowire.Fixed64Type), v)
 }
 
 func appendBytes[T []byte | ~string](b []byte, field protowire.Number, v T) []byte {
 	if len(v) == 0 {
 		return b
 	}
-	return append(protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
+	return append(appendVarint(appendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
 }
 
 // begin starts a nested message, and reserves one byte for its length. The caller appends the contents, and then passes
 // the returned offset to the function end.
 func begin(b []byte, field protowire.Number) (_ []byte, at int) {
-	b = append(protowire.AppendTag(b, field, protowire.BytesType), 0)
+	b = append(appendTag(b, field, protowire.BytesType), 0)
 	return b, len(b)
 }
 
@@ -54,14 +63,14 @@ func end(b []byte, at int) []byte {
 		b = append(b, make([]byte, more)...)
 		copy(b[at+more:], b[at:at+n])
 	}
-	protowire.AppendVarint(b[:at-1], uint64(n))
+	appendVarint(b[:at-1], uint64(n))
 	return b
 }
 
 // appendGenerated appends a nested message of a generated type.
 func appendGenerated(b []byte, field protowire.Number, m generated) []byte {
 	n := m.SizeVT()
-	b = protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(n))
+	b = appendVarint(appendTag(b, field, protowire.BytesType), uint64(n))
 	b = append(b, make([]byte, n)...)
 	_, _ = m.MarshalToSizedBufferVT(b[len(b)-n:]) // fails only if the buffer is too small
 	return b
@@ -91,6 +100,10 @@ func (f *fields) next() bool {
 			f.number, f.uint, f.bytes, f.rest = number, 0, b[2:end:end], b[end:]
 			return true
 		}
+	}
+	if b := f.rest; len(b) >= 9 && b[0] >= 1<<3 && b[0]&0x87 == byte(protowire.Fixed64Type) { // versions and ballots
+		f.number, f.uint, f.bytes, f.rest = protowire.Number(b[0]>>3), binary.LittleEndian.Uint64(b[1:]), nil, b[9:]
+		return true
 	}
 	number, kind, n := protowire.ConsumeTag(f.rest)
 	if n < 0 {
