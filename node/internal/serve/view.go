@@ -36,6 +36,9 @@ func (v view) Get(key []byte) (r kv.Result, err error) {
 	return r, nil
 }
 
+// Yield lets the turns of other queues continue. The Runner calls it before it waits for anything but the Tag.
+func (v view) Yield() { v.yield() }
+
 // WriteJournaled makes sure that the stores have all keys of the previous turn. Get does not need that, but the Runner
 // calls it before it lists the keys in the stores.
 func (v view) WriteJournaled() error {
