@@ -3,6 +3,7 @@ package host
 import (
 	"bufio"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,12 +22,18 @@ type limited struct {
 }
 
 // startLimited starts a ring with the default tombstone grace period.
-func startLimited(t *testing.T, servers, maxMemory int, evict string) (all []*limited) {
-	cfgs := make([]Config, servers)
+func startLimited(t *testing.T, servers, maxMemory int, evict string) []*limited {
+	return startUnequal(t, evict, slices.Repeat([]int{maxMemory}, servers)...)
+}
+
+// startUnequal is like startLimited, with one memory limit for each server. Servers with the same limit as the first
+// share that limit.
+func startUnequal(t *testing.T, evict string, maxMemory ...int) (all []*limited) {
+	cfgs := make([]Config, len(maxMemory))
 	for i := range cfgs {
 		cfgs[i] = inMemory()
 		cfgs[i].Resp, cfgs[i].Memcached, cfgs[i].AllowFlush = "127.0.0.1:0", "127.0.0.1:0", true
-		cfgs[i].MaxMemory = maxMemory
+		cfgs[i].MaxMemory = maxMemory[i]
 		if evict != "" {
 			cfgs[i].Evict = []string{evict}
 		}
@@ -111,7 +118,7 @@ func TestDeletesOutlastTheReserve(t *testing.T) {
 	s := startLimited(t, 1, 1<<20, "")[0]
 	s.fill()
 	excess := node.Record{Key: []byte("excess"), Value: make([]byte, 1<<20), Version: node.Version{Time: 1}}
-	if _, err := s.data.records.Apply([]node.Record{excess}); err != nil || s.data.records.Deletable() == nil {
+	if _, err := s.data.records.Replace([]node.Record{excess}, []node.Version{{}}); err != nil || s.data.records.Deletable() == nil {
 		t.Fatalf("the reserve is not used up: %v", err)
 	}
 	s.client.want(":1", "EXPIRE", "filler0", 1000)

@@ -30,8 +30,12 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 	o.processes = len(cfgs)
 	var members []ring.Ref
 	for i, id := range founderIDs(cfgs, o) {
-		o.id = id
-		p, err := startInProcess(ctx, cfgs[i], o)
+		own := o
+		own.id = id
+		if cfgs[i].MaxMemory != cfgs[0].MaxMemory { // a different limit cannot be shared
+			own.capacity = cfgs[i].capacity()
+		}
+		p, err := startInProcess(ctx, cfgs[i], own)
 		if err != nil {
 			return r, err
 		}

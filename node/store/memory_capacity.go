@@ -19,13 +19,14 @@ type Capacity struct {
 	tombstones atomic.Int64 // the part of used that tombstones take
 }
 
-// The thresholds, in eighths of the limit, at which records are rejected. Records that an owner has already accepted
-// may exceed the limit. If the fullest replica rejected them, the replicas would diverge and repair would retry
-// forever. Tombstones of missing keys are accepted beyond that, because they are small and eventually purged.
+// The thresholds, in sixteenths of the limit, at which Apply rejects records. Records that an owner has already
+// accepted may exceed the limit a little, so that replicas that fill up together do not diverge. The memory above that
+// is reserved for the writes that drain the store, which use Replace. Tombstones of missing keys are accepted longest,
+// because they are small and eventually purged.
 const (
-	forClients = 8
-	forCopies  = 10
-	forDeletes = 11
+	forClients = 16
+	forCopies  = 17
+	forDeletes = 22
 )
 
 // NewCapacity returns a Capacity with the given limit in bytes. The limit must be positive.
@@ -35,15 +36,18 @@ func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 // Capacity accept only deletes, until SetShort(false) is called. SetShort reports whether the setting has changed.
 func (r *Capacity) SetShort(short bool) (changed bool) { return r.short.Swap(short) != short }
 
-// below returns kv.ErrStoreFull unless the usage is below the given number of eighths of the limit. A nil Capacity has
-// no limit.
-func (r *Capacity) below(eighths int64) error {
+// below returns kv.ErrStoreFull unless the usage is below the given number of sixteenths of the limit. A nil Capacity
+// has no limit.
+func (r *Capacity) below(sixteenths int64) error { return r.fits(0, sixteenths) }
+
+// fits is like below, but adds some bytes to the usage.
+func (r *Capacity) fits(bytes, sixteenths int64) error {
 	switch {
 	case r == nil:
 		return nil
-	case r.short.Load() && eighths < forDeletes:
+	case r.short.Load() && sixteenths < forDeletes:
 		return fmt.Errorf("%w: the machine is nearly out of memory", kv.ErrStoreFull)
-	case r.used.Load() < r.limit/8*eighths:
+	case r.used.Load()+bytes < r.limit/16*sixteenths:
 		return nil
 	}
 	return fmt.Errorf("%w: records use %d MiB of memory, and the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
@@ -51,7 +55,14 @@ func (r *Capacity) below(eighths int64) error {
 
 // admit returns kv.ErrStoreFull if the store has no memory for records that an owner has already accepted.
 func (m *Memory) admit(records []kv.Record) error {
-	err := m.capacity.below(forCopies)
+	if m.Writable() == nil {
+		return nil
+	}
+	var bytes int64 // one large batch could otherwise take the whole reserve
+	for i := range records {
+		bytes += int64(records[i].Size())
+	}
+	err := m.capacity.fits(bytes, forCopies)
 	switch {
 	case err == nil, !slices.ContainsFunc(records, m.enlarges):
 		return nil

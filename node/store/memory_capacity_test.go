@@ -36,12 +36,15 @@ func TestMemoryIsFull(t *testing.T) {
 	if stats := s.Stats(); stats.MemoryLimit != 1<<20 || stats.MemoryBytes < 1<<20 || stats.MemoryBytes > 1<<20+2000 {
 		t.Errorf("full at %+v", stats)
 	}
+	if _, err := s.Apply([]kv.Record{put("large", strings.Repeat("v", 1<<17), 1)}); !errors.Is(err, kv.ErrStoreFull) {
+		t.Errorf("a replicated record that would reach into the reserve: got %v, want a kv.ErrStoreFull", err)
+	}
 	var err error
 	copies := 0
 	for ; err == nil; copies++ {
 		_, err = s.Apply([]kv.Record{put(fmt.Sprintf("copy%06d", copies), strings.Repeat("v", 1000), 1)})
 	}
-	if !errors.Is(err, kv.ErrStoreFull) || copies < n/5 || copies > n/3 {
+	if !errors.Is(err, kv.ErrStoreFull) || copies < n/18 || copies > n/15 {
 		t.Errorf("beside %d records there was room for %d copies, then %v", n, copies, err)
 	}
 	if _, ok := get(t, s, "key000000"); !ok {

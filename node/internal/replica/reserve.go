@@ -17,12 +17,27 @@ func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
 	if !errors.Is(err, kv.ErrStoreFull) {
 		return versions, err
 	}
-	// A store with a memory limit manages its reserve inside Apply, so there is normally nothing more to try. The keys
-	// of a journal are the exception. They are no larger than the journal, which blocks its tag until they are stored.
-	if r.Store.Stats().MemoryLimit > 0 && !r.Journaled(records[0].Key) {
+	// The keys of a journal are always accepted. They are no larger than the journal, which blocks its tag until they
+	// are stored.
+	if !r.hasReserve() && !r.Journaled(records[0].Key) {
 		return nil, err
 	}
 	return r.replaceOlder(records)
+}
+
+// MemoryReserve is the divisor of an in-memory store's limit that gives the size of its reserve.
+const MemoryReserve = 4
+
+// hasReserve reports whether Store.Replace may add data. A store on disk protects the end of its reserve itself.
+func (r *Replica) hasReserve() bool {
+	stats := r.Store.Stats()
+	switch {
+	case stats.MemoryLimit == 0:
+		return true
+	case stats.MemoryBytes < stats.MemoryLimit:
+		return r.Store.Writable() == nil // otherwise the machine is out of memory
+	}
+	return stats.MemoryBytes-stats.MemoryLimit < stats.MemoryLimit/MemoryReserve
 }
 
 // ApplyInReserve is like ApplyBy, but uses the reserved space of the store. The owner calls it for its own store, after

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -16,11 +17,12 @@ const fullFor = 500 * time.Millisecond
 
 // The reserve of an in-memory store is divided among writes, so that those which add data cannot block those which free
 // it. Each constant is the divisor of the memory limit that gives the permitted excess. A store on disk protects the
-// end of its reserve itself, but Replace on an in-memory store ignores the limit.
+// end of its reserve itself, but Replace on an in-memory store ignores the limit. Ordinary writes from other
+// owners can take a sixteenth, so each excess must be larger than that.
 const (
-	replyReserve  = 16 // for the replies that are kept for retries
-	growthReserve = 8  // for commands that Redis serves at maxmemory although they add data, such as XREADGROUP
-	shrinkReserve = 4  // for all writes with Op.Shrinks
+	replyReserve  = 12                    // for the replies that are kept for retries
+	growthReserve = 8                     // for commands such as XREADGROUP, which add data even at maxmemory
+	shrinkReserve = replica.MemoryReserve // for all writes with Op.Shrinks
 )
 
 // space describes a replica set that has no space for ordinary writes. A nil space has room for all writes.
@@ -63,7 +65,7 @@ func (sp *space) check(op *kv.Op, latest *kv.Record) error {
 	switch {
 	case sp == nil:
 		return nil
-	case sp.overtakenInCache(op):
+	case !usesReserve(op) && sp.overtakenInCache(op.Key, op.Value):
 		return sp.reserveFull
 	case !usesReserve(op):
 		return sp.full
@@ -77,13 +79,21 @@ func (sp *space) check(op *kv.Op, latest *kv.Record) error {
 
 // overtakenInCache reports whether a write belongs to an in-memory cache, and may use the reserve. The cache admits
 // writes only while the store has space, but replicated writes and tombstones can fill the store in the meantime.
-func (sp *space) overtakenInCache(op *kv.Op) bool {
-	if usesReserve(op) {
-		return false
-	}
+func (sp *space) overtakenInCache(key, value []byte) bool {
 	cache := sp.server.Disposer()
 	nearLimit := sp.stats.MemoryBytes > sp.stats.MemoryLimit/8*7 // otherwise the machine or a replica is out of memory
-	return cache != nil && nearLimit && withinReserve(&sp.stats, shrinkReserve) && cache.Evicts(op.Key, op.Value)
+	return cache != nil && nearLimit && withinReserve(&sp.stats, shrinkReserve) && cache.Evicts(key, value)
+}
+
+// overtaken is like overtakenInCache, for records that a full replica has rejected.
+func (s *Server) overtaken(records []kv.Record) bool {
+	if s.Disposer() == nil {
+		return false
+	}
+	sp := space{server: s, stats: s.replica.Store.Stats()}
+	return !slices.ContainsFunc(records, func(r kv.Record) bool {
+		return !r.Tombstone && !sp.overtakenInCache(r.Key, r.Value)
+	})
 }
 
 // checkJournal is like check, but also counts the value itself, which can be much larger than any other.
