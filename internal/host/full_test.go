@@ -68,6 +68,16 @@ func (s *limited) fill() {
 	}
 }
 
+// useUpReserve adds a record of the size of the memory limit to a store that is at least half full.
+func (s *limited) useUpReserve() {
+	s.t.Helper()
+	excess := node.Record{Key: []byte("excess"), Value: make([]byte, s.cfg.MaxMemory), Version: node.Version{Time: 1}}
+	_, err := s.data.records.Replace([]node.Record{excess}, []node.Version{{}})
+	if err != nil || s.data.records.Deletable() == nil {
+		s.t.Fatalf("the reserve is not used up: %v", err)
+	}
+}
+
 // A pop works even if its reply is too large for the reserve, and it leaves the store usable.
 func TestLargePopInFullStore(t *testing.T) {
 	t.Parallel()
@@ -117,10 +127,7 @@ func TestDeletesOutlastTheReserve(t *testing.T) {
 	t.Parallel()
 	s := startLimited(t, 1, 1<<20, "")[0]
 	s.fill()
-	excess := node.Record{Key: []byte("excess"), Value: make([]byte, 1<<20), Version: node.Version{Time: 1}}
-	if _, err := s.data.records.Replace([]node.Record{excess}, []node.Version{{}}); err != nil || s.data.records.Deletable() == nil {
-		t.Fatalf("the reserve is not used up: %v", err)
-	}
+	s.useUpReserve()
 	s.client.want(":1", "EXPIRE", "filler0", 1000)
 	s.client.want(":1", "DEL", "filler1")
 }

@@ -38,3 +38,37 @@ func TestUnequalRingCanBeDrained(t *testing.T) {
 		s.client.want(":1", "XACK", i, "workers", "1-1")
 	}
 }
+
+// Transactions that delete keys or set their TTLs need no reserve, at the owner or at its replicas.
+func TestTransactionsOutlastTheReserve(t *testing.T) {
+	t.Parallel()
+	for _, limits := range [][]int{{4 << 20}, {5 << 20, 4 << 20, 4 << 20}} {
+		all := startUnequal(t, "", limits...)
+		c := all[0].client
+		const keys = 60 // their journal is staged, and is larger than the reserve
+		for i := range keys {
+			c.must("SET", fmt.Sprint("{t}", i), strings.Repeat("v", 50_000))
+		}
+		for _, s := range all {
+			eventually(t, func() error {
+				if n := s.data.records.Stats().MemoryBytes; n < keys*50_000 || !s.upgrade.Complete() {
+					return fmt.Errorf("%s is not ready, and stores %d bytes", s.Addr(), n)
+				}
+				return nil
+			})
+		}
+		for _, s := range all {
+			s.useUpReserve()
+		}
+		for _, n := range []int{2, keys} {
+			c.want("+OK", "MULTI")
+			for i := range n {
+				c.want("+QUEUED", "EXPIRE", fmt.Sprint("{t}", i), 1000)
+			}
+			c.want(strings.Repeat(":1 ", n-1)+":1", "EXEC")
+		}
+		c.want(":2", "EVAL", "return redis.call('del', unpack(KEYS))", 3, "{t}0", "{t}1", "{t}missing")
+		c.want(":2", "DEL", "{t}2", "{t}3")
+		c.want("-OOM", "EVAL", "redis.call('del', KEYS[1]); redis.call('set', KEYS[2], 'v')", 2, "{t}4", "{t}new")
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -79,12 +80,12 @@ func (m *Memory) enlarges(r kv.Record) bool {
 	return !ok || r.Version.Newer(have.Version) && len(r.Value) > len(have.Value)
 }
 
-// addNoData reports whether each record is either a tombstone or no newer than the stored record. Such records need
-// almost no space, so a full store still accepts them. Otherwise a full replica could not acknowledge a record that it
-// already has, and reads that need this acknowledgment would fail.
+// addNoData reports whether each record is a tombstone, a journal of tombstones, or no newer than the stored record.
+// Such records need almost no space, so a full store still accepts them. Otherwise a full replica could not acknowledge
+// a record that it already has, and reads that need this acknowledgment would fail.
 func addNoData(s kv.Store, records []kv.Record) bool {
 	return !slices.ContainsFunc(records, func(r kv.Record) bool {
-		if r.Tombstone {
+		if r.Tombstone || kv.IsJournal(r.Key) && r.Flags == redo.JournalFlags && redo.OnlyDeletes(r.Value) {
 			return false
 		}
 		have, err := s.VersionAt(r.Place, r.Key)

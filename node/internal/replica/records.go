@@ -28,7 +28,7 @@ func (r *Replica) ApplyDecidedBy(by kv.Ballot, records []kv.Record) ([]kv.Versio
 			return nil, err
 		}
 	}
-	return r.applyDecided(records)
+	return r.applyDecided(records, false)
 }
 
 // ReplaceBy is like ApplyBy, but performs a compare-and-set: records[i] is written only if the stored version is
@@ -102,7 +102,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		}
 	}
 	if len(newer) > 0 {
-		if _, err := r.applyDecided(newer); err != nil {
+		if _, err := r.applyDecided(newer, isNeutral(records, replaces)); err != nil {
 			return nil, err
 		}
 	}

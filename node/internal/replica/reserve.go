@@ -11,18 +11,28 @@ import (
 // unavailable although a majority of their replicas is up. Store.Replace may use the reserve, so a caller that uses it
 // for a new write must check Store.Writable first.
 
-// applyDecided is like apply, but uses the reserved space if the store is full.
-func (r *Replica) applyDecided(records []kv.Record) ([]kv.Version, error) {
+// applyDecided is like apply, but uses the reserved space if the store is full. Neutral records may exceed the
+// reserve of an in-memory store; see MarkNeutral.
+func (r *Replica) applyDecided(records []kv.Record, neutral bool) ([]kv.Version, error) {
 	versions, err := r.apply(records)
 	if !errors.Is(err, kv.ErrStoreFull) {
 		return versions, err
 	}
 	// The keys of a journal are always accepted. They are no larger than the journal, which blocks its tag until they
 	// are stored.
-	if !r.hasReserve() && !r.Journaled(records[0].Key) {
+	if !neutral && !r.hasReserve() && !r.Journaled(records[0].Key) {
 		return nil, err
 	}
 	return r.replaceOlder(records)
+}
+
+// MarkNeutral changes the arguments of Fill to say that they hold the journal of a transaction that adds no data. The
+// mark is that the journal replaces its own version. A replica that is in sync has no other use for that argument.
+func MarkNeutral(records []kv.Record, replaces []kv.Version) { replaces[0] = records[0].Version }
+
+// isNeutral reports whether the arguments of Fill have the mark of MarkNeutral.
+func isNeutral(records []kv.Record, replaces []kv.Version) bool {
+	return len(records) == 1 && kv.IsJournal(records[0].Key) && replaces[0] == records[0].Version
 }
 
 // MemoryReserve is the divisor of an in-memory store's limit that gives the size of its reserve.

@@ -96,12 +96,24 @@ func (s *Server) overtaken(records []kv.Record) bool {
 	})
 }
 
-// checkJournal is like check, but also counts the value itself, which can be much larger than any other.
-func (sp *space) checkJournal(put *kv.Op, latest *kv.Record) error {
-	if sp != nil && len(put.Value) > maxOverlapBytes {
+// checkJournal is like check for the journal of a turn. It also counts the value itself, which can be much larger than
+// any other.
+func (sp *space) checkJournal(put *kv.Op, t *turn) error {
+	if sp == nil || t.neutral && sp.stats.MemoryLimit > 0 {
+		return nil
+	}
+	if len(put.Value) > maxOverlapBytes {
 		sp.stats.MemoryBytes += int64(len(put.Value))
 	}
-	return sp.check(put, latest)
+	return sp.check(put, &t.journal.Record)
+}
+
+// addsNothing reports whether the turn changes only existing keys, and makes no value longer. An in-memory store
+// accepts the journal of such a turn however full it is, because the journal is deleted once the keys are written.
+func (t *turn) addsNothing() bool {
+	return len(t.records) > 0 && !slices.ContainsFunc(t.cells, func(c *cell) bool {
+		return c.next != nil && (!c.Exists() || len(c.next.Value) > len(c.Value))
+	})
 }
 
 // reserve is like check for the write of a page, and counts it against the space for the next pages. One command can
@@ -156,11 +168,16 @@ func (t *turn) storeReplies(replies []byte) (stored bool, err error) {
 // applyInReserve resends records that a full replica has rejected, this time with an RPC that may use the replica's
 // reserve. That RPC is safe here: a replica checks its capacity only after it has accepted the ballot, so the replica
 // is in sync and keeps the newer version, as in a normal write.
-func (s *Server) applyInReserve(to kv.Member, by kv.Ballot, records []kv.Record) ([]kv.Version, error) {
+func (s *Server) applyInReserve(to kv.Member, sp *span) ([]kv.Version, error) {
+	by, records := sp.keyRange.Ballot, sp.records
 	if to.Addr == s.Address {
 		return s.replica.ApplyInReserve(by, records)
 	}
-	return s.replica.CallApply(s.Context, to, by, records, make([]kv.Version, len(records)))
+	replaces := make([]kv.Version, len(records))
+	if sp.commits[0].neutral {
+		replica.MarkNeutral(records, replaces)
+	}
+	return s.replica.CallApply(s.Context, to, by, records, replaces)
 }
 
 // noteFull remembers that a replica has rejected a write for lack of space.

@@ -20,6 +20,7 @@ type commit struct {
 	records []kv.Record
 	need    int  // the number of replicas that must store the records
 	reserve bool // the records may use the reserve of a full store
+	neutral bool // the record is a journal that needs no reserve; see addsNothing
 	busy    bool // the turn had several jobs when it created the commit; see spareTarget
 	// duplicate is true if the records belong to a write that has been attempted before, and uncertain is true if they
 	// follow from a committed journal. In both cases they may take effect even if every replica refuses this commit.

@@ -35,6 +35,7 @@ type journalState struct {
 	bytes   int          // the size of the journal
 	written kv.Version   // the version of the journal's record
 	format8 bool         // the journal has format 8
+	neutral bool         // the result of addsNothing
 	carried *turn        // the previous turn, if this turn's commit writes its keys
 }
 
@@ -146,7 +147,8 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 	if t.format8 {
 		put.Flags = redo.JournalFlags
 	}
-	if err := s.space(t.keyRange, kv.LevelQuorum).checkJournal(&put, &t.journal.Record); err != nil {
+	t.neutral = put.Shrinks && t.addsNothing()
+	if err := s.space(t.keyRange, kv.LevelQuorum).checkJournal(&put, t); err != nil {
 		return err
 	}
 	large := len(value) > kv.MaxTxnBytes(s.Config.MaxValueBytes) || len(t.records) > maxStepRecords
@@ -165,7 +167,7 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 	t.queue.finished = kv.Version{}
 	t.queue.stalled = t.queue.stalled || len(t.cells) == 1 // one key needs no journal, so let the tag get rid of it
 	c := t.newCommit(journalCommitted)
-	c.reserve = put.Shrinks
+	c.reserve, c.neutral = put.Shrinks, t.neutral
 	c.cells = append(c.cells, t.journal)
 	if t.previous != nil {
 		t.carryPrevious(c)
@@ -357,7 +359,7 @@ func (t *turn) setJournal(value []byte, receipts kv.Receipts) error {
 	}
 	err = t.commitNow(func(c *commit) {
 		c.records = append(c.records, next)
-		c.reserve = true
+		c.reserve, c.neutral = true, t.atomicChange != nil && t.neutral
 	})
 	if err == nil {
 		t.journal = &cell{Record: next, committed: true}
