@@ -34,7 +34,7 @@ func (p *Process) ExpireSome() (more bool) {
 	return p.replica.ExpireSome()
 }
 
-// PurgeEvicted purges the oldest tombstones of an in-memory cache without waiting for Config.TombstoneGrace, and
+// PurgeEvicted purges the oldest tombstones of a cache without waiting for Config.TombstoneGrace, and
 // returns their number. It does nothing unless Events.Cache is the server's own eviction. A retry that such a tombstone
 // may have stopped then fails with ErrForgotten.
 func (p *Process) PurgeEvicted(ctx context.Context) int {

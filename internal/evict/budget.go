@@ -40,7 +40,8 @@ type budget struct {
 	used, candidates *atomic.Int64 // maintained by the index
 	pressure         chan struct{} // wakes the evictor
 	memory           *memory
-	isCache          bool // the policy may evict every key
+	disk             *disk // nil unless isCache is true
+	isCache          bool  // the policy may evict every key
 
 	// These fields change only under mu.
 	active atomic.Bool
@@ -104,6 +105,8 @@ func (b *budget) decide(r request) (decision, bool) {
 		return refuse(errNeverFits)
 	case r.bytes > limit:
 		return refuse(errTooLarge)
+	case b.disk.delaysWrites():
+		return decision{}, false
 	}
 	if b.credit <= 0 && !b.memory.above(waitAt, b.reserved) {
 		b.credit = maxCredit
@@ -165,7 +168,7 @@ func (b *budget) wait(ctx context.Context, r request) decision {
 	}
 	b.waiting = slices.Delete(b.waiting, i, i+1)
 	b.admitWaiting()
-	if r.program && b.memory.above(waitAt, 0) {
+	if r.program && (b.memory.above(waitAt, 0) || b.disk.delaysWrites()) {
 		return decision{}
 	}
 	return decision{err: errTooSlow}
@@ -199,7 +202,7 @@ func (b *budget) checkGrowth(bytes int64) error {
 		return nil
 	case b.displaced(), !b.isCache && b.memory.above(waitAt, 0):
 		return errCrowded
-	case b.isCache && b.memory.above(rejectAt, 0):
+	case b.isCache && b.memory.above(rejectAt, 0), b.disk.delaysWrites():
 		return errTooSlow
 	case !b.isCache && b.exhausted() && b.used.Load()+max(bytes, headroom(limit)) > limit:
 		return errNothingToEvict

@@ -52,7 +52,8 @@ type Cache struct {
 	ownership chan struct{} // signals that the owned key ranges may have changed
 
 	memory *memory
-	purges bool // the store is in memory, and a database has an allkeys policy
+	disk   *disk // nil unless purges is true
+	purges bool  // the store has limited space, and a database has an allkeys policy
 }
 
 var _ node.Cache = (*Cache)(nil)
@@ -74,11 +75,15 @@ type database struct {
 func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cache {
 	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1), memory: newMemory(store)}
 	c.peers.rules = make(map[string]Rules)
+	onDisk := newDisk(store)
 	for _, r := range rules {
 		d := &database{Rule: r, index: newIndex(r.Policy)}
 		d.budget.used, d.budget.candidates, d.budget.pressure = &d.used, &d.candidates, make(chan struct{}, 1)
 		d.budget.memory, d.budget.isCache = c.memory, r.Policy.mayEvict(0)
-		c.purges = c.purges || d.budget.isCache && c.memory != nil
+		if d.budget.isCache {
+			c.disk, d.budget.disk = onDisk, onDisk
+			c.purges = c.memory != nil || onDisk != nil
+		}
 		c.databases, c.byNumber[r.DB] = append(c.databases, d), d
 	}
 	return c
@@ -130,10 +135,15 @@ func (c *Cache) Run(ctx context.Context) {
 	for _, d := range c.databases {
 		tasks.Go(func() { c.runEvictor(ctx, d) })
 	}
-	if c.purges {
+	if c.disk != nil {
+		tasks.Go(func() { c.runDiskPurger(ctx) })
+	} else if c.purges {
 		tasks.Go(func() { c.runPurger(ctx) })
 	}
 	for {
+		if c.disk != nil {
+			c.disk.sample()
+		}
 		c.adjust()
 		if !pause(ctx, tick, c.ownership) {
 			break

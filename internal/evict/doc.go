@@ -9,7 +9,7 @@
 //     has not freed enough space yet.
 //   - The evictor (evict.go) deletes keys like any client does, on the condition that their versions have not changed.
 //     It first removes expired keys, and the pages of expired collections (pages.go).
-//   - The purger (memory.go) keeps caches and their tombstones within the limit of an in-memory store. It has the
-//     server purge the oldest tombstones early.
+//   - The purger (memory.go) keeps caches and their tombstones within the limit of an in-memory store, or
+//     within the free disk space (disk.go). It has the server purge the oldest tombstones early.
 //   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too.
 package evict

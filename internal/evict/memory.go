@@ -110,10 +110,10 @@ func (c *Cache) runPurger(ctx context.Context) {
 	}
 }
 
-// Evicts reports whether a record belongs to a cache that keeps an in-memory store from filling.
+// Evicts reports whether a record belongs to a cache that keeps the store from filling.
 func (c *Cache) Evicts(key, value []byte) bool {
 	d := c.chargedTo(key, value)
-	return c.purges && d != nil && d.budget.isCache && d.budget.active.Load()
+	return c.purges && d != nil && d.budget.isCache && d.budget.active.Load() && !c.disk.staysFull()
 }
 
 // Caches reports whether a record belongs to a database whose tombstones may be purged early.

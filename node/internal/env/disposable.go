@@ -3,7 +3,7 @@ package env
 // Disposer is an optional extension of kv.Cache. It lets the tombstones of a cache be purged before the grace period
 // has passed, because at a high rate of evictions they would take more memory than the cache.
 type Disposer interface {
-	// Evicts reports whether a record belongs to a database that evicts keys to keep an in-memory store from filling.
+	// Evicts reports whether a record belongs to a database that evicts keys to keep the store from filling.
 	Evicts(key, value []byte) bool
 	// Caches reports whether a record belongs to a database whose tombstones may be purged early.
 	Caches(key, value []byte) bool

@@ -77,12 +77,18 @@ func (sp *space) check(op *kv.Op, latest *kv.Record) error {
 	return sp.full
 }
 
-// overtakenInCache reports whether a write belongs to an in-memory cache, and may use the reserve. The cache admits
-// writes only while the store has space, but replicated writes and tombstones can fill the store in the meantime.
+// overtakenInCache reports whether a write belongs to a cache, and may use the reserve. The cache admits writes only
+// while the store has space, but replicated writes and tombstones can fill the store in the meantime.
 func (sp *space) overtakenInCache(key, value []byte) bool {
 	cache := sp.server.Disposer()
+	if cache == nil || !cache.Evicts(key, value) {
+		return false
+	}
+	if sp.stats.MemoryLimit == 0 {
+		return sp.server.replica.Store.Writable() != nil // otherwise a replica is full, and the cache does not wait
+	}
 	nearLimit := sp.stats.MemoryBytes > sp.stats.MemoryLimit/8*7 // otherwise the machine or a replica is out of memory
-	return cache != nil && nearLimit && withinReserve(&sp.stats, shrinkReserve) && cache.Evicts(key, value)
+	return nearLimit && withinReserve(&sp.stats, shrinkReserve)
 }
 
 // overtaken is like overtakenInCache, for records that a full replica has rejected.
