@@ -219,11 +219,8 @@ func (c *commit) resign() {
 // that could use or copy them, except background repair.
 func (c *commit) rollBack() bool {
 	r, by := c.turn.server.replica, c.turn.keyRange.Ballot
-	compares := r.Compares.Load()
-	// The low half of Compares counts the background repairs in progress, any of which may be sending a record. A
-	// repair that has already ended may have copied one, so the other replicas must confirm that they have none.
-	repairing := uint32(compares) > 0
-	if repairing || len(c.cells) == 0 || !c.othersLack() {
+	compares, alone := c.storedAlone()
+	if !alone {
 		return false
 	}
 	stored := make(map[ring.ID]kv.Version, len(c.cells))
@@ -252,6 +249,34 @@ func (c *commit) rollBack() bool {
 		}
 	}
 	return r.Compares.Load() == compares // a repair that began in the meantime may have read a record
+}
+
+// storedAlone reports whether the other replicas lack the records, and no background repair can be sending them. That
+// holds for as long as Replica.Compares has the returned value.
+//
+// The repair of a full replica fails, and is retried often. If a full replica has refused the records, storedAlone
+// therefore waits for a pause between repairs.
+func (c *commit) storedAlone() (compares uint64, alone bool) {
+	s := c.turn.server
+	if len(c.cells) == 0 {
+		return 0, false
+	}
+	full := errors.Is(errors.Join(c.failures...), kv.ErrStoreFull)
+	for range s.Config.MaxAttempts {
+		// The low half of Compares counts the background repairs in progress, any of which may be sending a record. A
+		// repair that has already ended may have copied one, so the other replicas must confirm that they have none.
+		compares = s.replica.Compares.Load()
+		repairing := uint32(compares) > 0
+		alone = !repairing && c.othersLack()
+		undisturbed := !repairing && s.replica.Compares.Load() == compares
+		if undisturbed || !full {
+			return compares, alone
+		}
+		if err := s.Runtime.Sleep(s.Context, s.Config.MinTimeout/4); err != nil {
+			break
+		}
+	}
+	return 0, false
 }
 
 // othersLack asks all other replicas, and reports whether each has confirmed that it has none of the records.
