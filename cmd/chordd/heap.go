@@ -1,9 +1,12 @@
 package main
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+
+	"github.com/chordkv/chord/internal/host"
 )
 
 // A small heap holds mostly short-lived messages, and collecting whenever it doubles takes a quarter of the CPU under
@@ -19,11 +22,20 @@ func percentFor(live uint64) int {
 	return int(min(maxPercent, 50+100*garbageAllowance/max(live, 1)))
 }
 
-// boundHeap has garbage collected more often before the program takes all the memory that it can have. Some is not the
-// heap's: the cache and the memtables, and what the system keeps for connections.
-func boundHeap(most int64) {
-	if most > 0 {
-		debug.SetMemoryLimit(most/4*3 - min(most/4, 64<<20))
+// heapLimit returns the part of the available memory that the Go runtime may use. The rest is for the program's code
+// and the kernel's socket buffers. A store on disk also keeps its cache and memtables outside the heap.
+func heapLimit(available int64, onDisk bool) int64 {
+	limit := available / 4 * 3
+	if onDisk {
+		return limit - min(available/4, 64<<20)
+	}
+	return limit
+}
+
+// boundHeap makes the garbage collector run more often near heapLimit, unless the user has set GOMEMLIMIT.
+func boundHeap(onDisk bool) {
+	if available := host.Memory(); available > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(heapLimit(available, onDisk))
 	}
 }
 

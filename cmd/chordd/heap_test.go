@@ -18,6 +18,15 @@ func TestPercentFor(t *testing.T) {
 	}
 }
 
+// The cache tests in internal/e2e use these limits in place of a container.
+func TestHeapLimit(t *testing.T) {
+	for onDisk, want := range map[bool]int64{true: 128 << 20, false: 192 << 20} {
+		if got := heapLimit(256<<20, onDisk); got != want {
+			t.Errorf("on disk is %t: got %d MiB, want %d", onDisk, got>>20, want>>20)
+		}
+	}
+}
+
 // GOGC follows what is live, up and down, collection after collection.
 func TestPaceHeap(t *testing.T) {
 	// In a program of its own: what other tests have left would be live, too, and nothing ends the pacing.

@@ -20,9 +20,7 @@ func main() {
 	if os.Getenv("GOGC") == "" {
 		paceHeap()
 	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		boundHeap(host.Memory())
-	}
+	boundHeap(true) // until the settings are known
 	stderr := spoolOf(os.Stderr)
 	code := run(context.Background(), environment{
 		args: os.Args[1:], environ: os.Environ(), installed: connect.InstalledConfig,
