@@ -1,7 +1,9 @@
 package format
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -74,11 +76,13 @@ type sortOptions struct {
 	destination       []byte
 	offset, count     int
 	alpha, descending bool
-	patterns          bool // BY or GET, which refer to keys that are not in memory
+	by                []byte   // the pattern of the weights
+	unsorted          bool     // a BY pattern has no asterisk
+	get               [][]byte // the patterns of the results
 }
 
 func parseSortOptions(args [][]byte) (o sortOptions, err error) {
-	for o.count = -1; len(args) > 0 && err == nil; args = args[1:] {
+	for o.count, o.by = -1, []byte("#"); len(args) > 0 && err == nil; args = args[1:] {
 		switch option := strings.ToUpper(string(args[0])); {
 		case option == "ASC" || option == "DESC":
 			o.descending = option == "DESC"
@@ -86,8 +90,11 @@ func parseSortOptions(args [][]byte) (o sortOptions, err error) {
 			o.alpha = true
 		case option == "STORE" && len(args) > 1:
 			o.destination, args = args[1], args[1:]
-		case (option == "BY" || option == "GET") && len(args) > 1:
-			o.patterns, args = true, args[1:]
+		case option == "BY" && len(args) > 1:
+			o.by, args = args[1], args[1:]
+			o.unsorted = o.unsorted || !bytes.Contains(o.by, []byte("*"))
+		case option == "GET" && len(args) > 1:
+			o.get, args = append(o.get, args[1]), args[1:]
 		case option == "LIMIT" && len(args) > 2:
 			if o.offset, err = strconv.Atoi(string(args[1])); err == nil {
 				o.count, err = strconv.Atoi(string(args[2]))
@@ -96,6 +103,9 @@ func parseSortOptions(args [][]byte) (o sortOptions, err error) {
 		default:
 			err = fmt.Errorf("unknown option %s of SORT", QuoteKey(args[0]))
 		}
+	}
+	if o.get == nil {
+		o.get = words("#")
 	}
 	return o, err
 }
@@ -115,10 +125,11 @@ func (c *redisCommands) sort(name string, args [][]byte) error {
 	}
 	var elements []string
 	if source != nil {
-		if o.patterns || !source.known() {
+		elements, err = c.sortResult(source, o)
+		if errors.Is(err, errUnknownInput) {
 			return c.leaveOut(name, o.destination, node.List)
 		}
-		if elements, err = o.sorted(source, c.o.collection); err != nil {
+		if err != nil {
 			return commandError(name, source.Key, err)
 		}
 	}
@@ -130,30 +141,108 @@ func (c *redisCommands) sort(name string, args [][]byte) error {
 	return nil
 }
 
-// sorted returns the elements that SORT selects. Like Redis, it orders equal numbers by their text.
-func (o *sortOptions) sorted(source *redisKey, most int) ([]string, error) {
-	elements, err := source.members(most)
+// errUnknownInput means that SORT needs a key whose value is not in memory, or that its result is too large.
+var errUnknownInput = errors.New("the result cannot be computed")
+
+// sortResult returns the list that SORT stores.
+func (c *redisCommands) sortResult(source *redisKey, o sortOptions) (result []string, err error) {
+	if !source.known() {
+		return nil, errUnknownInput
+	}
+	elements, err := source.members(c.o.collection)
 	if err != nil {
 		return nil, err
 	}
-	numbers := make(map[string]float64)
-	for _, e := range elements {
-		if o.alpha || e == "" {
-			continue
+	switch {
+	case !o.unsorted:
+		if err := c.sortByWeight(elements, o); err != nil {
+			return nil, err
 		}
-		if numbers[e], err = strconv.ParseFloat(strings.TrimLeft(e, " \t\r\n"), 64); err != nil {
-			return nil, fmt.Errorf("the element %s is not a number", QuoteKey([]byte(e)))
+	case source.Form == node.Set: // Redis sorts a set anyway, so that its replicas store the same list
+		slices.Sort(elements)
+		fallthrough
+	default:
+		if o.descending {
+			slices.Reverse(elements)
 		}
-	}
-	slices.SortFunc(elements, func(a, b string) int { return cmp.Or(cmp.Compare(numbers[a], numbers[b]), cmp.Compare(a, b)) })
-	if o.descending {
-		slices.Reverse(elements)
 	}
 	elements = elements[min(max(o.offset, 0), len(elements)):]
 	if o.count >= 0 {
 		elements = elements[:min(o.count, len(elements))]
 	}
-	return elements, nil
+	size := 0
+	for _, e := range elements {
+		for _, pattern := range o.get {
+			value, _, err := c.lookUp(pattern, e)
+			size += len(value) + 1
+			if err != nil || size > c.o.collection {
+				return nil, errUnknownInput
+			}
+			result = append(result, value)
+		}
+	}
+	return result, nil
+}
+
+// sortByWeight sorts as Redis does: equal numbers by the text of their elements, and missing texts first.
+func (c *redisCommands) sortByWeight(elements []string, o sortOptions) error {
+	type weight struct {
+		number float64
+		text   string
+	}
+	weights := make(map[string]weight)
+	for _, e := range elements {
+		value, found, err := c.lookUp(o.by, e)
+		w := weight{text: e}
+		switch {
+		case err != nil:
+			return err
+		case o.alpha && !found:
+			w = weight{number: -1}
+		case o.alpha:
+			w.text = value
+		case value != "":
+			if w.number, err = strconv.ParseFloat(strings.TrimLeft(value, " \t\r\n"), 64); err != nil {
+				return fmt.Errorf("the element %s is not a number", QuoteKey([]byte(value)))
+			}
+		}
+		weights[e] = w
+	}
+	slices.SortStableFunc(elements, func(a, b string) int {
+		x, y := weights[a], weights[b]
+		if o.descending {
+			x, y = y, x
+		}
+		return cmp.Or(cmp.Compare(x.number, y.number), cmp.Compare(x.text, y.text))
+	})
+	return nil
+}
+
+// lookUp returns what a BY or GET pattern names for an element: the element itself, a string, or a field of a hash.
+func (c *redisCommands) lookUp(pattern []byte, element string) (value string, found bool, err error) {
+	if string(pattern) == "#" {
+		return element, true, nil
+	}
+	prefix, suffix, ok := strings.Cut(string(pattern), "*")
+	if !ok {
+		return "", false, nil
+	}
+	form, command := node.Plain, words("GET", "")
+	if rest, field, _ := strings.Cut(suffix, "->"); field != "" {
+		suffix, form, command = rest, node.Hash, words("HGET", "", field)
+	}
+	k, err := c.find(c.db, []byte(prefix+element+suffix))
+	switch {
+	case err != nil, k != nil && !k.known():
+		return "", false, errUnknownInput
+	case k == nil, k.Form != form:
+		return "", false, nil
+	}
+	reply, err := k.open().Do(command, c.o.collection)
+	if err != nil {
+		return "", false, err
+	}
+	return scalars(reply)[0], !bytes.HasPrefix(reply, []byte("$-1")), nil
 }
 
 // members returns the elements of a list, set or sorted set.

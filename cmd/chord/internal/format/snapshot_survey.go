@@ -2,6 +2,7 @@ package format
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,8 +18,10 @@ type Survey struct {
 	// Checksummed is false if the server was configured to write no checksum.
 	Checksummed bool
 
-	keys    map[uint64]struct{} // hashes of the arguments that may be keys, in any database
-	changes []databaseChange
+	keys map[uint64]struct{} // hashes of the arguments that may be keys, in any database
+	// prefixes holds the hashes of what precedes the asterisk in the patterns of SORT, by length.
+	prefixes map[int]map[uint64]bool
+	changes  []databaseChange
 }
 
 // databaseChange is a SWAPDB, FLUSHDB or FLUSHALL.
@@ -40,6 +43,7 @@ func (r *Reader) Survey() (*Survey, error) {
 		return nil, err
 	}
 	s := &Survey{Checksummed: snapshot.Checksummed(), keys: make(map[uint64]struct{})}
+	s.prefixes = make(map[int]map[uint64]bool)
 	o := r.o
 	o.appendOnly = true
 	if _, err = skipTrailer(r.in, o); err == nil {
@@ -96,9 +100,24 @@ func (s *Survey) note(db int, name string, args [][]byte) int {
 	default:
 		for _, key := range possibleKeys(name, args) {
 			s.keys[xxh3.Hash(key)] = struct{}{}
+			if name == "SORT" {
+				s.notePattern(key)
+			}
 		}
 	}
 	return db
+}
+
+// notePattern records an argument of SORT that may be a BY or GET pattern.
+func (s *Survey) notePattern(arg []byte) {
+	prefix, _, ok := bytes.Cut(arg, []byte("*"))
+	if !ok {
+		return
+	}
+	if s.prefixes[len(prefix)] == nil {
+		s.prefixes[len(prefix)] = make(map[uint64]bool)
+	}
+	s.prefixes[len(prefix)][xxh3.Hash(prefix)] = true
 }
 
 // possibleKeys returns arguments of a command that include all its keys.
@@ -114,6 +133,11 @@ func possibleKeys(name string, args [][]byte) [][]byte {
 
 // mentions reports whether a command after the snapshot may read or change a key.
 func (s *Survey) mentions(key []byte) bool {
+	for n, hashes := range s.prefixes {
+		if n <= len(key) && hashes[xxh3.Hash(key[:n])] {
+			return true
+		}
+	}
 	_, ok := s.keys[xxh3.Hash(key)]
 	return ok
 }
