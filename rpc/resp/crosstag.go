@@ -60,34 +60,41 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, store storeCopy)
 	}
 	from, key := append([]byte(s.prefix()), args[1]...), append([]byte(s.prefix()), args[2]...)
 	err = s.door.readAll(ctx, []node.Op{{Kind: node.OpGet, Key: from}}, func(values []*redis.Value) error {
-		v := values[0]
-		switch found = *v.Stored(); {
-		case !found.Found:
+		found = *values[0].Stored()
+		if !found.Found {
 			return nil
-		case found.Manifest:
-			return redis.ErrChunked
 		}
-		backing := s.door.backing(ctx, key)
-		backing.Memory = v.Memory() // the copy is released together with the source
-		to := redis.NewValue(backing, new(node.Result), 0)
-		if to.CopyFrom(v); v.Err() != nil {
-			return v.Err()
-		}
-		if !bytes.EqualFold(args[0], []byte("copy")) { // a rename deletes the source
-			to.Exempt()
-		}
-		put, err := to.Write()
-		if err == nil {
-			err = store(&found, key, *put)
-		}
-		if err == nil {
-			s.door.commit(ctx, to)
-		} else if !errors.Is(err, node.ErrUnknown) {
-			s.door.discard(ctx, to)
-		}
-		return err
+		return s.door.copyTo(ctx, values[0], key, !bytes.EqualFold(args[0], []byte("copy")), store)
 	})
 	return found, err
+}
+
+// copyTo writes the pages of a copy of v, and passes the put of key to store. A full store admits the copy if moves is
+// set, which says that the source will be deleted.
+func (d *Door) copyTo(ctx context.Context, v *redis.Value, key []byte, moves bool, store storeCopy) error {
+	if v.Stored().Manifest {
+		return redis.ErrChunked
+	}
+	backing := d.backing(ctx, key)
+	backing.Memory = v.Memory() // the copy is released together with the source
+	to := redis.NewValue(backing, new(node.Result), 0)
+	to.CopyFrom(v)
+	if v.Err() != nil {
+		return v.Err()
+	}
+	if moves {
+		to.Exempt()
+	}
+	put, err := to.Write()
+	if err == nil {
+		err = store(v.Stored(), key, *put)
+	}
+	if err == nil {
+		d.commit(ctx, to)
+	} else if !errors.Is(err, node.ErrUnknown) {
+		d.discard(ctx, to)
+	}
+	return err
 }
 
 // storeAcrossTags runs SUNIONSTORE and its relatives. It reads the sources first and then updates the destination. If

@@ -35,7 +35,8 @@ func withFaults(t *testing.T, hook func(op *node.Op) error) (c, healthy talk) {
 	connect := func(r door.Ring) talk {
 		return newDoor(t, p, Config{Keys: door.NewKeys(r), AllowFlush: true}).talk(t)
 	}
-	return connect(faulty{p, hook}), connect(p)
+	healthy = connect(p)
+	return connect(faulty{p, hook}), healthy // the last frontend provides the runner, which writes the copy of a rename
 }
 
 // failWrites returns a hook that fails the writes of keys that contain "bad".
@@ -198,6 +199,7 @@ func TestFailedRenameRestoresDestination(t *testing.T) {
 					other.say(test.meanwhile + "\r\n")
 					return test.err
 				})
+				c.s.door.cfg.Programs = nil // at the owner, no command can come between the copy and the delete
 				other.say("set from new ex 500\r\n" + test.before + "\r\n")
 				c.steps([2]string{test.command, test.reply}, [2]string{test.check, test.after})
 			})

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,21 +15,17 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-var (
-	// errDestinationExists ends a RENAMENX whose destination exists.
-	errDestinationExists = errors.New("the destination exists")
-	// errSourceChanged ends an attempt whose copy is out of date.
-	errSourceChanged = errors.New("the source has changed")
-)
+// errDestinationExists ends a RENAMENX whose destination exists.
+var errDestinationExists = errors.New("the destination exists")
 
 const (
 	errBusySource      redis.Error = "UNAVAILABLE the source kept changing, and nothing was applied; give both keys the same hash tag to rename a busy key"
 	errHalfRenamed     redis.Error = "UNKNOWN the rename did not finish, and the destination may hold a copy of the source"
-	errLostDestination redis.Error = "UNKNOWN the source was not renamed, but a copy of it has replaced the large value at the destination"
+	errLostDestination redis.Error = "UNKNOWN the source was not renamed, but a copy of it has replaced the value at the destination"
 )
 
 const (
-	// maxRenameAttempts limits how often a rename copies a source that keeps changing.
+	// maxRenameAttempts limits the attempts of a rename whose keys are busy.
 	maxRenameAttempts = 32
 	// undoShare is the fraction of a rename's time (one eighth) that is reserved for restoring the destination.
 	undoShare = 8
@@ -44,18 +41,23 @@ const (
 // and then deletes the source if that has not changed, so a crash in between loses no data. If it does not delete the
 // source, it restores the destination, if necessary after the client has got its reply.
 //
+// Both writes normally come from the owner of the source, which keeps the source from changing; see renameowner.go. In
+// a ring that cannot run programs, this server makes them.
+//
 // An undo writes back exactly what the copy replaced, and only if the copy is still the latest version. It therefore
 // never removes another client's write, including the copy of a concurrent rename.
 type renaming struct {
-	keys   *door.Keys
-	ifNone bool // RENAMENX
+	keys    *door.Keys
+	ifNone  bool // RENAMENX
+	atOwner bool
 
-	from    []byte
-	version node.Version // of the source, as it was copied
+	from, to []byte
+	version  node.Version // of the source, as it was copied
 
 	copy    *sentWrite   // the put of the destination, if it may have been applied
 	written node.Version // of the copy; zero if the outcome of the put is unknown
 	before  node.Result  // what the copy replaced
+	blind   bool         // the copy may have replaced a later value than before
 	removal *sentWrite   // the delete of the source, if its outcome is unknown
 }
 
@@ -77,7 +79,7 @@ func newSentWrite(kind node.Kind, key []byte) *sentWrite {
 // request with a condition that cannot hold, because no write may begin after its command has timed out.
 func (w *sentWrite) outcome(ctx context.Context, keys *door.Keys) (node.Result, error) {
 	return keys.Do(ctx, node.Op{
-		Kind: w.kind, Key: w.key, If: node.IfVersion, Version: node.Version{Time: 1},
+		Kind: w.kind, Key: w.key, If: node.IfVersion, Version: node.Version{Time: 1}, Shrinks: w.kind == node.OpPut,
 		Request: w.request, Retry: true, Age: node.Elapsed(w.sent, time.Now()),
 	})
 }
@@ -96,8 +98,14 @@ func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
 	}
 }
 
-// rename makes attempts until one finds that the source has not changed.
+// rename makes attempts until one is not disturbed by other clients.
 func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error {
+	if err := cmp.Or(s.checkKey(args[1]), s.checkKey(args[2])); err != nil {
+		return err
+	}
+	keys, from, to := s.door.keys, append([]byte(s.prefix()), args[1]...), append([]byte(s.prefix()), args[2]...)
+	// The owner does not check permissions, whereas each operation of this server does.
+	atOwner := s.door.atOwner() && keys.Changes(ctx, from) && keys.Changes(ctx, to)
 	forward, lastStart := ctx, time.Time{}
 	if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
@@ -108,8 +116,13 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 	}
 	lost := false
 	for attempt := 1; ; attempt++ {
-		r := &renaming{keys: s.door.keys, ifNone: ifNone}
-		err := r.run(forward, s, args)
+		r := &renaming{keys: keys, ifNone: ifNone, atOwner: atOwner, from: from, to: to}
+		var err error
+		if atOwner {
+			err = r.runAtOwner(ctx, forward, s.prefix(), attempt)
+		} else {
+			err = r.run(forward, s, args)
+		}
 		if err == nil {
 			return nil
 		}
@@ -123,12 +136,12 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		}
 		lost = lost || r.copy != nil && !r.restorable()
 		mayRetry := attempt < maxRenameAttempts && (lastStart.IsZero() || time.Now().Before(lastStart))
-		switch changed := errors.Is(err, errSourceChanged); {
-		case changed && mayRetry:
+		switch busy := errors.Is(err, errBusySource) || errors.Is(err, errBusyDestination); {
+		case atOwner && errors.Is(err, errOldOwner):
+			atOwner = false
+		case busy && mayRetry:
 		case lost:
 			return errLostDestination
-		case changed:
-			return errBusySource
 		default:
 			return err
 		}
@@ -136,7 +149,6 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 }
 
 func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
-	r.from = append([]byte(s.prefix()), args[1]...)
 	source, err := s.copyValue(ctx, args, func(source *node.Result, key []byte, put node.Op) error {
 		r.version = source.Version
 		return r.write(ctx, key, put)
@@ -152,18 +164,18 @@ func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
 	_, err = r.keys.Do(ctx, op)
 	switch door.FailureOf(err) {
 	case door.Refused:
-		return errSourceChanged
+		return errBusySource
 	case door.Unknown:
 		r.removal = removal
 	}
 	return err
 }
 
-// checkSource fails with errSourceChanged unless the source still has the version that was copied.
+// checkSource fails with errBusySource unless the source still has the version that was copied.
 func (r *renaming) checkSource(ctx context.Context) error {
 	now, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: r.from, Bare: true})
 	if err == nil && (!now.Found || now.Version != r.version) {
-		return errSourceChanged
+		return errBusySource
 	}
 	return err
 }
@@ -197,7 +209,7 @@ func (r *renaming) write(ctx context.Context, key []byte, put node.Op) error {
 // or blocks.
 func (r *renaming) restorable() bool {
 	b := &r.before
-	return !b.Found || !b.Manifest && (b.Form == node.Plain || !collection.Large(b.Value))
+	return !b.Found || !r.blind && !b.Manifest && (b.Form == node.Plain || !collection.Large(b.Value))
 }
 
 // undo restores the destination. It fails with [door.Refused] if another client has written the destination since.
@@ -228,7 +240,7 @@ func (r *renaming) undoLater(failed time.Time) {
 		ctx, cancel := context.WithTimeout(door.Own(context.Background()), undoTimeout)
 		defer cancel()
 		err := r.settle(ctx)
-		final := err == nil || door.FailureOf(err) == door.Refused || errors.Is(err, errSourceChanged) ||
+		final := err == nil || door.FailureOf(err) == door.Refused || errors.Is(err, errBusySource) ||
 			errors.Is(err, node.ErrForgotten) || errors.Is(err, rpc.ErrClosed)
 		if !final {
 			r.undoLater(failed)
@@ -253,6 +265,11 @@ func (r *renaming) settle(ctx context.Context) error {
 			return err
 		}
 		r.written = result.Version
+	}
+	if r.atOwner { // a get could miss a delete that is still in flight
+		if err := awaitTurn(ctx, r.keys, r.from); err != nil {
+			return err
+		}
 	}
 	if err := r.checkSource(ctx); err != nil {
 		return err

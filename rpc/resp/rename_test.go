@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// Renaming a key that other clients keep changing neither loses nor duplicates their writes.
+// Renaming a key that other clients keep changing succeeds, and neither loses nor duplicates their writes.
 func TestRenameOfBusyKey(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		doors := startDoors(t, 2)
@@ -44,7 +44,8 @@ func TestRenameOfBusyKey(t *testing.T) {
 					to := fmt.Sprint(key, ":", i)
 					reply := c.sendWithin(100*roundTrip, "rename "+key+" "+to)
 					n := count(to)
-					if total += n; (n > 0) != (reply == "+OK\r\n") || strings.HasPrefix(reply, "-UNKNOWN") {
+					total += n
+					if n == 0 || reply != "+OK\r\n" {
 						t.Errorf("%s has %d writes after %q", to, n, reply)
 					}
 				}
@@ -80,7 +81,8 @@ func (r *cutOff) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 }
 
-// After an unknown outcome, the rename is undone unless that could lose data or a later write.
+// After an unknown outcome, the rename is undone unless that could lose data or a later write. The server has no
+// programs, and so makes both writes itself. TestRenameSurvivesItsOwner covers the other case.
 func TestUnknownRenameSettles(t *testing.T) {
 	for _, test := range []struct {
 		kind            node.Kind
@@ -105,7 +107,7 @@ func TestUnknownRenameSettles(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			p := doortest.New(t)
 			r := &cutOff{Ring: p, kind: test.kind, applies: test.applies}
-			c, other := newDoor(t, p, Config{Keys: door.NewKeys(r)}).talk(t), newDoor(t, p, Config{}).talk(t)
+			c, other := New(Config{Keys: door.NewKeys(r), MaxValue: 1 << 20}).talk(t), newDoor(t, p, Config{}).talk(t)
 			other.ask("mset", "from", "new", "to", "old")
 			if got := c.sendWithin(time.Second, "rename from to"); !strings.HasPrefix(got, "-UNKNOWN") {
 				t.Errorf("%+v: got %s", test, got)

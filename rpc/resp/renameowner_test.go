@@ -1,0 +1,125 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// A busy queue replaces a large list from which workers are popping, and no job runs twice.
+func TestRenameBetweenBusyKeys(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 3)
+		c := doors[0].talk(t)
+		var jobs atomic.Int64
+		var popped sync.Map
+		push := func(c talk, key string, n int) {
+			args := []string{"rpush", key}
+			for range n {
+				args = append(args, fmt.Sprintf("%040d", jobs.Add(1)))
+			}
+			c.ask(args...)
+		}
+		push(c, "batch", 200)
+		whileWriting(t, doors, func(c talk, _ int) {
+			push(c, "events", 1)
+			job := c.ask("lpop", "batch")
+			if _, twice := popped.LoadOrStore(job, true); twice && job != "$-1" {
+				t.Errorf("got %s twice", job)
+			}
+		}, func() {
+			push(c, "events", 200)
+			if got := c.sendWithin(time.Second, "rename events batch"); got != "+OK\r\n" {
+				t.Errorf("got %q", got)
+			}
+		})
+	})
+}
+
+// Renames in opposite directions do not deadlock, although each holds the tag that the other must write.
+func TestOpposingRenames(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 2)
+		var clients sync.WaitGroup
+		for i := range 16 {
+			c, keys := doors[i/2%2].talk(t), []string{"{a}" + strconv.Itoa(i), "{b}" + strconv.Itoa(i)}
+			clients.Go(func() {
+				c.ask("set", keys[i%2], "v")
+				for n := i; n < i+6; n++ {
+					if got := c.sendWithin(4*time.Second, "rename "+keys[n%2]+" "+keys[1-n%2]); got != "+OK\r\n" {
+						t.Errorf("got %q", got)
+						return
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
+
+// hangingRename is a ring that passes on a rename, but never its response.
+type hangingRename struct{ door.Ring }
+
+func (r hangingRename) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	result, err := r.Ring.Do(ctx, op)
+	if op.Kind != node.OpProgram || !isRename(op.Value) {
+		return result, err
+	}
+	<-ctx.Done()
+	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
+}
+
+// Whatever becomes of the owner's batch or its response, the value ends up under exactly one name.
+func TestRenameSurvivesItsOwner(t *testing.T) {
+	const renamed, unchanged = "*2 $-1 $3 new", "*2 $3 new $3 old"
+	for _, test := range []struct {
+		name        string
+		failure     error // of the first batch, after it has written the copy
+		old, silent bool
+		reply, want string
+	}{
+		{name: "runs again", failure: node.ErrCondition, reply: "+OK", want: renamed},
+		{name: "fails", failure: node.ErrStoreFull, reply: "-OOM", want: unchanged},
+		{name: "fails silently", failure: node.ErrStoreFull, silent: true, reply: "-UNKNOWN", want: unchanged},
+		{name: "succeeds silently", silent: true, reply: "-UNKNOWN", want: renamed},
+		{name: "earlier release", old: true, reply: "+OK", want: renamed},
+		{name: "never copies", old: true, silent: true, reply: "-UNAVAILABLE", want: unchanged},
+	} {
+		inBubble(t, func(t *testing.T) {
+			p := doortest.New(t)
+			var cfg Config
+			if test.silent {
+				cfg.Keys = door.NewKeys(hangingRename{p})
+			}
+			d := newDoor(t, p, cfg)
+			c, run := d.talk(t), d.Runner(nil)
+			if test.old {
+				run = program.NewRunner(d.runnerConfig()).Run
+			}
+			var once sync.Once
+			p.Core.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
+				batch, err := run(tag, programs)
+				if test.failure != nil && isRename(programs[0]) {
+					once.Do(func() { batch, err = node.Batch{}, test.failure })
+				}
+				return batch, err
+			}, nil)
+			c.ask("mset", "from", "new", "to", "old")
+			reply := c.sendWithin(time.Second, "rename from to")
+			time.Sleep(undoPause + undoTimeout)
+			if got := c.ask("mget", "from", "to"); got != test.want || !strings.HasPrefix(reply, test.reply) {
+				t.Errorf("%s: got %s after %q, want %s after %s", test.name, got, reply, test.want, test.reply)
+			}
+		})
+	}
+}
