@@ -36,7 +36,6 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "touch", Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly | Fast, Keys: allKeys, Group: "generic", Since: "3.2.1",
-		Differs:  "access times are not tracked",
 		ParseKey: always(exists), merge: mergeSum,
 	},
 	{

@@ -303,6 +303,20 @@ func (c *conn) endRun(taken int) {
 	c.replies.send(out)
 }
 
+// SendReplies sends the replies that a session has produced so far, frees the memory of the run, and waits until more
+// commands may be executed. It takes ownership of out, and returns the context for the rest of the run. If it reports
+// false, the session must close the connection without using its input again.
+func (c *conn) SendReplies(out []byte) (ctx context.Context, open bool) {
+	timedOut := Expired(c.latest.ctx)
+	c.latest.run.reads = minReads
+	c.replies.send(&buffer{bytes: out, ended: c.account.Settle(cap(out))})
+	open = c.ready()
+	if !timedOut { // as between runs; see work
+		c.renewDeadline(time.Now())
+	}
+	return c.latest.ctx, open && !c.dismissed.Load()
+}
+
 // work executes the buffered commands. It first continues the run that an event loop has begun, if there is one. It
 // reports whether the connection must be closed.
 func (c *conn) work() (closes bool) {

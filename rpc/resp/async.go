@@ -277,6 +277,7 @@ func (p *pipeline) completeDeferred(s *session) {
 	answers := d.answers
 	if d.plan != nil {
 		d.accept()
+		d.dispatch.postpones = p.divisible(s)
 		d.dispatch.retryFailed(d.plan.groups)
 		answers = p.endPlan(&d.dispatch, d.plan, answers[:len(d.plan.ops)])
 	}

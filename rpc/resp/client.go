@@ -51,9 +51,9 @@ var clientCommand = command{
 		{
 			spec: spec{
 				Name: "client|no-touch", Syntax: "ON | OFF", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "7.2.0",
-				Differs: "access times are not tracked",
+				Differs: "covers only reads. A read can still [count as use](eviction.md) if it is part of a script or transaction, reads several keys of one hash tag, is pipelined with a write to its key or in a single-shard database, or meets a concurrent write to a large collection",
 			},
-			serve: clientSwitch,
+			serve: clientNoTouch,
 		},
 		{
 			spec: spec{
@@ -166,6 +166,16 @@ func clientReply(_ context.Context, s *session, args [][]byte) {
 	default:
 		s.Fail(redis.ErrSyntax)
 	}
+}
+
+func clientNoTouch(_ context.Context, s *session, args [][]byte) {
+	word := string(bytes.ToUpper(args[2]))
+	if word != "ON" && word != "OFF" {
+		s.Fail(redis.ErrSyntax)
+		return
+	}
+	s.noTouch = word == "ON"
+	s.OK()
 }
 
 // clientSwitch accepts ON or OFF for a setting that has no effect.

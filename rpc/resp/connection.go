@@ -96,6 +96,7 @@ func reset(_ context.Context, s *session, _ [][]byte) {
 	s.dropSubscriptions()
 	s.visitor.Leave()
 	s.RESP3, s.db, s.level, s.silent = false, s.firstDB(), node.LevelQuorum, replies
+	s.noTouch = false
 	s.tx.end(s.door)
 	s.client.set(func(c *details) { c.db, c.name, c.who, c.protocol = 0, "", s.visitor.Who(), 2 })
 	s.Status("RESET")

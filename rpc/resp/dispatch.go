@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxReplyBytes limits the replies to the programs of one pipeline. A program that would exceed it has no effect.
+	// maxReplyBytes limits the replies to the programs of one run. A program that would exceed it has no effect.
 	maxReplyBytes = program.MaxReplyBytes
 	// maxConcurrent limits how many programs of a pipeline run or are sent again at the same time.
 	maxConcurrent = 32
@@ -46,7 +46,10 @@ type dispatch struct {
 	atOwner bool
 	rights  []byte
 
+	postpones bool // a program that overflows will run again later; see overflow.go
+
 	replyBytes atomic.Int64
+	overflowed atomic.Bool   // a reply did not fit, so larger limits for other programs would probably be in vain
 	large      chan struct{} // held by the program that reserves memory; nil unless programs run concurrently
 }
 
@@ -153,13 +156,15 @@ func (x *dispatch) resume(g *group, a *node.Answer) {
 //
 // In a single-shard database a program holds a whole pipeline, which usually fails only because it exceeds a size
 // limit. It is therefore split in halves, which takes far fewer round trips.
+//
+// If a step is postponed, so are the steps after it, which keeps them in order.
 func (x *dispatch) runSeparately(failed *group) (groups []*group) {
 	size := 1
 	if x.s.singleShard() {
 		size = (len(failed.steps) + 1) / 2
 	}
 	for steps := range slices.Chunk(failed.steps, size) {
-		g := new(group)
+		g := &group{partial: true}
 		for _, st := range steps {
 			var key []byte
 			if st.whole == nil {
@@ -167,7 +172,12 @@ func (x *dispatch) runSeparately(failed *group) (groups []*group) {
 			}
 			g.add(x.s, st, key)
 		}
-		if x.run(g); len(steps) > 1 && mayWorkSeparately(g.err) {
+		if x.postpones && len(groups) > 0 && overflows(groups[len(groups)-1].err) {
+			g.err, groups = door.ErrTooMuch, append(groups, g)
+			continue
+		}
+		x.run(g)
+		if len(steps) > 1 && mayWorkSeparately(g.err) {
 			groups = append(groups, x.runSeparately(g)...)
 		} else {
 			groups = append(groups, g)
@@ -290,6 +300,9 @@ func (x *dispatch) retry(g *group) {
 			lock()
 			g.program.ReadLimit = 0
 			if g.program.ReplyLimit, g.err = x.raise(g); g.err != nil {
+				if overflows(g.err) && x.postpones {
+					x.overflowed.Store(true)
+				}
 				return
 			}
 		default:

@@ -17,20 +17,26 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	if len(p.calls) == 0 && p.watch == nil {
 		return
 	}
-	began := time.Now()
-	var answers []node.Answer // one for each step; those of the steps in a group are unused
-	plan := p.plan(ctx, s)
+	ctx, began := s.current(ctx), time.Now()
+	plan, answers := p.execute(ctx, s)
+	p.complete(ctx, s, plan, answers, began)
+	clear(p.oneAnswer[:])
+}
+
+// execute runs the steps. It returns one answer for each step, but those of the steps in a group are unused.
+func (p *pipeline) execute(ctx context.Context, s *session) (plan *plan, answers []node.Answer) {
+	plan = p.plan(ctx, s)
 	if plan != nil {
 		x := s.newDispatch(ctx, plan.atOwner)
+		x.postpones = p.divisible(s)
 		answers = p.endPlan(x, plan, x.runAll(plan.ops, plan.groups))
 	} else if len(p.ops) == 1 {
 		answers = p.oneAnswer[:]
-		defer clear(answers)
 		answers[0].Result, answers[0].Err = s.door.keys.Do(ctx, p.ops[0])
 	} else if len(p.ops) > 1 {
 		answers = s.door.keys.DoAll(ctx, p.ops)
 	}
-	p.complete(ctx, s, plan, answers, began)
+	return plan, answers
 }
 
 // complete writes the replies to the commands, whose operations and programs have ended. plan may be nil.
@@ -42,14 +48,23 @@ func (p *pipeline) complete(ctx context.Context, s *session, plan *plan, answers
 	if p.exec != nil {
 		p.exec.addSteps(p, answers)
 	}
-	p.publish(s.door.cfg.Channels)
+	if p.divisible(s) && p.outgrowsRun(s, answers, known) {
+		p.replyInParts(ctx, s, answers, began)
+	} else {
+		p.publish(s.door.cfg.Channels)
+		p.reserve(ctx, s, answers, known)
+		p.reply(ctx, s, answers, began)
+	}
+	s.door.stats.add(p)
+	p.reset()
+}
+
+// reserve makes room for the replies. known is the size of those that are already encoded.
+func (p *pipeline) reserve(ctx context.Context, s *session, answers []node.Answer, known int) {
 	if size := known + p.stringBytes(answers); size-p.buffered > quota.Allowance {
 		s.tryReserve(ctx, min(size, redis.MaxReply))
 	}
 	s.MustReserve(known)
-	p.reply(ctx, s, answers, began)
-	s.door.stats.add(p)
-	p.reset()
 }
 
 // endPlan splits the programs that may work in parts. It takes the answers to the plan's operations, and returns the

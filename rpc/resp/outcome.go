@@ -72,7 +72,7 @@ func (o *execOutcome) addReply(cmd *command, reply []byte) {
 func hasLastingEffect(cmd *command) bool {
 	switch cmd.Name {
 	case "auth", "hello", "client|setname", "client|setinfo", "client|reply", "client|kill", "config|resetstat",
-		"config|set", "slowlog|reset",
+		"client|no-touch", "config|set", "slowlog|reset",
 		"script|load", "script|flush":
 		return true
 	}

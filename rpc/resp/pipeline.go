@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -40,6 +41,7 @@ type pipeline struct {
 
 	// These fields last for a whole run.
 	began   time.Time
+	renewed context.Context // replaces the context of the run; see replyInParts
 	async   bool            // an event loop is taking commands, and must not block; see async.go
 	taken   int             // bytes of input
 	blocked *blockedCommand // the last command, if it is a blocking pop
@@ -133,7 +135,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	var err error
 	if cmd.Flags&redis.ReadOnly != 0 {
 		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.level}
-		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0
+		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0 || s.noTouch && cmd.Name != "touch"
 	} else if cmd.ParseOp != nil {
 		op, st.answer = cmd.ParseOp(args)
 	}

@@ -26,6 +26,7 @@ type group struct {
 	program  program.Program
 	keys     [][]byte // those that are known in advance; the program goes to the owner of the first
 	mayWrite bool
+	partial  bool // other groups have steps on the same keys; see runSeparately
 
 	local       bool // the program must run on this server, by compare-and-set
 	yields      int  // how often it has waited for blocked clients

@@ -14,7 +14,7 @@ func (x *dispatch) raise(g *group) (int, error) {
 	limit, received := g.program.ReplyLimit, int(x.replyBytes.Load())
 	next := min(max(8*limit, x.oneValue()), maxReplyBytes-received)
 	switch memory := quota.From(x.ctx); {
-	case next <= limit:
+	case next <= limit, x.overflowed.Load():
 		return 0, door.ErrTooMuch
 	case g.local:
 		return x.reserve(limit, next)

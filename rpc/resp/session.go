@@ -38,6 +38,7 @@ type session struct {
 	silent     silence
 	cluster    bool // the connection is on the cluster port
 	standalone bool // the connection is on the stand-alone port
+	noTouch    bool // CLIENT NO-TOUCH
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
 }
@@ -121,7 +122,7 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 		} else {
 			s.do(s.visitor.Context(ctx), cmd, args, err)
 		}
-		if s.Memory.ShouldSettle() {
+		if s.Memory.ShouldSettle() || p.renewed != nil {
 			break
 		}
 	}
@@ -136,6 +137,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	}
 	s.endFeeding()
 	s.showTransaction()
+	p.renewed = nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
 		pipelines.Put(p) // but not after a panic
@@ -201,6 +203,10 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 	}
 	if err == nil && !put && !s.pipeline.async { // see takesAsync
 		s.yield(ctx, cmd, args)
+		if s.abandoned() {
+			return
+		}
+		ctx = s.current(ctx)
 	}
 	before := len(s.pipeline.calls)
 	switch {
@@ -241,7 +247,10 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 		s.client.cmd.Store(cmd)
 		// The command may depend on earlier ones, or affect later ones.
 		s.pipeline.flush(ctx, s)
-		from := s.serve(ctx, cmd, args)
+		if s.abandoned() {
+			return
+		}
+		from := s.serve(s.current(ctx), cmd, args)
 		if outcome := s.pipeline.exec; outcome != nil {
 			outcome.addReply(cmd, s.Out[from:])
 		}
