@@ -15,9 +15,9 @@ type Env struct {
 	// The fields that every RPC reads come first, so that they share cache lines. In a simulation of very many servers,
 	// an Env is rarely in the CPU cache, and the cost of an RPC is dominated by cache misses.
 	Config          *kv.Config
-	Phase           atomic.Int32  // one of the phases below
-	rule            atomic.Uint32 // the ring.Placement
-	Yield           func()        // nil unless the Runtime is a kv.Yielder
+	Phase           atomic.Int32 // one of the phases below
+	Placer          Placer
+	Yield           func() // nil unless the Runtime is a kv.Yielder
 	Address         string
 	Peers           kv.Peers
 	Runtime         kv.Runtime
@@ -34,7 +34,6 @@ type Env struct {
 	Ring            neighborhood // implemented by package overlay
 	Callbacks       callbacks    // nil if Peers has only blocking RPCs
 	delays          delays       // the timers of hedged requests
-	Placer          Placer
 }
 
 // neighborhood holds the callbacks into package overlay, which this package must not import.
@@ -120,10 +119,10 @@ func (e *Env) Quorum(op *kv.Op) int {
 }
 
 // Placement implements Process.Placement.
-func (e *Env) Placement() ring.Placement { return ring.Placement(e.rule.Load()) }
+func (e *Env) Placement() ring.Placement { return ring.Placement(e.Placer.rule.Load()) }
 
 // SetPlacement implements Process.SetPlacement.
-func (e *Env) SetPlacement(rule ring.Placement) { e.rule.Store(uint32(rule)) }
+func (e *Env) SetPlacement(rule ring.Placement) { e.Placer.rule.Store(uint32(rule)) }
 
 // Placing returns the rule that maps keys to ring positions, or ErrNotReady if the server does not know it yet.
 func (e *Env) Placing() (ring.Placement, error) {

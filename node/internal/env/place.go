@@ -15,6 +15,7 @@ const tagBytes = 6
 // key of a job queue, a large transaction or a single-shard database. The zero value is ready to use.
 type Placer struct {
 	busy   atomic.Pointer[placedTag]
+	rule   atomic.Uint32 // the result of Env.Placement
 	missed atomic.Uint32 // identifies the last other tag; a tag is busy once it occurs twice in a row
 }
 
