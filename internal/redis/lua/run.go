@@ -60,6 +60,7 @@ type run struct {
 type timing struct {
 	deadline Deadline
 	timed    bool // checkDeadline has been called
+	scripts  *Scripts
 	timer    *time.Timer
 	due      atomic.Bool // set by the timer
 }
@@ -75,11 +76,21 @@ func (r *run) Done() <-chan struct{} {
 	if r.steps > 0 && r.steps%1024 != 0 && !r.due.Load() {
 		return nil
 	}
+	r.yield()
 	if r.Err() == nil {
 		return nil
 	}
 	return closed
 }
+
+// yield lets the scripts that wait for a CPU go first, so that long scripts cannot block short ones on other keys.
+func (r *run) yield() {
+	r.scripts.Pause()
+	r.scripts.Resume()
+}
+
+// timeSlice is how long a script whose steps are slow runs until it yields.
+const timeSlice = 10 * time.Millisecond
 
 // Err returns why the run must end, or nil.
 func (r *run) Err() error {
@@ -120,9 +131,9 @@ func (r *run) checkDeadline() {
 		r.halt(errTime)
 	case left == Forever:
 	case r.timer == nil:
-		r.timer = time.AfterFunc(left, func() { r.due.Store(true) })
+		r.timer = time.AfterFunc(min(left, timeSlice), func() { r.due.Store(true) })
 	default:
-		r.timer.Reset(left)
+		r.timer.Reset(min(left, timeSlice))
 	}
 }
 
@@ -135,6 +146,7 @@ func (r *run) work(L *lua.LState, steps int) {
 	}
 	r.steps -= steps
 	if r.steps <= 0 || r.steps/1024 != before/1024 || r.due.Load() {
+		r.yield()
 		if err := r.Err(); err != nil {
 			fail(L, "%s", err.Error())
 		}

@@ -25,7 +25,8 @@ const (
 )
 
 // Scripts caches compiled scripts and runs them. At most one script per CPU executes at a time, so that scripts cannot
-// starve the rest of the server. It is safe for concurrent use.
+// starve the rest of the server. Long scripts take turns with the others.
+// It is safe for concurrent use.
 type Scripts struct {
 	running      chan struct{} // semaphore for the scripts that execute
 	idle         sync.Pool     // of *machine; each script that waits for a key holds one
@@ -195,7 +196,7 @@ func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p 
 	r := m.spare
 	*r = run{
 		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
-		timing: timing{deadline: deadline}, resp: 2, random: seeded(c.Seed),
+		timing: timing{deadline: deadline, scripts: s}, resp: 2, random: seeded(c.Seed),
 	}
 	if len(p.Source) > untimedBytes {
 		r.checkDeadline()

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -258,6 +260,31 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	}
 	if out, ended := s.Run(ctx, nil, p, Call{Command: stop}); ended || !strings.Contains(string(out), errTime.Error()) {
 		t.Errorf("with all CPUs busy: got %q, %v", out, ended)
+	}
+}
+
+func TestEndlessScriptsDoNotBlockOthers(t *testing.T) {
+	s := New()
+	s.steps = math.MaxInt / 2
+	p, err := s.Load([]byte("redis.call('ping') while true do end"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var started, running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	call := Call{Command: func(out []byte, resp int, args [][]byte) []byte {
+		started.Done()
+		return store(out, resp, args)
+	}}
+	for range cap(s.running) {
+		started.Add(1)
+		running.Go(func() { s.Run(ctx, nil, p, call) })
+	}
+	started.Wait()
+	if got := eval(t, s, 2, "return 1", nil, nil); got != ":1\r\n" || ctx.Err() != nil {
+		t.Errorf("got %q; the state of the endless scripts is %v", got, ctx.Err())
 	}
 }
 
