@@ -120,7 +120,13 @@ const maxReplyMargin = 250 * time.Millisecond
 func (b *batch) TimeLeft() time.Duration {
 	x, left := &b.current, lua.Forever
 	if x.Timeout > 0 {
-		left = x.Timeout - min(x.Timeout/8, maxReplyMargin) - b.tag.Now().Sub(x.began)
+		used := b.tag.Now().Sub(x.began)
+		if owner, ok := b.tag.(interface {
+			Age(program int) time.Duration
+		}); ok {
+			used = owner.Age(len(b.results)) // the client has also waited for the queue, and for earlier attempts
+		}
+		left = x.Timeout - min(x.Timeout/8, maxReplyMargin) - used
 	}
 	if deadline, ok := b.ctx.Deadline(); ok {
 		left = min(left, time.Until(deadline))

@@ -22,7 +22,7 @@ type job struct {
 	place    ring.ID      // the key's position on the ring
 	keyRange *owner.Range // and thus the ballot; a turn replaces it if there has been an election since the arrival
 	began    uint64       // start of the operation, for the self-check; see Env.Turn
-	arrived  time.Time    // set only for a retried program
+	arrived  time.Time    // set only for a program
 	kind     jobKind
 	tagged   bool // the job waits in the queue of its key's hash tag, and not in the queue of its key
 
@@ -131,9 +131,7 @@ func (s *Server) admit(j *job) (err error) {
 		j.kind = transaction
 	case kv.OpProgram:
 		j.kind = program
-		if j.Retry {
-			j.arrived = s.Steady()
-		}
+		j.arrived = s.Steady()
 	default:
 		j.kind = singleWrite
 	}

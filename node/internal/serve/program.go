@@ -51,7 +51,7 @@ const (
 	maxExpiryConflicts = 2
 )
 
-// age returns the time since the first attempt of a retried program, including its wait in the queue.
+// age returns the time since the first attempt of a program, including its wait in the queue.
 func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.server.Steady()) }
 
 // runPrograms executes the turn's jobs, which are programs, and creates their commit.
