@@ -25,6 +25,9 @@ func (c *Cache) CheckGrowth(put *node.Op) error {
 		return nil
 	}
 	err := d.budget.checkGrowth(sizeOf(put.Key, put.Value, false))
+	if err == nil && len(put.Value) > maxCredit {
+		err = d.budget.admitLargeValue(int64(len(put.Value)), len(ring.Tag(put.Key)) < len(put.Key))
+	}
 	if err != nil {
 		d.budget.refused.Add(1)
 	}

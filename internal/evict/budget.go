@@ -48,6 +48,7 @@ type budget struct {
 	limit  atomic.Int64
 
 	delayed, refused atomic.Int64 // writes
+	unstored         atomic.Int64 // bytes that admitLargeValue has admitted since the database last grew
 
 	mu       sync.Mutex
 	reserved int64
@@ -83,6 +84,7 @@ func (b *budget) configure(active bool, limit int64) {
 	defer b.mu.Unlock()
 	b.active.Store(active)
 	b.limit.Store(limit)
+	b.unstored.Store(0) // in case those writes have failed
 	b.admitWaiting()
 }
 
@@ -210,6 +212,23 @@ func (b *budget) checkGrowth(bytes int64) error {
 	return nil
 }
 
+// admitLargeValue delays a large value that a program has created, if an in-memory cache is far above its limit. The
+// program has reserved only the size of its commands, so a burst of SETRANGEs could fill the store before the evictor
+// runs. A key with a hash tag does not count until it is stored, because a transaction must not wait for itself.
+func (b *budget) admitLargeValue(bytes int64, tagged bool) error {
+	limit := b.limit.Load()
+	if !b.isCache || b.memory == nil || !b.active.Load() || limit == 0 {
+		return nil
+	}
+	if b.used.Load()+b.unstored.Load() > limit+b.memory.at(1) {
+		return errTooSlow
+	}
+	if !tagged {
+		b.unstored.Add(bytes)
+	}
+	return nil
+}
+
 // tight reports whether half of the headroom is used up. Evicting only then makes the batches of deletes large.
 func (b *budget) tight() bool {
 	limit := b.limit.Load()
@@ -218,6 +237,7 @@ func (b *budget) tight() bool {
 
 // grew wakes the evictor if it has work.
 func (b *budget) grew() {
+	b.unstored.Store(0)
 	if b.active.Load() && b.tight() {
 		signal(b.pressure)
 	}

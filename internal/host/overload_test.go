@@ -1,0 +1,39 @@
+package host
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chordkv/chord/internal/testtier"
+)
+
+// The sender retries a script that runs for long. The retry must not get a whole timeout again, or the client would
+// not learn that nothing was applied.
+func TestForwardedScriptEndsAtDeadline(t *testing.T) {
+	testtier.FullOnly(t)
+	const spin = "redis.call('set', KEYS[1], 1) local t = {} t[1e6] = 1 t[1e6] = nil while true do local n = #t end"
+	for _, s := range startLimited(t, 3, 64<<20, "") {
+		s.client.want("nothing was applied", "EVAL", spin, 1, "k")
+		s.client.want(":0", "EXISTS", "k")
+	}
+}
+
+// Commands that store far more than they send do not fill the store of a cache.
+func TestCacheTakesBurstOfLargeValues(t *testing.T) {
+	t.Parallel()
+	c := startLimited(t, 1, 16<<20, "0=4MiB")[0].client
+	const burst = 60 // nearly twice the memory of the store
+	for round := range 3 {
+		var pipeline strings.Builder
+		for i := range burst {
+			fmt.Fprintf(&pipeline, "SETRANGE %d.%d 500000 x\r\n", round, i)
+		}
+		fmt.Fprint(c.c, pipeline.String())
+		for range burst {
+			if got, err := c.in.ReadString('\n'); got != ":500001\r\n" {
+				t.Fatalf("got %q, %v", got, err)
+			}
+		}
+	}
+}
