@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -30,5 +31,26 @@ func TestEarlyPurgeAfterMissedDelete(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.purgeEarly()
 		r.wantRecords(key, 0)
+	})
+}
+
+// keeping is a network whose replicas respond to a purge with success, but keep their tombstones.
+type keeping struct{ *wire }
+
+func (k keeping) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
+	if len(replaces) > 0 && records[0].Version.IsZero() {
+		return replaces, nil
+	}
+	return k.wire.Apply(ctx, to, by, records, replaces)
+}
+
+// The owner keeps a tombstone that the replicas of an earlier release have kept.
+func TestEarlyPurgeWithOldReplicas(t *testing.T) {
+	inCacheRing(t, func(w *wire) node.Peers { return keeping{w} }, func(r *programRing, via *process) {
+		key := []byte("c{t}")
+		r.put(via, string(key), "old")
+		r.do(via, node.Op{Kind: node.OpDelete, Key: key})
+		r.purgeEarly()
+		r.wantRecords(key, 3)
 	})
 }

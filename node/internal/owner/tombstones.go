@@ -61,7 +61,7 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		after = page[len(page)-1]
 		page = slices.DeleteFunc(page, func(t kv.Entry) bool { return o.retains(t, now) })
 		for _, rng := range ranges {
-			rng.collect(ctx, page, rng.mayPurge)
+			rng.collect(ctx, page, rng.mayPurge, false)
 		}
 	}
 	if latest.grace != kv.KeptForever && o.replica.Clock.Known(now) == nil {
@@ -85,8 +85,9 @@ func (o *Owner) retains(t kv.Entry, now time.Time) bool {
 
 // collect purges those tombstones of a page that lie in the range, are due, and are stored on all replicas. It returns
 // their number. The owner drops its own copy last, so that the next round finds the tombstone again and retries if any
-// step fails.
-func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entry) bool) (total int) {
+// step fails. In an early purge, the owner also keeps the tombstones that a replica has kept, because replicas of
+// earlier releases keep young tombstones and still report success.
+func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entry) bool, early bool) (total int) {
 	o := rng.Node.owner
 	var records []kv.Record
 	for _, t := range page {
@@ -112,8 +113,8 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entr
 		if len(entries) == 0 {
 			continue
 		}
-		purged := rng.purgeOnOthers(entries)
-		if !purged {
+		entries = rng.purgeOnOthers(entries, early)
+		if len(entries) == 0 {
 			continue
 		}
 		dropped, err := o.replica.DropBy(rng.Ballot, entries)
@@ -125,22 +126,24 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entr
 	return total
 }
 
-// purgeOnOthers asks the other replicas to drop tombstones, and reports whether all of them have responded.
-func (rng *Range) purgeOnOthers(entries []kv.Entry) bool {
+// purgeOnOthers asks the other replicas to drop tombstones, and returns those that the owner may drop. It returns none
+// unless all replicas have responded.
+func (rng *Range) purgeOnOthers(entries []kv.Entry, early bool) (purged []kv.Entry) {
 	o := rng.Node.owner
 	others := rng.Group[1:]
 	if len(others) == 0 {
-		return true
+		return entries
 	}
 	done := 0
+	answers := make([][]kv.Version, len(others))
 	removed := make([]kv.Record, len(entries))
 	versions := make([]kv.Version, len(entries))
 	for i, t := range entries {
 		removed[i] = kv.Record{Place: t.Place, Key: t.Key}
 		versions[i] = t.Version
 	}
-	o.Runtime.Gather(len(others), func(i int) error {
-		_, err := o.replica.CallApply(o.Context, others[i], rng.Ballot, removed, versions)
+	o.Runtime.Gather(len(others), func(i int) (err error) {
+		answers[i], err = o.replica.CallApply(o.Context, others[i], rng.Ballot, removed, versions)
 		return err
 	}, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
@@ -148,7 +151,16 @@ func (rng *Range) purgeOnOthers(entries []kv.Entry) bool {
 		}
 		return false
 	})
-	return done == len(others)
+	if done < len(others) {
+		return nil
+	}
+	for i, t := range entries {
+		kept := func(stored []kv.Version) bool { return i >= len(stored) || stored[i] == t.Version }
+		if !early || !slices.ContainsFunc(answers, kept) {
+			purged = append(purged, t)
+		}
+	}
+	return purged
 }
 
 // batch returns how many of the records fit into one message, which is at least one.

@@ -67,7 +67,7 @@ func (o *Owner) purgeDisposable(ctx context.Context) (purged int, blocked []*Nod
 			if len(due[rng]) == 0 || slices.Contains(failed, rng.Node) {
 				continue
 			}
-			n := rng.collect(ctx, due[rng], rng.fences)
+			n := rng.collect(ctx, due[rng], rng.fences, true)
 			if n == 0 {
 				failed = append(failed, rng.Node)
 			}
