@@ -3,10 +3,13 @@ package evict
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // A cache on disk bounds its tombstones in proportion to the free space. Each constant is a divisor of that space. The
@@ -16,8 +19,16 @@ const (
 	waitShare  = 4  // writes wait
 )
 
+// A server can purge only the tombstones of the cache keys that it owns. Each constant is a divisor of the number of
+// all tombstones, and gives the least number of purgeable ones that justifies a measure.
+const (
+	worthPurging = 16
+	worthWaiting = 8
+)
+
 // reclaimTime is how long the writes of a cache wait for a full disk. A store compacts evicted values away when it
-// becomes full. If it stays full, other data is the cause, and writes fail with the store's error.
+// becomes full. If it stays full, other data is the cause, and writes fail with the store's error. Writes wait
+// equally long for purges that fail.
 const reclaimTime = 30 * time.Second
 
 // disk describes a store on disk. A nil *disk stands for any other store. The store's statistics are too expensive for
@@ -27,6 +38,7 @@ type disk struct {
 	writable time.Time // when sample last found space
 
 	purge, wait, stuck atomic.Bool
+	purgeHelps         atomic.Bool // set by runDiskPurger
 }
 
 func newDisk(store node.Store) *disk {
@@ -49,7 +61,7 @@ func (d *disk) sample() {
 	stuck := time.Since(d.writable) > reclaimTime
 	d.purge.Store(exceeds(purgeShare))
 	d.stuck.Store(stuck)
-	d.wait.Store(!stuck && (full || exceeds(waitShare)))
+	d.wait.Store(!stuck && (full || exceeds(waitShare) && d.purgeHelps.Load()))
 }
 
 // needsPurge reports whether the tombstones take too much space.
@@ -63,14 +75,45 @@ func (d *disk) staysFull() bool { return d != nil && d.stuck.Load() }
 
 // runDiskPurger is runPurger for a store on disk.
 func (c *Cache) runDiskPurger(ctx context.Context) {
-	for ctx.Err() == nil {
-		delay := tick // until the next sample
-		if c.disk.needsPurge() {
-			began := time.Now()
-			if purged := c.server.Purge(ctx); purged == 0 { // the attempt may have read every tombstone
-				delay = max(maxPurgePause, time.Since(began))
-			}
+	for progress := time.Now(); ctx.Err() == nil; {
+		began := time.Now()
+		if !c.disk.needsPurge() {
+			progress = began
+			pause(ctx, tick, nil) // until the next sample
+			continue
+		}
+		all := c.disk.store.Stats().Tombstones
+		purgeable := c.countPurgeable(ctx, all/worthWaiting)
+		c.disk.purgeHelps.Store(purgeable > all/worthWaiting && began.Sub(progress) < reclaimTime)
+		purged := 0
+		if purgeable > all/worthPurging {
+			purged = c.server.Purge(ctx)
+		}
+		delay := max(maxPurgePause, time.Since(began)) // the attempt may have read every tombstone
+		if purged > 0 {
+			progress, delay = time.Now(), tick
 		}
 		pause(ctx, delay, nil)
 	}
+}
+
+// countPurgeable counts the tombstones that this server may purge early, and stops once their number exceeds limit. It
+// omits journals, because their keys do not show whether they are disposable.
+func (c *Cache) countPurgeable(ctx context.Context, limit int64) (n int64) {
+	const pageSize = 1024
+	arcs := c.server.OwnedArcs()
+	for after := (node.Entry{}); n <= limit && ctx.Err() == nil; {
+		page, err := c.disk.store.Tombstones(math.MaxUint64, after, pageSize)
+		for _, t := range page {
+			owns := func(a ring.Arc) bool { return a.Contains(t.Place) }
+			if c.Disposable(t.Key) && !node.IsJournal(t.Key) && slices.ContainsFunc(arcs, owns) {
+				n++
+			}
+		}
+		if err != nil || len(page) < pageSize {
+			break
+		}
+		after = page[len(page)-1]
+	}
+	return n
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
 )
 
 // smallDisk reports the statistics of a store on a disk that has room for 1,000 tombstones.
@@ -63,6 +64,50 @@ func TestCacheWaitsForFullDisk(t *testing.T) {
 		time.Sleep(reclaimTime)
 		if err := s.do(put(1, 0, 1)); err != nil || s.Evicts(keyOf(1, 0), nil) {
 			t.Errorf("later: got %v, want admission without the use of the reserve", err)
+		}
+	})
+}
+
+// withTombstones returns a disk that is half full of the tombstones of one database.
+func withTombstones(t *testing.T, db int) *smallDisk {
+	d := &smallDisk{Store: store.NewMemory()}
+	for i := range 500 {
+		key := keyOf(db, i)
+		r := node.Record{Place: ring.BySlot.Of(key), Key: key, Tombstone: true, Version: node.Version{Time: 1}}
+		if _, err := d.Apply([]node.Record{r}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return d
+}
+
+// The tombstones of another database neither delay the writes of a cache nor cause purges.
+func TestForeignTombstonesOnDisk(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		records := withTombstones(t, 2)
+		s := start(t, "1=1MiB", records)
+		time.Sleep(time.Second)
+		err := s.do(put(1, 0, 1), node.Op{Kind: node.OpDelete, Key: keyOf(1, 1)})
+		time.Sleep(time.Minute)
+		if n := records.Stats().Tombstones; err != nil || n != 501 {
+			t.Errorf("got %v and %d tombstones, want no error and 501", err, n)
+		}
+	})
+}
+
+// Writes stop waiting for purges that keep failing.
+func TestFailingPurgesOnDisk(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		s := start(t, "1=1MiB", &smallDisk{Store: store.NewMemory()})
+		s.change(func() { s.replicaDown = true })
+		for i := range 500 {
+			if err := s.do(node.Op{Kind: node.OpDelete, Key: keyOf(1, i)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(reclaimTime)
+		if err := s.do(put(1, 0, 1)); err != nil {
+			t.Error(err)
 		}
 	})
 }
