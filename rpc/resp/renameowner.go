@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -68,7 +69,7 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 	switch is := door.FailureOf(failed); {
 	case failed == nil:
 		r.copy, r.written = put, result.Version
-	case is != door.Refused && is != door.Full:
+	case is != door.Refused && (is != door.Full || !copyRejected(err)): // a full store does not look for the copy
 		r.copy = put
 		return fmt.Errorf("%w: %w", node.ErrUnknown, failed)
 	case errors.Is(err, node.ErrUnknown): // there will never be a copy, so the source will not be deleted either
@@ -79,6 +80,13 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 		_ = rpcclient.Pause(forward, rand.N(q.Patience*time.Duration(attempt))) // the caller checks the time
 	}
 	return err
+}
+
+// copyRejected reports whether an error from send means that there was no space for the copy. node.ErrStoreFull does
+// not qualify, because it can come from the delete of the source, which follows the copy.
+func copyRejected(err error) bool {
+	var reply redis.Error
+	return errors.As(err, &reply) && strings.HasPrefix(string(reply), "OOM ")
 }
 
 // prepare reads both keys, so that the source is not held for a rename that cannot succeed.

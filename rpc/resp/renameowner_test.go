@@ -79,6 +79,20 @@ func (r hangingRename) Do(ctx context.Context, op node.Op) (node.Result, error) 
 	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 }
 
+// fullProbe is a ring that has no space for the first request for the outcome of a write.
+type fullProbe struct {
+	door.Ring
+	probed atomic.Bool
+}
+
+func (r *fullProbe) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind == node.OpPut && op.Retry && !r.probed.Load() {
+		r.probed.Store(true)
+		return node.Result{}, node.ErrStoreFull
+	}
+	return r.Ring.Do(ctx, op)
+}
+
 // Whatever becomes of the owner's batch or its response, the value ends up under exactly one name.
 func TestRenameSurvivesItsOwner(t *testing.T) {
 	const renamed, unchanged = "*2 $-1 $3 new", "*2 $3 new $3 old"
@@ -86,22 +100,28 @@ func TestRenameSurvivesItsOwner(t *testing.T) {
 		name        string
 		failure     error // of the first batch, after it has written the copy
 		old, silent bool
+		full        bool // see fullProbe
 		reply, want string
 	}{
 		{name: "runs again", failure: node.ErrCondition, reply: "+OK", want: renamed},
 		{name: "fails", failure: node.ErrStoreFull, reply: "-OOM", want: unchanged},
 		{name: "fails silently", failure: node.ErrStoreFull, silent: true, reply: "-UNKNOWN", want: unchanged},
 		{name: "succeeds silently", silent: true, reply: "-UNKNOWN", want: renamed},
+		{name: "fails when full", failure: node.ErrStoreFull, full: true, reply: "-UNKNOWN", want: unchanged},
+		{name: "succeeds silently when full", silent: true, full: true, reply: "-UNKNOWN", want: renamed},
 		{name: "earlier release", old: true, reply: "+OK", want: renamed},
 		{name: "never copies", old: true, silent: true, reply: "-UNAVAILABLE", want: unchanged},
 	} {
 		inBubble(t, func(t *testing.T) {
 			p := doortest.New(t)
-			var cfg Config
+			var via door.Ring = p
 			if test.silent {
-				cfg.Keys = door.NewKeys(hangingRename{p})
+				via = hangingRename{via}
 			}
-			d := newDoor(t, p, cfg)
+			if test.full {
+				via = &fullProbe{Ring: via}
+			}
+			d := newDoor(t, p, Config{Keys: door.NewKeys(via)})
 			c, run := d.talk(t), d.Runner(nil)
 			if test.old {
 				run = program.NewRunner(d.runnerConfig()).Run
