@@ -291,6 +291,9 @@ func (x *dispatch) retry(g *group) {
 		case errors.Is(err, node.ErrInvalid) && !g.local && !x.s.singleShard():
 			// The owner, or one of its replicas, cannot run programs.
 			g.local, g.program.ReadLimit = true, 0
+		case quota.Short(err) && x.postpones && g.partial && quota.From(x.ctx).Credit() > 0:
+			g.err = door.ErrTooMuch // waiting would take the memory that the owner needs for this read
+			return
 		case quota.Short(err) && !g.local: // the reply to a read has arrived, and was dropped
 			if lock(); !x.makeRoom(err) {
 				return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -57,7 +58,8 @@ func (p *pipeline) outgrowsRun(s *session, answers []node.Answer, known int) boo
 	return slices.ContainsFunc(p.planned.groups, func(g *group) bool { return overflows(g.err) })
 }
 
-// replyInParts publishes and replies for one command at a time.
+// replyInParts replies to one command at a time. It publishes messages as early as their order allows, so that they do
+// not wait for the client.
 func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
 	answers = append(make([]node.Answer, 0, len(p.steps)), answers...)[:len(p.steps)]
 	clear(p.deferred.answers)
@@ -65,6 +67,7 @@ func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.
 	held, release := quota.Detach(ctx) // SendReplies settles the account of the connection
 	defer release()
 	one, from := new(pipeline), 0
+	published := p.publishReady(s, 0, 0, again)
 	for i := range p.calls {
 		to := from + p.calls[i].steps
 		one.calls, one.steps, one.ops = p.calls[i:i+1], p.steps[from:to], p.ops[from:to]
@@ -74,6 +77,7 @@ func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.
 			renewed, open := s.client.conn.(replySender).SendReplies(s.Out)
 			s.Reply, p.renewed, kept = s.newReply(), renewed, 0
 			if !open {
+				p.publishCommitted(s, published)
 				s.closes, s.waits, p.blocked = true, nil, nil
 				return
 			}
@@ -81,8 +85,11 @@ func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.
 		}
 		if reruns {
 			one.rerun(ctx, s, again[from:to], answers[from:to])
+			clear(again[from:to])
 		}
-		one.publish(s.door.cfg.Channels)
+		if i == published {
+			published = p.publishReady(s, i, from, again)
+		}
 		one.reserveCall(ctx, s, answers[from:to])
 		one.reply(ctx, s, answers[from:to], began)
 		clear(one.steps)
@@ -90,6 +97,38 @@ func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.
 		from = to
 	}
 	p.hits, p.misses = p.hits+one.hits, p.misses+one.misses
+}
+
+// publishReady publishes for the calls from index first on, whose steps start at index from. It stops at the first call
+// with a postponed write or script, and returns the index of that call.
+func (p *pipeline) publishReady(s *session, first, from int, again []bool) (end int) {
+	stop := from
+	for ; stop < len(p.steps); stop++ {
+		if st := &p.steps[stop]; again[stop] && (!st.readOnly() || st.whole != nil && st.whole.Kind != program.Command) {
+			break
+		}
+	}
+	to := from
+	for end = first; end < len(p.calls) && to+p.calls[end].steps <= stop; end++ {
+		to += p.calls[end].steps
+	}
+	ready := pipeline{calls: p.calls[first:end], steps: p.steps[from:to]}
+	ready.publish(s.door.cfg.Channels)
+	return end
+}
+
+// publishCommitted publishes for the committed scripts among the calls from index first on. It omits PUBLISH commands,
+// which may announce a write that will never run.
+func (p *pipeline) publishCommitted(s *session, first int) {
+	var committed pipeline
+	steps := p.steps
+	for i, c := range p.calls {
+		if i >= first && c.steps > 0 && steps[0].whole != nil && steps[0].group.err == nil {
+			committed.calls, committed.steps = append(committed.calls, c), append(committed.steps, steps[0])
+		}
+		steps = steps[c.steps:]
+	}
+	committed.publish(s.door.cfg.Channels)
 }
 
 // postpone returns which steps must run again, and the size of the other steps' results. It drops the large results of

@@ -1,8 +1,10 @@
 package resp
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -24,9 +28,12 @@ func TestPipelineOutgrowsItsRun(t *testing.T) {
 		{"reads", "select 0", "rpush # @ @", "lrange # 0 -1", "*2;@;@", 80_000, testBudget},
 		{"replicas", "readonly", "rpush # @ @", "lrange # 0 -1", "*2;@;@", 80_000, testBudget},
 		{"strings", "select 0", "set # @", "get #;echo x", "@;$1;x", 100_000, testBudget},
+		{"deletes", "select 0", "set # @", "get #;del #", "@;:1", 200_000, testBudget},
+		{"overwrites", "select 0", "set # @", "get #;set # x", "@;+OK", 200_000, testBudget},
 		{"pops", "select 0", "rpush # @ @", "lpop # 3;rpush # x", "*2;@;@;:1", 80_000, testBudget},
 		{"one key", "select 0", "rpush l @ @ #", "lpop l 2;lpop l", "*2;@;@;$2;#", 80_000, testBudget},
 		{"one shard", "select 16", "rpush # @ @", "lrange # 0 -1;del #", "*2;@;@;:1", 80_000, testBudget},
+		{"strings in one shard", "select 16", "set # @", "get #;del #", "@;:1", 200_000, testBudget},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -72,4 +79,48 @@ func TestPipelineOutgrowsItsRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+// lostClient is a connection whose client disconnects while the server waits for it.
+type lostClient struct {
+	net.Conn
+	waiting func()
+}
+
+func (c lostClient) SendReplies([]byte) (context.Context, bool) {
+	c.waiting()
+	return context.Background(), false
+}
+
+// Messages do not wait for the client of a pipeline, and those of committed scripts outlast that client.
+func TestOverflowPublishesWithoutClient(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		server := doortest.New(t)
+		d := newDoor(t, server, Config{Channels: server.Channels})
+		subscriber := openPort(t, d.Session)()
+		subscriber.say("subscribe c", "*3 $9 subscribe $1 c :1")
+		expect := func(text string) { subscriber.hears(text, "*3 $7 message $1 c $1 "+text) }
+		s := d.talk(t).s
+		s.client.conn = lostClient{s.client.conn, func() { expect("a"); expect("b") }}
+		p := new(pipeline)
+		add := func(readOnly bool, g *group) {
+			whole := &wholeCommand{Step: program.Step{Kind: program.Command}, readOnly: readOnly}
+			p.calls, p.steps = append(p.calls, call{steps: 1}), append(p.steps, step{whole: whole, group: g})
+			p.ops = append(p.ops, node.Op{})
+		}
+		committed := func(text string) *group {
+			return &group{result: program.Result{Messages: []program.Message{{Channel: []byte("c"), Text: []byte(text)}}}}
+		}
+		announce := func(text string) {
+			p.addReply([]byte{}, &outgoing{messages: messagesOf(&committed(text).result, 0), counts: true})
+		}
+		add(true, &group{err: door.ErrTooMuch})
+		add(false, committed("a"))
+		announce("b")
+		add(false, &group{err: door.ErrTooMuch})
+		announce("x")
+		add(false, committed("c"))
+		p.replyInParts(t.Context(), s, nil, time.Now())
+		expect("c")
+	})
 }

@@ -66,7 +66,7 @@ func (g *group) forbidWrites() {
 type keyUse struct {
 	key           []byte
 	reads, writes int
-	readsPages    bool
+	readsValue    bool
 	deletes       bool
 	inProgram     bool
 	group         *group
@@ -208,10 +208,11 @@ func (p *pipeline) keyUses(ctx context.Context, s *session, atOwner bool) (uses 
 		useOf[i] = index[string(name)] - 1
 		u := &uses[useOf[i]]
 		if st.readOnly() {
-			u.reads, u.readsPages = u.reads+1, u.readsPages || p.readsPages(i)
+			u.reads, u.readsValue = u.reads+1, u.readsValue || !p.ops[i].Bare
 		} else {
 			u.writes, u.deletes = u.writes+1, u.deletes || p.ops[i].Kind == node.OpDelete
-			u.inProgram = u.inProgram || u.readsPages // the write would free pages that the read has yet to fetch
+			// The write would destroy a value that the read has yet to fetch, from pages or after an overflow.
+			u.inProgram = u.inProgram || u.readsValue
 		}
 		u.key = key
 		u.inProgram = u.inProgram || wholeTag || p.needsProgram(i, atOwner) || p.atomic && u.reads+u.writes > 1
