@@ -22,13 +22,14 @@ func TestReusedListsStartFresh(t *testing.T) {
 		table.insert(ARGV, 'last')
 		return n .. ' ' .. #KEYS .. ' ' .. table.concat(ARGV) .. ' ' .. tostring(KEYS[#KEYS + 3] or getmetatable(ARGV))`
 	)
-	m := newMachine()
+	m, s := newMachine(), New()
+	s.Resume() // a script that runs holds a CPU
 	execute := func(source string, keys, args [][]byte) string {
 		p, err := Compile([]byte(source))
 		if err != nil {
 			t.Fatal(err)
 		}
-		*m.spare = run{Context: context.Background(), steps: maxSteps, bytes: maxBytes, timing: timing{deadline: noDeadline{}}}
+		*m.spare = run{Context: context.Background(), steps: maxSteps, bytes: maxBytes, timing: timing{deadline: noDeadline{}, scripts: s}}
 		defer m.reset()
 		return string(m.run(m.spare, p, Call{Keys: keys, Args: args, RESP: 2}, nil))
 	}
