@@ -42,6 +42,7 @@ func startsLog(op errorfs.Op) bool {
 // openHooked returns a store whose records are in the cache and in a table, but not in the block cache.
 func openHooked(t *testing.T, records ...kv.Record) *hookedStore {
 	s, opts := &hookedStore{disk: vfs.NewMem()}, smallOptions()
+	opts.ScrubInterval = 0 // a background scrub would fill the block cache
 	opts.FS = errorfs.Wrap(s.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if h := s.hook.Load(); h != nil && h.matches(op) && withinInterrupt() && s.hook.CompareAndSwap(h, nil) {
 			h.run()
