@@ -205,7 +205,7 @@ func (d *Door) copyHeld(q *renameRequest, source *node.Result, pool *quota.Pool)
 	}
 	if pool != nil {
 		account := pool.NewAccount()
-		defer account.Settle(0)
+		defer func() { account.Settle(0) }()
 		ctx = account.Attach(ctx)
 	}
 	err = quota.Do(ctx, func(ctx context.Context) error {
