@@ -61,6 +61,10 @@ func TestExpiredPages(t *testing.T) {
 		}
 	}
 	push("{a}stays")
+	// A get forces the checkpoint, which could otherwise add a page after the pages have been counted.
+	if _, err := client.Do(t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}stays"), Bare: true}); err != nil {
+		t.Fatal(err)
+	}
 	// Another client has written the pages of a list that it has yet to store at this key.
 	next := node.Op{Kind: node.OpPut, Key: []byte("{a}ends"), Value: collection.Append(nil, slices.Repeat([][]byte{[]byte(long)}, 200)), Form: node.List}
 	if next, err = chunk.Spread(t.Context(), client, next); err != nil {
