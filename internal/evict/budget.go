@@ -49,6 +49,7 @@ type budget struct {
 
 	delayed, refused atomic.Int64 // writes
 	unstored         atomic.Int64 // bytes that admitLargeValue has admitted since the database last grew
+	owed             atomic.Int64 // bytes that must be freed for the sake of full replicas
 
 	mu       sync.Mutex
 	reserved int64
@@ -107,7 +108,7 @@ func (b *budget) decide(r request) (decision, bool) {
 		return refuse(errNeverFits)
 	case r.bytes > limit:
 		return refuse(errTooLarge)
-	case b.disk.delaysWrites():
+	case b.disk.delaysWrites(), b.owed.Load() > 0:
 		return decision{}, false
 	}
 	if b.credit <= 0 && !b.memory.above(waitAt, b.reserved) {
@@ -116,7 +117,7 @@ func (b *budget) decide(r request) (decision, bool) {
 	switch {
 	case b.credit <= 0 && !b.isCache && b.memory.above(waitAt, 0), b.credit <= 0 && b.displaced():
 		return refuse(errCrowded)
-	case b.credit <= 0:
+	case b.credit <= 0 && (b.reserved > 0 || !b.squeezed()):
 		return decision{}, false
 	case used+b.reserved+r.bytes <= limit, b.isCache && b.exhausted() && b.reserved == 0:
 		b.reserved += r.bytes
@@ -134,7 +135,18 @@ func (b *budget) exhausted() bool { return !b.evicting && b.candidates.Load() ==
 // displaced reports whether other data fills the in-memory store, although the database has nothing left to evict. It
 // requires mu.
 func (b *budget) displaced() bool {
-	return b.memory != nil && b.exhausted() && b.memory.filledByValues()
+	return b.exhausted() && b.memory.filledByOthers()
+}
+
+// squeezed reports whether a cache has nothing left to evict, although values fill the store. Unless the cache is
+// displaced, some of them are cache keys that other owners have no reason to evict yet, so a write could wait forever.
+// The cache admits one request at a time instead, as long as its tombstones are being purged. It requires mu.
+func (b *budget) squeezed() bool {
+	if !b.isCache || b.memory == nil || !b.exhausted() {
+		return false
+	}
+	values, tombstones := b.memory.usage()
+	return values > b.memory.at(waitAt) && tombstones < b.memory.at(1)
 }
 
 // try is like wait, but reports false instead of waiting.
@@ -204,7 +216,7 @@ func (b *budget) checkGrowth(bytes int64) error {
 		return nil
 	case b.displaced(), !b.isCache && b.memory.above(waitAt, 0):
 		return errCrowded
-	case b.isCache && b.memory.above(rejectAt, 0), b.disk.delaysWrites():
+	case b.isCache && b.memory.above(rejectAt, 0) && !b.squeezed(), b.disk.delaysWrites():
 		return errTooSlow
 	case !b.isCache && b.exhausted() && b.used.Load()+max(bytes, headroom(limit)) > limit:
 		return errNothingToEvict

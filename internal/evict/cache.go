@@ -83,6 +83,9 @@ func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cach
 		if d.budget.isCache {
 			c.disk, d.budget.disk = onDisk, onDisk
 			c.purges = c.memory != nil || onDisk != nil
+			if c.memory != nil {
+				c.memory.caches = append(c.memory.caches, d)
+			}
 		}
 		c.databases, c.byNumber[r.DB] = append(c.databases, d), d
 	}

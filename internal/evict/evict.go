@@ -30,21 +30,25 @@ const (
 func (c *Cache) runEvictor(ctx context.Context, d *database) {
 	for ctx.Err() == nil {
 		c.memory.pressed()
-		if excess := d.budget.excess(); excess <= 0 {
+		if owed := d.budget.owed.Load(); owed > 0 {
+			c.relieveReplicas(ctx, d, owed)
+		}
+		if d.budget.excess() <= 0 {
 			pause(ctx, tick, d.budget.pressure)
-		} else if !c.freeSome(ctx, d, excess) {
+		} else if !c.freeSome(ctx, d, d.budget.excess) {
 			pause(ctx, retryPause, nil)
 		}
 	}
 }
 
-// freeSome runs one round, which frees up to about the given number of bytes. It evicts live keys only if removing
-// expired data is not enough. It reports false if it has made no progress.
-func (c *Cache) freeSome(ctx context.Context, d *database, bytes int64) bool {
+// freeSome runs one round, which frees up to about excess() bytes. It evicts live keys only if removing expired data
+// is not enough. It reports false if it has made no progress.
+func (c *Cache) freeSome(ctx context.Context, d *database, excess func() int64) bool {
+	bytes := max(excess(), 0)
 	sample, expected, expired := d.sampleFor(bytes)
 	for i := 0; expired && bytes > 0 && i < maxExpiries; i++ {
 		expired = c.server.Expire()
-		bytes = d.budget.excess()
+		bytes = excess()
 	}
 	if bytes <= 0 || c.sweepHeadless(ctx, d) {
 		return true

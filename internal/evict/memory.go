@@ -2,6 +2,8 @@ package evict
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 //   - Its tombstones are purged early once they take half of the memory that is left for them.
 //   - It evicts keys, even below its bound, if the records that cannot be purged exceed evictAt.
 //   - Its writes wait while the store is above waitAt. The rest is reserved for the databases that cannot evict.
+//
+// The other replicas may have less free memory than the owner; see ReplicasFull.
 
 // The thresholds, in sixteenths of the limit.
 const (
@@ -33,6 +37,9 @@ type memory struct {
 	limit int64
 	stuck atomic.Int64  // bytes of the tombstones that repeated purges have failed to remove
 	wake  chan struct{} // wakes runPurger
+
+	caches  []*database // those with an allkeys policy
+	purging sync.Mutex  // concurrent purges would interrupt each other with their elections
 }
 
 func newMemory(store node.Store) *memory {
@@ -60,6 +67,14 @@ func (m *memory) filledByValues() bool {
 	values, _ := m.usage()
 	return values > m.at(waitAt)
 }
+
+// holdsCache reports whether the store has any value of a cache, including the replicas of other owners' keys.
+func (m *memory) holdsCache() bool {
+	return slices.ContainsFunc(m.caches, func(d *database) bool { return d.records.Load() > 0 })
+}
+
+// filledByOthers reports whether the store is filled by values that no server can evict.
+func (m *memory) filledByOthers() bool { return m != nil && m.filledByValues() && !m.holdsCache() }
 
 // excess returns how many bytes the caches should evict for the sake of the store.
 func (m *memory) excess() int64 {
@@ -96,7 +111,7 @@ func (c *Cache) runPurger(ctx context.Context) {
 			pause(ctx, tick, m.wake)
 			continue
 		}
-		if purged := c.server.Purge(ctx); purged > 0 {
+		if purged := c.purge(ctx); purged > 0 {
 			m.stuck.Store(0)
 			backoff = retryPause
 			continue
@@ -110,10 +125,45 @@ func (c *Cache) runPurger(ctx context.Context) {
 	}
 }
 
+// purge purges tombstones from an in-memory store, and returns their number.
+func (c *Cache) purge(ctx context.Context) int {
+	c.memory.purging.Lock()
+	defer c.memory.purging.Unlock()
+	return c.server.Purge(ctx)
+}
+
+// ReplicasFull reports that other replicas have had no space for some bytes, and are too full to form a quorum. The
+// writes of the caches then wait for one round of relieveReplicas. ReplicasFull does not block.
+func (c *Cache) ReplicasFull(bytes int64) {
+	if c.memory == nil || c.memory.above(waitAt, 0) { // the caches already wait and shrink for the local store
+		return
+	}
+	for _, d := range c.memory.caches {
+		if d.budget.active.Load() {
+			d.budget.owed.Add(bytes)
+			signal(d.budget.pressure)
+		}
+	}
+}
+
+// relieveReplicas frees the bytes that full replicas have lacked, and some headroom for the next writes.
+func (c *Cache) relieveReplicas(ctx context.Context, d *database, owed int64) {
+	defer d.budget.owed.Add(-owed)
+	used := d.used.Load()
+	target := max(used-owed-headroom(used), 0)
+	for ; used > target && ctx.Err() == nil; used = d.used.Load() {
+		if !c.freeSome(ctx, d, func() int64 { return d.used.Load() - target }) {
+			break
+		}
+	}
+	c.purge(ctx)
+}
+
 // Evicts reports whether a record belongs to a cache that keeps the store from filling.
 func (c *Cache) Evicts(key, value []byte) bool {
 	d := c.chargedTo(key, value)
-	return c.purges && d != nil && d.budget.isCache && d.budget.active.Load() && !c.disk.staysFull()
+	active := c.purges && d != nil && d.budget.isCache && d.budget.active.Load()
+	return active && !c.disk.staysFull() && !c.memory.filledByOthers()
 }
 
 // Caches reports whether a record belongs to a database whose tombstones may be purged early.

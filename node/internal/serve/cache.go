@@ -1,6 +1,11 @@
 package serve
 
-import "github.com/chordkv/chord/node/kv"
+import (
+	"errors"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/kv"
+)
 
 // evictable reports whether a key belongs to a database with a size bound, so that it may be evicted. See kv.Cache.
 func (s *Server) evictable(key []byte) bool {
@@ -13,4 +18,35 @@ func (s *Server) checkGrowth(write *kv.Op) error {
 		return nil
 	}
 	return s.Events.Cache.CheckGrowth(write)
+}
+
+// evicts reports whether a record belongs to a database that evicts keys to keep the stores from filling.
+func (s *Server) evicts(key, value []byte) bool {
+	cache := s.Disposer()
+	return cache != nil && cache.Evicts(key, value)
+}
+
+// retryIfCache replaces a rejection for lack of space with an error after which the sender retries, if eviction can
+// free that space. The retry has the same request ID, so the caller must not record the request as refused.
+func (j *job) retryIfCache(err error) error {
+	if !errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrUnknown) || !j.server.evicts(j.Key, j.Value) {
+		return err
+	}
+	return errlike.New(kv.ErrNoRoute, "eviction has not freed space in time: %v", err)
+}
+
+// evictForReplicas asks the kv.Cache to free space for records that full replicas have rejected. Those replicas cannot
+// do that themselves, because only the owner of a key evicts it.
+func (s *Server) evictForReplicas(records []kv.Record) {
+	cache, ok := s.Events.Cache.(interface{ ReplicasFull(bytes int64) })
+	if !ok {
+		return
+	}
+	var bytes int64
+	for i := range records {
+		if !records[i].Tombstone { // otherwise each eviction could cause another
+			bytes += int64(records[i].Size())
+		}
+	}
+	cache.ReplicasFull(bytes)
 }

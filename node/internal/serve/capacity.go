@@ -31,6 +31,8 @@ type space struct {
 	full        error
 	reserveFull error // nil if the local store still accepts deletes
 	stats       kv.StoreStats
+
+	replicasFull bool // the other replicas have recently been too full for a quorum
 }
 
 // space returns nil if the replicas of a key range have space for a write. If the local store is full, it first removes
@@ -44,13 +46,14 @@ func (s *Server) space(keyRange *owner.Range, level kv.Level) *space {
 		full = s.replica.Store.Writable()
 		reserveFull = s.replica.Store.Deletable()
 	}
-	if full == nil {
+	localSpace := full == nil
+	if localSpace {
 		full = s.checkReplicaSpace(keyRange, level)
 	}
 	if full == nil {
 		return nil
 	}
-	return &space{s, full, reserveFull, s.replica.Store.Stats()}
+	return &space{s, full, reserveFull, s.replica.Store.Stats(), localSpace}
 }
 
 // usesReserve reports whether a write may use the reserve of a full store. Deletes, touches and writes that shrink a
@@ -78,38 +81,48 @@ func (sp *space) check(op *kv.Op, latest *kv.Record) error {
 }
 
 // overtakenInCache reports whether a write belongs to a cache, and may use the reserve. The cache admits writes only
-// while the store has space, but replicated writes and tombstones can fill the store in the meantime.
+// while the store has space, but replicated writes and tombstones can fill the store in the meantime. The
+// owner learns of full replicas only from a write that it has already admitted; see evictForReplicas.
 func (sp *space) overtakenInCache(key, value []byte) bool {
-	cache := sp.server.Disposer()
-	if cache == nil || !cache.Evicts(key, value) {
+	if !sp.server.evicts(key, value) {
 		return false
 	}
 	if sp.stats.MemoryLimit == 0 {
-		return sp.server.replica.Store.Writable() != nil // otherwise a replica is full, and the cache does not wait
+		return sp.server.replica.Store.Writable() != nil // otherwise a replica is full, and the sender must retry
 	}
 	nearLimit := sp.stats.MemoryBytes > sp.stats.MemoryLimit/8*7 // otherwise the machine or a replica is out of memory
-	return nearLimit && withinReserve(&sp.stats, shrinkReserve)
+	return (nearLimit || sp.replicasFull) && withinReserve(&sp.stats, shrinkReserve)
 }
 
 // overtaken is like overtakenInCache, for records that a full replica has rejected.
-func (s *Server) overtaken(records []kv.Record) bool {
+func (s *Server) overtaken(records []kv.Record, replicasFull bool) bool {
 	if s.Disposer() == nil {
 		return false
 	}
-	sp := space{server: s, stats: s.replica.Store.Stats()}
+	sp := space{server: s, stats: s.replica.Store.Stats(), replicasFull: replicasFull}
+	return sp.allOvertaken(records)
+}
+
+// allOvertaken reports whether overtakenInCache is true for all records that have a value.
+func (sp *space) allOvertaken(records []kv.Record) bool {
 	return !slices.ContainsFunc(records, func(r kv.Record) bool {
 		return !r.Tombstone && !sp.overtakenInCache(r.Key, r.Value)
 	})
 }
 
 // checkJournal is like check for the journal of a turn. It also counts the value itself, which can be much larger than
-// any other.
+// any other. It sets t.overtaken.
 func (sp *space) checkJournal(put *kv.Op, t *turn) error {
 	if sp == nil || t.neutral && sp.stats.MemoryLimit > 0 {
 		return nil
 	}
 	if len(put.Value) > maxOverlapBytes {
 		sp.stats.MemoryBytes += int64(len(put.Value))
+	}
+	// The journal's key does not name a database, so the keys that the turn writes decide.
+	t.overtaken = !put.Shrinks && sp.overtakenInCache(t.jobs[0].Key, nil) && sp.allOvertaken(t.records)
+	if t.overtaken {
+		return sp.reserveFull
 	}
 	return sp.check(put, &t.journal.Record)
 }
@@ -133,7 +146,7 @@ func (sp *space) reserve(j *job) error {
 	if err == nil && len(j.Value) > len(latest.Value) {
 		sp.stats.MemoryBytes += int64(len(j.Value))
 	}
-	return err
+	return j.retryIfCache(err)
 }
 
 // withinReserve reports whether a store exceeds its memory limit by less than the given part of the limit.

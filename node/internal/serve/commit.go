@@ -176,6 +176,9 @@ func (c *commit) failure() error {
 	// The request table still has the versions of these attempts, which would make a later attempt look like a
 	// duplicate.
 	requests := s.replica.Requests()
+	if len(c.jobs) > 0 { // they all write the same key
+		failed = c.jobs[0].retryIfCache(failed)
+	}
 	full := errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded)
 	for _, j := range c.jobs {
 		switch {

@@ -37,6 +37,8 @@ type journalState struct {
 	format8 bool         // the journal has format 8
 	neutral bool         // the result of addsNothing
 	carried *turn        // the previous turn, if this turn's commit writes its keys
+
+	overtaken bool // the journal belongs to a cache, and may use the reserve; see overtakenInCache
 }
 
 // maxOverlapBytes is the size of the largest journal whose keys are written together with the next journal.
@@ -167,7 +169,7 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 	t.queue.finished = kv.Version{}
 	t.queue.stalled = t.queue.stalled || len(t.cells) == 1 // one key needs no journal, so let the tag get rid of it
 	c := t.newCommit(journalCommitted)
-	c.reserve, c.neutral = put.Shrinks, t.neutral
+	c.reserve, c.neutral = put.Shrinks || t.overtaken, t.neutral
 	c.cells = append(c.cells, t.journal)
 	if t.previous != nil {
 		t.carryPrevious(c)

@@ -96,7 +96,7 @@ func (t *turn) stage(segments [][]byte, receipts kv.Receipts) error {
 	for i, segment := range segments {
 		ops[i] = kv.Op{Kind: kv.OpPut, Key: t.segmentKey(i), Value: segment, Flags: redo.JournalFlags}
 	}
-	return t.writeSegments(ops, t.shrinks())
+	return t.writeSegments(ops, t.shrinks() || t.overtaken)
 }
 
 // discardAfterFailure is like discard, but does nothing if the store has another journal than the turn knows of.

@@ -35,6 +35,7 @@ func (o *outbox) fail(j *job, err error) {
 	if j.stuckFirst && errors.Is(err, kv.ErrForgotten) {
 		err = errStuck
 	}
+	err = j.retryIfCache(err)
 	if j.Kind != kv.OpProgram {
 		err = fmt.Errorf("%s %q: %w", j.Kind, j.Name(), err)
 		o.server.Saw(j.began, j.place, j.Op, &kv.Result{}, err)

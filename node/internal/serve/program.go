@@ -285,6 +285,9 @@ func (t *turn) reply(out *outbox, err error) {
 		return
 	}
 	q.conflicts = 0
+	if certain && len(t.jobs) == 1 {
+		err = t.jobs[0].retryIfCache(err)
+	}
 	rejected := certain && causedByPrograms(err) && !errors.Is(err, kv.ErrCorrupt)
 	for i, j := range t.jobs {
 		changedNothing := err == nil && !t.needsReceipt(i)
