@@ -103,8 +103,7 @@ func (d disk) write(what string, records []node.Record, write func(m *store.Memo
 	}
 	if o.SyncInterval == 0 {
 		h.mine(what)
-		h.w.wakeAt(h.synced(), h.w.current)
-		h.w.park(what)
+		h.awaitSync(what, h.synced())
 	}
 	return nil
 }
@@ -156,6 +155,43 @@ func (h *Host) synced() time.Duration {
 		synced = max(synced, t.tail[len(t.tail)-1].synced)
 	}
 	return synced
+}
+
+// syncWait is a task that waits for the disk.
+type syncWait struct {
+	until  time.Duration
+	ticket uint32 // of the event that wakes the task
+}
+
+// awaitSync suspends the current task until the given time, which expediteSyncs may bring forward.
+func (h *Host) awaitSync(what string, until time.Duration) {
+	t := h.trait()
+	wait := &syncWait{until, h.w.wakeAt(until, h.w.current)}
+	t.syncWaits = append(t.syncWaits, wait)
+	defer func() { // also runs if the server stops
+		t.syncWaits = slices.DeleteFunc(t.syncWaits, func(other *syncWait) bool { return other == wait })
+	}()
+	h.w.park(what)
+}
+
+// expediteSyncs makes the syncs in flight complete within the current sync latency. The log is written in order, so one
+// sync that began during a disk fault could otherwise block the disk long after the fault has ended.
+func (h *Host) expediteSyncs() {
+	t := h.trait()
+	limit := h.w.now + h.syncLatency()
+	// With a sync interval, a record is being synced only if a metadata write follows it.
+	syncing := h.w.options.SyncInterval == 0
+	for i, u := range slices.Backward(t.tail) {
+		syncing = syncing || u.promises != nil
+		if syncing {
+			t.tail[i].synced = min(u.synced, limit)
+		}
+	}
+	for _, wait := range t.syncWaits {
+		if wait.until > limit {
+			wait.until, wait.ticket = limit, h.w.moveWake(wait.ticket, limit)
+		}
+	}
 }
 
 // trimTail forgets what is synced by now.
@@ -253,8 +289,7 @@ func (h *Host) own(what string, change func(m *store.Memory) error) error {
 		t.tail[i].synced = min(t.tail[i].synced, synced)
 	}
 	t.tail = append(t.tail, undo{synced: synced, promises: was})
-	h.w.wakeAt(synced, h.w.current)
-	h.w.park(what)
+	h.awaitSync(what, synced)
 	return nil
 }
 
@@ -310,8 +345,7 @@ func (h *Host) syncSeen(what string) {
 	}
 	h.trimTail()
 	if n := len(h.traits.tail); n > 0 {
-		h.w.wakeAt(h.traits.tail[n-1].synced, h.w.current)
-		h.w.park(what)
+		h.awaitSync(what, h.traits.tail[n-1].synced)
 	}
 }
 
@@ -332,8 +366,7 @@ func (h *Host) noteClock(upTo time.Time) error {
 	}
 	if d := h.syncLatency(); d > 0 {
 		h.mine("noteClock")
-		h.w.wakeAt(h.w.now+d, h.w.current)
-		h.w.park("noteClock")
+		h.awaitSync("noteClock", h.w.now+d)
 	}
 	if upTo.After(t.clock) {
 		t.clock = upTo

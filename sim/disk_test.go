@@ -142,6 +142,70 @@ func TestSlowDisk(t *testing.T) {
 	}
 }
 
+// Every kind of store call that a disk fault delays returns when the fault ends, and its write is then durable.
+func TestSyncsCompleteWhenDiskFaultEnds(t *testing.T) {
+	s := parse(t, `
+nodes: 3
+duration: 5s
+node: {successors: 2}
+disk: {sync-latency: 2ms}
+faults: [{kind: disk, at: 1s, for: 2s, nodes: [0], factor: 100000}]
+`)
+	const want = 3*time.Second + 2*time.Millisecond
+	key := []byte("0")
+	record := node.Record{Place: ring.Hash(key), Key: key, Value: []byte("v"), Version: node.Version{Time: 1}}
+	calls := []func(node.Store) error{
+		func(s node.Store) error { _, err := s.Apply([]node.Record{record}); return err },
+		func(s node.Store) error { return s.SetBirth(s.Birth()) },
+		func(s node.Store) error { _, err := s.Digest([]ring.Arc{{}}); return err },
+	}
+	ended := make([]time.Duration, len(calls))
+	durable := false
+	runScenario(t, s, sim.Observer{Start: func(w *sim.World) {
+		h := w.Host(0)
+		w.At(2*time.Second, func() {
+			for i, call := range calls {
+				h.Go(func() {
+					if err := call(h.Store()); err != nil {
+						t.Error(err)
+					}
+					ended[i] = w.Now()
+				})
+			}
+		})
+		w.At(want+1, func() {
+			h.Crash()
+			durable = stored(t, h, 1, "v") == 1
+		})
+	}})
+	for i, got := range ended {
+		if got != want {
+			t.Errorf("call %d returned at %v, want %v", i, got, want)
+		}
+	}
+	if !durable {
+		t.Error("a crash after the fault lost the write")
+	}
+}
+
+// Three overlapping faults raise the sync latency to 250 s, which must not count against the ring's time to recover.
+func TestRingHealsAfterOverlappingDiskFaults(t *testing.T) {
+	runScenario(t, parse(t, `
+nodes: 5
+duration: 10s
+heal: 1m
+node: {successors: 3}
+disk: {sync-latency: 2ms}
+workload: [{op: put, rate: 10, keys: 20}]
+faults:
+  - {kind: disk, at: 1s, for: 5s, factor: 50}
+  - {kind: disk, at: 1s, for: 5s, factor: 50}
+  - {kind: disk, at: 1s, for: 5s, factor: 50}
+  - {kind: crash, at: 4s, for: 1s, nodes: [0]}
+checks: {every: 10s, data: true}
+`), sim.Observer{})
+}
+
 // TestDropUnsynced: a removal is taken back like a write, and the order between them is kept.
 func TestDropUnsynced(t *testing.T) {
 	o := sim.DefaultOptions()

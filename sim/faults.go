@@ -280,7 +280,10 @@ func (r *runner) slow(f Fault, hosts []*Host, _ *Rand) func() {
 
 // slowDisks makes the synced writes of hosts take longer.
 func (r *runner) slowDisks(f Fault, hosts []*Host, _ *Rand) func() {
-	return r.slowDown(&r.faults.slowDisks, f, hosts, (*Host).SetSlowDisk)
+	return r.slowDown(&r.faults.slowDisks, f, hosts, func(h *Host, factor float64) {
+		h.SetSlowDisk(factor)
+		h.expediteSyncs()
+	})
 }
 
 // fillDisks leaves no room on the disks of hosts.

@@ -49,6 +49,7 @@ type traits struct {
 	fullDisk  bool          // only deletes, and what others have decided, have room
 	bandwidth int           // bytes per second; 0: unlimited, -1: as in the options
 	lineFree  time.Duration // when everything sent so far has left the host
+	syncWaits []*syncWait   // the tasks that wait for the disk, oldest first
 
 	held    []event   // while the process is paused
 	visits  []*visit  // of the harness

@@ -46,10 +46,19 @@ func (w *World) schedule(h *Host, kind StepKind, d time.Duration, f func()) (ref
 	return ref
 }
 
-// wakeAt makes a suspended task go on at a virtual time.
-func (w *World) wakeAt(at time.Duration, t *task) {
+// wakeAt makes a suspended task go on at a virtual time, and returns the event's ticket.
+func (w *World) wakeAt(at time.Duration, t *task) (ref uint32) {
 	number, incarnation := owner(t.host)
-	w.queue.add(at, StepWake, number, w.tickets.add(nil, t, incarnation))
+	ref = w.tickets.add(nil, t, incarnation)
+	w.queue.add(at, StepWake, number, ref)
+	return ref
+}
+
+// moveWake reschedules a pending event of wakeAt, and returns its new ticket.
+func (w *World) moveWake(ref uint32, at time.Duration) uint32 {
+	t := w.tickets.all[ref].task
+	w.tickets.all[ref].task = nil // The old event stays in the queue, but does nothing.
+	return w.wakeAt(at, t)
 }
 
 func owner(h *Host) (number int32, incarnation uint32) {
