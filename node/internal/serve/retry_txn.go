@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -70,7 +69,7 @@ func (j *job) givenElsewhere(latest *kv.Record) (bool, error) {
 		return false, err
 	}
 	if j.past.given.IsZero() && j.unwitnessed && !j.predatedBy(latest.Version) {
-		return false, fmt.Errorf("%j: %j", kv.ErrUnknown, kv.ErrForgotten)
+		return false, errForgotten
 	}
 	return !j.past.given.IsZero(), nil
 }
