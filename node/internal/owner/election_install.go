@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
@@ -79,9 +80,10 @@ func (e *Election) install(ctx context.Context) error {
 		case !span.won() && !mutant.OwnerUnfilled.On():
 			closed = append(closed, &kv.ClosedError{Arc: span.Arc, Keep: span.group, Err: errors.Join(errs...)})
 		case kv.Has(span.group, own):
+			since, acquired := e.since(span)
 			got = append(got, &Range{
 				Node: e.Node, Arc: span.Arc, Ballot: e.Ballot, Group: span.group, Refs: kv.RefsOf(span.group),
-				Writes: writes, Since: e.since(span), purgeLimit: purgeLimit, elected: elected,
+				Writes: writes, Since: since, Acquired: acquired, purgeLimit: purgeLimit, elected: elected,
 			})
 		default:
 			closed = append(closed, errFinished)
@@ -98,16 +100,17 @@ func (e *Election) install(ctx context.Context) error {
 	return errors.Join(closed...)
 }
 
-// since returns Range.Since for a span. If this server owned the span before and no other election has produced a
-// result since, the server has seen every request in between, and the old value still holds. Otherwise since returns
-// the current time.
-func (e *Election) since(span *Span) uint64 {
+// since returns Range.Since and Range.Acquired for a span. If this server owned the span before and no other election
+// has produced a result since, the server has seen every request in between, and the old values still hold. Otherwise
+// since returns the current time.
+func (e *Election) since(span *Span) (uint64, time.Duration) {
 	for _, rng := range e.had {
 		if rng.Arc.Contains(span.Arc.Through) && !span.newest.Settled.Newer(rng.Ballot) {
-			return rng.Since
+			return rng.Since, rng.Acquired
 		}
 	}
-	return e.Node.owner.replica.Clock.ExpiryTime()
+	r := e.Node.owner.replica
+	return r.Clock.ExpiryTime(), r.Steady().Sub(r.Began)
 }
 
 // errFinished means that the node has completed another candidate's change to a replica set that does not include this

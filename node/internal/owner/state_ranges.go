@@ -6,6 +6,7 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/replica"
@@ -25,6 +26,8 @@ type Range struct {
 	Writes     *env.Latch  // counts the writes in flight, so that an election can wait for them
 	Since      uint64      // the Version.Time at which this server became the owner; 0 for the start of the ring
 	purgeLimit uint64      // Version.Time below which tombstones may be purged under this ballot; see mayPurge
+	// Acquired is the server's uptime at the moment of Since. It is valid even if the wall clock was wrong then.
+	Acquired time.Duration
 	// elected is the latest version time that the election has merged. See tombstones_early.go.
 	elected     uint64
 	lacksQuorum bool // no majority is up, so the range serves only consistency level one
@@ -178,6 +181,7 @@ func (rng *Range) mergedWith(before *Range) *Range {
 	one := *rng
 	one.Arc.After = before.Arc.After
 	one.Since = max(before.Since, one.Since)
+	one.Acquired = max(before.Acquired, one.Acquired)
 	return &one
 }
 

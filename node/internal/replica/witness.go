@@ -31,6 +31,15 @@ func (r *Replica) Younger(at ring.ID, issued int64, age time.Duration) bool {
 	return remembered < cmp.Or(age, RequestMemory)+RequestDelay
 }
 
+// SoleWitness reports whether this server has been both a witness and the key's owner since before a request's first
+// attempt, so that no other owner can have committed the request. acquired is the server's uptime when it became the
+// owner. The result is false if the time of the first attempt is unknown.
+func (r *Replica) SoleWitness(at ring.ID, acquired time.Duration, issued int64, age time.Duration) bool {
+	remembered := r.Steady().Sub(r.Began) - max(acquired, r.memory.since(at))
+	first, now, ok := r.firstAttempt(issued, age)
+	return ok && remembered-r.Config.MaxClockAhead >= now.Sub(first)
+}
+
 // Continuous reports whether this server has neither joined a replica set nor dropped requests since it started.
 func (r *Replica) Continuous() bool { return !r.memory.interrupted.Load() }
 

@@ -243,7 +243,12 @@ func (s *Server) askFirst(reads []*quorumRead, need int, then func()) {
 // askRest asks all replicas that have not responded, and waits until the read has the required number of responses or
 // every RPC has ended.
 func (q *quorumRead) askRest(need int) {
-	s := q.server
+	a := q.pollRest(need)
+	q.server.Runtime.Gather(len(a.members), a.ask, nil, a.add)
+}
+
+// pollRest prepares a poll of all replicas that have not responded.
+func (q *quorumRead) pollRest(need int) *poll {
 	var rest []int
 	for i, m := range q.keyRange.Group[1:] {
 		if !q.answered(m) {
@@ -254,8 +259,7 @@ func (q *quorumRead) askRest(need int) {
 	for i, at := range rest {
 		refs[i] = q.keyRange.Refs[at]
 	}
-	a := s.poll([]*quorumRead{q}, refs, need-len(q.answers))
-	s.Runtime.Gather(len(refs), a.ask, nil, a.add)
+	return q.server.poll([]*quorumRead{q}, refs, need-len(q.answers))
 }
 
 // answered reports whether a replica has responded.

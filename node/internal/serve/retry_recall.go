@@ -17,7 +17,8 @@ import (
 //
 // A replica's "no" counts only if the replica is a witness, which means that it has been in the replica set since the
 // request's first attempt, and has not restarted or dropped requests since then. Counting other replicas would let a
-// request be applied twice after the replica set has changed (mutant.NewcomersWitness).
+// request be applied twice after the replica set has changed (mutant.NewcomersWitness). If there are too few witnesses,
+// the owner's own evidence may still be enough; see ownerKnowsAll.
 
 // recallAndEnqueue runs the recalls that some writes need, and then puts the writes into their queues. All of them have
 // the same replica set.
@@ -139,22 +140,43 @@ func (j *job) mayPredateOwner(delay time.Duration) bool {
 }
 
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
-// sets j.unwitnessed if a retry still lacks witnesses. It returns an error if no replica knows the request and fewer
-// replicas have responded than a quorum requires.
+// sets j.unwitnessed if a retry still lacks witnesses and depends on them. It returns an error if no replica knows the
+// request and fewer replicas have responded than a quorum requires.
 func (j *job) finishRecall(need int) error {
 	q := j.past
 	someUnasked := len(q.answers)+len(q.failures) < len(j.keyRange.Group)
-	tooFew := len(q.answers) < need || (j.Retry && q.witnesses < need)
-	if someUnasked && tooFew {
-		q.askRest(need)
+	enough := func() bool { return len(q.answers) >= need && (!j.Retry || q.witnesses >= need) }
+	if someUnasked && !enough() {
+		rest := q.pollRest(need)
+		j.server.Runtime.Gather(len(rest.members), rest.ask, nil, func(i int, err error) bool {
+			rest.add(i, err) // its result counts responses, and would end the recall before the witnesses have responded
+			return enough()
+		})
 	}
 	if need == 1 && len(j.keyRange.Group) > 1 {
 		// The configured quorum is not a majority, so the responses prove nothing and are not required.
 		return nil
 	}
-	j.unwitnessed = j.Retry && q.witnesses < need
+	j.unwitnessed = j.Retry && q.witnesses < need && !j.ownerKnowsAll(need)
 	if !q.given.IsZero() {
 		return nil
 	}
 	return q.enough(need)
+}
+
+// ownerKnowsAll reports whether every attempt that takes effect before the job's turn must be in this server's request
+// table, so that no other witness is needed. There are two such cases:
+//
+//   - This server has owned the key, and has forgotten no request, since before the first attempt.
+//   - When the recall began, the local record predated the first attempt, so no attempt had taken effect. The turn may
+//     find a newer record, because a failover releases many retries at once, but this server has written that record.
+//
+// In both cases a quorum must have accepted the ballot during the recall, because a deposed owner misses writes. After
+// a further election, the turn repeats the recall.
+func (j *job) ownerKnowsAll(need int) bool {
+	answers := j.past.answers
+	if len(answers) < need || !answers[0].from.Is(j.keyRange.Group[0]) {
+		return false
+	}
+	return j.server.replica.SoleWitness(j.place, j.keyRange.Acquired, j.Issued, j.Age) || j.predatedBy(answers[0].version)
 }
