@@ -293,14 +293,14 @@ func (c *conn) beginRun() {
 	l.run = Run{Out: l.out.bytes, reads: l.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun}
 }
 
-// endRun drops the input that the run has taken, and sends its replies.
-func (c *conn) endRun(taken int) {
+// endRun drops the input that the run has taken, and returns its replies.
+func (c *conn) endRun(taken int) (replies *buffer) {
 	run, out := &c.latest.run, c.latest.out
 	c.need, c.skip, out.bytes, c.latest.reads = run.Need, run.Skip, run.Out, run.nextReads()
 	c.latest.run, c.latest.out = Run{}, nil
 	out.ended = c.account.Settle(cap(out.bytes))
 	c.drop(taken)
-	c.replies.send(out)
+	return out
 }
 
 // SendReplies sends the replies that a session has produced so far, frees the memory of the run, and waits until more
@@ -346,7 +346,7 @@ func (c *conn) work() (closes bool) {
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
 		renew = taken == len(in) || !Expired(c.latest.ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
-		c.endRun(taken)
+		c.replies.send(c.endRun(taken))
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}

@@ -125,10 +125,7 @@ func (c *conn) submitDeferred(l *eventLoop) {
 
 func (c *conn) newTimedRequest() *timedRequest {
 	r := new(timedRequest)
-	r.done = func() {
-		r.pace.answered(time.Since(r.pace.flight.sent))
-		c.finishRun()
-	}
+	r.done = func() { r.pace.flight.complete(c) }
 	return r
 }
 

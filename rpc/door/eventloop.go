@@ -155,7 +155,8 @@ func (l *eventLoop) flush(all bool) {
 		switch g := &l.gatherers[i]; {
 		case len(g.requests) == 0:
 		case all || g.due(now):
-			l.send(g.take(now))
+			f := g.next
+			l.send(f, g.take(now))
 		case alarm.IsZero() || g.deadline.Before(alarm):
 			alarm = g.deadline
 		}
@@ -167,14 +168,16 @@ func (l *eventLoop) flush(all bool) {
 }
 
 // send survives a panic, as a connection's goroutine does. The unanswered requests then fail at their deadlines.
-func (l *eventLoop) send(requests []*request) {
+func (l *eventLoop) send(f *flight, requests []*request) {
 	defer func() {
 		if p := recover(); p != nil {
 			l.cfg.Metrics.panicked()
 			l.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a batch of operations panicked")
 		}
 	}()
-	l.batcher.sendAll(requests)
+	ctx, cancel := batchContext(requests)
+	f.Context = ctx
+	l.batcher.send(f, cancel, requests)
 	clear(requests)
 }
 

@@ -1,9 +1,6 @@
 package door
 
-import (
-	"sync/atomic"
-	"time"
-)
+import "time"
 
 // A batch costs several messages between servers, however few operations it has. Busy clients send their next command
 // as soon as they have a reply, but they do so one after the other. If an event loop sent each command at once, the
@@ -40,12 +37,6 @@ type gatherer struct {
 
 	expected       int     // the number of requests that complete the batch
 	next, previous *flight // of this batch, and of the batch before it
-}
-
-// flight tracks a batch until its requests have been answered.
-type flight struct {
-	sent       time.Time
-	unanswered atomic.Int32
 }
 
 // requestPace measures how long the requests of one connection take.
@@ -89,7 +80,7 @@ func (g *gatherer) take(now time.Time) []*request {
 	if g.previous != nil {
 		g.expected += int(g.previous.unanswered.Load())
 	}
-	g.next.sent = now
+	g.next.sent, g.next.answered = now, make([]*conn, 0, len(requests))
 	g.next.unanswered.Store(int32(len(requests)))
 	g.previous, g.requests, g.ops = g.next, requests[:0], 0
 	return requests

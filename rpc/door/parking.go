@@ -179,7 +179,7 @@ func (c *conn) serveInput(l *eventLoop, now time.Time) {
 	case !started:
 		c.resume()
 	case len(c.deferred.ops) == 0:
-		c.finishRun()
+		c.finishRun(c.buildReplies())
 	default:
 		c.submitDeferred(l)
 	}
@@ -196,14 +196,22 @@ func (c *conn) startRun() (started bool) {
 	return started
 }
 
-// finishRun sends the replies of a run whose operations have been answered, if that needs no waiting.
-func (c *conn) finishRun() {
+// buildReplies returns the replies of a run whose operations have been answered, or nil if that would need waiting.
+func (c *conn) buildReplies() *buffer {
 	taken, finished := c.tryFinish()
 	if !finished {
+		return nil
+	}
+	return c.endRun(taken)
+}
+
+// finishRun sends the result of buildReplies, and passes the connection on.
+func (c *conn) finishRun(replies *buffer) {
+	if replies == nil {
 		c.resume()
 		return
 	}
-	c.endRun(taken)
+	c.replies.send(replies)
 	if c.atRest() {
 		c.becomeIdle()
 	} else {

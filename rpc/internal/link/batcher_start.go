@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/chordkv/chord/internal/burst"
 )
 
 // started is the calls of one Start.
@@ -30,6 +32,26 @@ func (s *started[C, R]) deliver(w *waiter[C, R]) {
 		clear(s.waiters)
 		s.ctx, s.answer = nil, nil
 		s.batcher.starts.Put(s)
+	}
+}
+
+// wakeAll wakes answered calls. Consecutive calls of one Start form a burst.
+func wakeAll[C batchCall, R batchReply](calls []*waiter[C, R]) {
+	for len(calls) > 0 {
+		common, n := calls[0].started, 1
+		for n < len(calls) && calls[n].started == common {
+			n++
+		}
+		ctx := context.Background()
+		if common != nil {
+			ctx = common.ctx
+		}
+		receiver := burst.Begin(ctx)
+		for _, w := range calls[:n] {
+			w.wake()
+		}
+		receiver.EndBurst()
+		calls = calls[n:]
 	}
 }
 
