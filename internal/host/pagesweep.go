@@ -15,9 +15,12 @@ import (
 const (
 	firstSweep    = 3 * time.Second  // after the server has started
 	minSweepPause = 10 * time.Second // between two sweeps
+	maxQuietPause = 2 * time.Minute  // limits the effect of quietRest
 	// sweepRest is how many times longer the pause after a sweep is than the sweep's work, so sweeping takes about 1% of a
 	// core however large the store is.
 	sweepRest = 100
+	// quietRest replaces sweepRest after a sweep that has found nothing to do, as nearly all do.
+	quietRest = 1000
 	// sweepReadCost is the work that a read from the ring counts for. Its duration would mostly measure waiting.
 	sweepReadCost = 50 * time.Microsecond
 
@@ -32,6 +35,8 @@ type pageSweeper struct {
 	*process
 	clean map[string]cleanSet // by PageSet.Prefix: what the latest sweep found nothing to do for
 	work  time.Duration       // of the current sweep
+
+	unfinished bool // the current sweep has found pages that are obsolete, or may be
 }
 
 // cleanSet describes the pages of a collection when none of them was obsolete. They need no examination until the pages
@@ -45,11 +50,20 @@ type cleanSet struct {
 // sweepPages sweeps repeatedly until ctx ends.
 func (p *process) sweepPages(ctx context.Context) {
 	s := pageSweeper{process: p}
-	for pause := firstSweep; sleepFor(ctx, pause); pause = max(minSweepPause, sweepRest*s.work) {
+	for pause := firstSweep; sleepFor(ctx, pause); pause = s.pause() {
 		if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
 			p.log.Debug().Err(err).Msg("could not delete some unused pages (pieces of large Redis collections); the next background cleanup will retry")
 		}
 	}
+}
+
+// pause returns the time until the next sweep.
+func (s *pageSweeper) pause() time.Duration {
+	pause := max(minSweepPause, sweepRest*s.work)
+	if s.unfinished {
+		return pause
+	}
+	return max(pause, min(quietRest*s.work, maxQuietPause))
 }
 
 // sleepFor waits for d, and reports false if ctx ends first.
@@ -65,7 +79,7 @@ func sleepFor(ctx context.Context, d time.Duration) bool {
 // sweep examines each owned key range once. It continues after an error, and returns the first one.
 func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 	before := s.clean
-	s.clean, s.work = make(map[string]cleanSet), 0
+	s.clean, s.work, s.unfinished = make(map[string]cleanSet), 0, false
 	status := s.core.Status()
 	if !status.Ready {
 		return nil
@@ -79,6 +93,8 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 			err, cursor, more = cmp.Or(err, failed), next, next.Key != nil
 			for prefix, set := range sets {
 				err = cmp.Or(err, s.sweepSet(ctx, set, hashes[set], before[prefix], abandoned))
+				_, clean := s.clean[prefix]
+				s.unfinished = s.unfinished || !clean
 			}
 		}
 	}

@@ -11,6 +11,20 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
+func TestSweepPause(t *testing.T) {
+	for _, tt := range []struct{ work, unfinished, quiet time.Duration }{
+		{time.Millisecond, 10 * time.Second, 10 * time.Second},
+		{50 * time.Millisecond, 10 * time.Second, 50 * time.Second},
+		{time.Second, 100 * time.Second, 2 * time.Minute},
+		{3 * time.Second, 5 * time.Minute, 5 * time.Minute},
+	} {
+		unfinished, quiet := pageSweeper{work: tt.work, unfinished: true}, pageSweeper{work: tt.work}
+		if unfinished.pause() != tt.unfinished || quiet.pause() != tt.quiet {
+			t.Errorf("%v: got %v and %v", tt, unfinished.pause(), quiet.pause())
+		}
+	}
+}
+
 // Servers free the pages that a crashed writer has left, even if an earlier sweep found nothing to do for them.
 func TestSweepPages(t *testing.T) {
 	t.Parallel()
