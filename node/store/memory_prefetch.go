@@ -7,8 +7,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A lookup reads a slot and then an item, and in a large store both miss the CPU cache. A batch therefore prefetches in
-// two passes: first the slots of all its keys, and then the items to which those slots point.
+// A lookup reads a shard, a slot and an item, and in a large store each misses the CPU cache. A batch therefore
+// prefetches in three passes: the shards of all its keys, their slots, and the items to which those slots point.
 
 // Prefetch loads the records of some keys into the CPU cache, which speeds up reading or writing them soon afterward.
 // It returns true, because a Memory never waits for a disk.
@@ -27,6 +27,12 @@ const maxPrefetch = 1024
 func (m *Memory) prefetch(n int, keyAt func(i int) place) {
 	if n < 2 || m.records.Load() < growAt { // there is nothing to overlap, or the whole store fits in the cache
 		return
+	}
+	table := *m.table.Load()
+	for i := range min(n, manyShards) {
+		s := shardOf(table, keyAt(i).id)
+		prefetch.Line(unsafe.Pointer(&s.mu))
+		prefetch.Line(unsafe.Pointer(&s.tree.n))
 	}
 	for _, items := range [...]bool{false, true} {
 		for i := range min(n, maxPrefetch) {

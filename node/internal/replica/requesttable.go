@@ -57,10 +57,13 @@ func (t *requestTable) search(generation int, r kv.RequestID, hash uint64) (*uin
 	}
 }
 
-// prefetch starts loading the slots at which the searches for a request begin.
+// prefetch starts loading the slots at which the searches for a request begin, and the next free entry.
 func (t *requestTable) prefetch(r kv.RequestID) {
 	if len(t.index) > 0 {
 		prefetch.Line(unsafe.Pointer(&t.index[hashOf(r)&uint64(len(t.index)-1)]))
+	}
+	if entries := t.entries[t.young]; len(entries) < cap(entries) {
+		prefetch.Line(unsafe.Pointer(unsafe.SliceData(entries[len(entries):])))
 	}
 }
 
