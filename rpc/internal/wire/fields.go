@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -105,6 +106,12 @@ func (f *fields) next() bool {
 		f.number, f.uint, f.bytes, f.rest = protowire.Number(b[0]>>3), binary.LittleEndian.Uint64(b[1:]), nil, b[9:]
 		return true
 	}
+	if b := f.rest; len(b) >= 3 && b[0] >= 1<<3 && b[0]&0x87 == byte(protowire.BytesType) && b[1] >= 0x80 && b[2] < 0x80 { // records
+		if end := 3 + int(b[1]&0x7f) + int(b[2])<<7; end <= len(b) {
+			f.number, f.uint, f.bytes, f.rest = protowire.Number(b[0]>>3), 0, b[3:end:end], b[end:]
+			return true
+		}
+	}
 	number, kind, n := protowire.ConsumeTag(f.rest)
 	if n < 0 {
 		f.err = protowire.ParseError(n)
@@ -130,6 +137,9 @@ func (f *fields) next() bool {
 	f.rest = f.rest[n:]
 	return true
 }
+
+// text returns the value of a length-delimited field without a copy. The message must never be modified.
+func (f *fields) text() string { return unsafe.String(unsafe.SliceData(f.bytes), len(f.bytes)) }
 
 // count returns the number of occurrences of a field.
 func count(message []byte, number protowire.Number) (n int) {
@@ -161,11 +171,25 @@ func appendVersion(b []byte, field protowire.Number, v node.Version) []byte {
 // appendVersionAlways is like appendVersion, but also encodes the zero version, because list entries are identified by
 // position.
 func appendVersionAlways(b []byte, field protowire.Number, v node.Version) []byte {
-	b, at := begin(b, field)
-	return end(appendFixed(appendFixed(b, 1, v.Time), 2, v.Origin), at)
+	if v.Time == 0 || v.Origin == 0 {
+		b, at := begin(b, field)
+		return end(appendFixed(appendFixed(b, 1, v.Time), 2, v.Origin), at)
+	}
+	b = binary.LittleEndian.AppendUint64(append(appendTag(b, field, protowire.BytesType), fullVersionBytes, timeTag), v.Time)
+	return binary.LittleEndian.AppendUint64(append(b, originTag), v.Origin)
 }
 
+// Nearly every version has both of its fields, and therefore a fixed layout.
+const (
+	timeTag          = 1<<3 | byte(protowire.Fixed64Type)
+	originTag        = 2<<3 | byte(protowire.Fixed64Type)
+	fullVersionBytes = 18
+)
+
 func readVersion(message []byte) (v node.Version, err error) {
+	if len(message) == fullVersionBytes && message[0] == timeTag && message[9] == originTag {
+		return node.Version{Time: binary.LittleEndian.Uint64(message[1:]), Origin: binary.LittleEndian.Uint64(message[10:])}, nil
+	}
 	f := fields{rest: message}
 	for f.next() {
 		switch f.number {

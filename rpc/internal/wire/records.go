@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// The slices that this file's decoders return point into the message.
+// The slices and strings that this file's decoders return point into the message.
 
 func appendRecord(b []byte, field protowire.Number, r *node.Record) []byte {
 	b, at := begin(b, field)
@@ -44,7 +44,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 		case 5:
 			r.Request, err = requestFromProto("record.request", f.bytes)
 		case 6:
-			r.History = node.History(f.bytes)
+			r.History = node.History(f.text())
 		case 7:
 			r.Expires = int64(f.uint)
 		case 8:
@@ -54,7 +54,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 		case 10:
 			form = f.uint
 		case 11:
-			r.Receipts = node.Receipts(f.bytes)
+			r.Receipts = node.Receipts(f.text())
 		}
 	}
 	if err = cmp.Or(f.err, err, checkWireKey("record.key", r.Key)); err != nil {
