@@ -71,6 +71,9 @@ func orElse(do Change, none func(w *Reply)) Change {
 
 // parseTimeout parses a timeout in seconds.
 func parseTimeout(arg []byte) (time.Duration, error) {
+	if seconds, ok := ParseInt(arg); ok && seconds >= 0 && seconds <= math.MaxInt32 { // much cheaper than a big.Float
+		return time.Duration(seconds) * time.Second, nil
+	}
 	f, ok := redisfloat.Parse(arg)
 	if !ok {
 		return 0, Error("ERR timeout is not a float or out of range")

@@ -29,6 +29,7 @@ type machine struct {
 
 	// Each run reuses this memory.
 	spare       *run
+	main        lua.LFunction     // the script
 	replies     [256]byte         // the first buffer for the replies of commands
 	commandArgs [shortList][]byte // for a command with few arguments
 	keys, args  reusedList
@@ -145,7 +146,12 @@ func start(L *lua.LState) int {
 	r := of(L)
 	r.machine.keys.fill(L, r.keys)
 	r.machine.args.fill(L, r.args)
-	L.Push(L.NewFunctionFromProto(r.program.proto))
+	main := &r.machine.main
+	main.Proto, main.Env = r.program.proto, L.Env
+	if !r.program.setsGlobals { // it needs no guard against writes, which triples the cost of reading a global
+		main.Env = r.machine.globals
+	}
+	L.Push(main)
 	L.Call(0, 1)
 	r.writer.value(L.Get(-1))
 	return 0
@@ -154,6 +160,7 @@ func start(L *lua.LState) int {
 // reset drops the references to the last run, so that an idle machine does not keep its arguments and values alive.
 func (m *machine) reset() {
 	m.state.RemoveContext()
+	m.main.Proto = nil
 	m.keys.reset()
 	m.args.reset()
 	clear(m.commandArgs[:])

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -30,7 +31,8 @@ type Program struct {
 
 	Source []byte // never nil, and must not be modified
 
-	proto *lua.FunctionProto
+	proto       *lua.FunctionProto
+	setsGlobals bool
 }
 
 // Error is a compilation error, worded as in Redis.
@@ -70,7 +72,15 @@ func Compile(source []byte) (p *Program, err error) {
 		return nil, notCompiled(strings.TrimSpace(err.Error()))
 	}
 	link(p.proto)
+	p.setsGlobals = setsGlobals(p.proto)
 	return p, nil
+}
+
+// setsGlobals reports whether a function, or one that it defines, contains an assignment to a global variable.
+func setsGlobals(proto *lua.FunctionProto) bool {
+	const opcodeShift = 26
+	sets := func(instruction uint32) bool { return int(instruction>>opcodeShift) == lua.OP_SETGLOBAL }
+	return slices.ContainsFunc(proto.Code, sets) || slices.ContainsFunc(proto.FunctionPrototypes, setsGlobals)
 }
 
 var (

@@ -38,6 +38,23 @@ func eval(t testing.TB, s *Scripts, resp int, source string, keys, args [][]byte
 	return string(out)
 }
 
+// Scripts without an assignment to a global run without the guard, so every form of assignment must be recognized.
+func TestGlobalsStayReadOnly(t *testing.T) {
+	s := New()
+	for _, source := range []string{
+		"redis = 1", "function redis() end", "local a; a, redis = 1, 2", "_G.redis = 1", "loadstring('redis = 1')()",
+		"local function f() return function() redis = 1 end end f()()",
+		"assert(pcall(function() loadstring('redis = 1')() end))",
+	} {
+		if got := eval(t, s, 2, source, nil, nil); !strings.Contains(got, "readonly table") {
+			t.Errorf("%s: %q", source, got)
+		}
+		if got := eval(t, s, 2, "return type(redis)", nil, nil); got != "$5\r\ntable\r\n" {
+			t.Fatalf("after %s: %q", source, got)
+		}
+	}
+}
+
 // named finds the names of variables in errors. The interpreter does not say them.
 var named = regexp.MustCompile(`(?:local|field|method) '[^']*' \(a (\w+) value\)`)
 

@@ -191,6 +191,9 @@ func (b *batch) executeAll(programs [][]byte, mayEnd bool) error {
 			return err
 		}
 		b.results = append(b.results, span{len(b.out.Out), wrote})
+		if size := len(b.out.Out); i == 0 && size > smallResult { // the other results are probably alike
+			b.out.Out = slices.Grow(b.out.Out, min(size*(len(programs)-1), 4<<10))
+		}
 	}
 	return nil
 }
