@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // A transaction atomically changes several keys that have the same hash tag. Elections and repair copy one record at a
@@ -181,17 +182,19 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 // buildRecords sets t.records, and the field next of the cells that the turn has changed.
 func (t *turn) buildRecords() error {
 	s := t.server
-	changed := 0
-	for _, c := range t.cells {
+	changed := make([]int, 0, 64)
+	for i, c := range t.cells {
 		if c.write != nil {
-			changed++
+			changed = append(changed, i)
 		}
 	}
-	t.records = make([]kv.Record, 0, changed)
-	for i, c := range t.cells {
-		if c.write == nil {
-			continue
-		}
+	if len(changed) > maxStepRecords {
+		// commitKeys writes in ring order. If the versions have that order too, a store only appends to its time index.
+		sortByPlace(changed, func(i int) ring.ID { return t.cells[i].Place })
+	}
+	t.records = make([]kv.Record, 0, len(changed))
+	for _, i := range changed {
+		c := t.cells[i]
 		op := *c.write
 		if t.jobs[0].kind != transaction {
 			op = c.rewrite()

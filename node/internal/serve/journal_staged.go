@@ -164,7 +164,7 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 func (t *turn) commitKeys(p *turn, final bool) error {
 	cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
 	// In the order of the stores, each commit touches only a small part of them.
-	slices.SortFunc(cells, func(a, b *cell) int { return a.Place.Compare(b.Place) })
+	sortByPlace(cells, func(c *cell) ring.ID { return c.Place })
 	for len(cells) > 0 {
 		n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
 		err := t.commitNow(func(c *commit) {
@@ -178,6 +178,23 @@ func (t *turn) commitKeys(p *turn, final bool) error {
 		cells, final = cells[n:], true
 	}
 	return nil
+}
+
+// sortByPlace sorts items by their ring positions. It copies the positions first, because each comparison would
+// otherwise miss the CPU cache twice.
+func sortByPlace[T any](items []T, placeOf func(T) ring.ID) {
+	type placed struct {
+		place ring.ID
+		item  T
+	}
+	all := make([]placed, len(items))
+	for i, item := range items {
+		all[i] = placed{placeOf(item), item}
+	}
+	slices.SortFunc(all, func(a, b placed) int { return a.place.Compare(b.place) })
+	for i := range all {
+		items[i] = all[i].item
+	}
 }
 
 // commitRecords commits records in steps of limited size. It calls prepare for each commit, which has its records.

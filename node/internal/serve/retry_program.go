@@ -124,7 +124,7 @@ func (t *turn) deduplicate() error {
 // findReceipt looks for a program's receipt in both records that could hold it: the program's key and the tag's
 // journal.
 func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
-	own, err := t.open(j.Key)
+	own, err := t.openAt(j.place, j.Key)
 	if err != nil {
 		return r, false, err
 	}

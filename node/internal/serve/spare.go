@@ -12,7 +12,7 @@ import (
 
 // raceInterval is how often a batch goes to both replicas at once. That sends the held messages, and shows which
 // replica is faster now.
-const raceInterval = 4
+const raceInterval = 8
 
 // pacing chooses the replica whose message may wait.
 type pacing struct {

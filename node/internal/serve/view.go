@@ -53,12 +53,14 @@ func (v view) WriteJournaled() error {
 }
 
 // open returns the committed cell of a key that a program or a transaction uses.
-func (t *turn) open(key []byte) (*cell, error) {
+func (t *turn) open(key []byte) (*cell, error) { return t.openAt(ring.ID{}, key) }
+
+// openAt is like open, but takes the key's ring position, which is zero if the caller does not know it.
+func (t *turn) openAt(place ring.ID, key []byte) (*cell, error) {
 	s, q := t.server, t.queue
 	if c := t.find(key); c != nil {
 		return c, nil
 	}
-	place := q.place
 	switch {
 	case !t.covers(key):
 		return nil, fmt.Errorf("%w: %q does not have the program's hash tag", kv.ErrApart, key)
@@ -66,9 +68,11 @@ func (t *turn) open(key []byte) (*cell, error) {
 		return nil, fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, len(key), s.Config.MaxKeyBytes)
 	case q.tagged:
 		key = bytes.Clone(key)
-		place = s.Placer.Of(ring.BySlot, key)
+		if place.IsZero() {
+			place = t.placeOf(key)
+		}
 	default:
-		key = q.key
+		place, key = q.place, q.key
 	}
 	c := t.newCell()
 	if err := t.load(c, place, key); err != nil {
@@ -82,6 +86,17 @@ func (t *turn) open(key []byte) (*cell, error) {
 		cache.Touch(key)
 	}
 	return c, nil
+}
+
+// placeOf returns the ring position of a key of the turn's tag. A busy tag tends to use the same keys again, and a
+// search is cheaper than a hash.
+func (t *turn) placeOf(key []byte) ring.ID {
+	if t.previous != nil {
+		if c := t.previous.find(key); c != nil {
+			return c.Place
+		}
+	}
+	return t.server.Placer.Of(ring.BySlot, key)
 }
 
 // covers reports whether the turn may use a key. A turn without a tag may use only the key of its queue. A turn of a
