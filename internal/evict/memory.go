@@ -138,9 +138,10 @@ func (c *Cache) ReplicasFull(bytes int64) {
 	if c.memory == nil || c.memory.above(waitAt, 0) { // the caches already wait and shrink for the local store
 		return
 	}
+	caches := int64(len(c.memory.caches))
 	for _, d := range c.memory.caches {
 		if d.budget.active.Load() {
-			d.budget.owed.Add(bytes)
+			d.budget.owed.Add((bytes + caches - 1) / caches)
 			signal(d.budget.pressure)
 		}
 	}

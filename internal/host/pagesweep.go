@@ -36,7 +36,7 @@ type pageSweeper struct {
 	clean map[string]cleanSet // by PageSet.Prefix: what the latest sweep found nothing to do for
 	work  time.Duration       // of the current sweep
 
-	unfinished bool // the current sweep has found pages that are obsolete, or may be
+	unfinished bool // the current sweep has failed, or has found pages that may be obsolete
 }
 
 // cleanSet describes the pages of a collection when none of them was obsolete. They need no examination until the pages
@@ -52,6 +52,7 @@ func (p *process) sweepPages(ctx context.Context) {
 	s := pageSweeper{process: p}
 	for pause := firstSweep; sleepFor(ctx, pause); pause = s.pause() {
 		if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
+			s.unfinished = true
 			p.log.Debug().Err(err).Msg("could not delete some unused pages (pieces of large Redis collections); the next background cleanup will retry")
 		}
 	}

@@ -32,20 +32,25 @@ func (j *job) retryIfCache(err error) error {
 	if !errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrUnknown) || !j.server.evicts(j.Key, j.Value) {
 		return err
 	}
+	if j.server.replica.Requests().RefusedAsFull(j.Request) { // only a new request ID can succeed
+		return err
+	}
 	return errlike.New(kv.ErrNoRoute, "eviction has not freed space in time: %v", err)
 }
 
 // evictForReplicas asks the kv.Cache to free space for records that full replicas have rejected. Those replicas cannot
-// do that themselves, because only the owner of a key evicts it.
-func (s *Server) evictForReplicas(records []kv.Record) {
+// do that themselves, because only the owner of a key evicts it. reserve is true if the records may use the reserve.
+func (s *Server) evictForReplicas(records []kv.Record, reserve bool) {
 	cache, ok := s.Events.Cache.(interface{ ReplicasFull(bytes int64) })
 	if !ok {
 		return
 	}
 	var bytes int64
 	for i := range records {
-		if !records[i].Tombstone { // otherwise each eviction could cause another
-			bytes += int64(records[i].Size())
+		// A tombstone does not count, because each eviction could then cause another. Writes that drain another database
+		// add nothing, and must not empty the caches.
+		if r := &records[i]; !r.Tombstone && (!reserve || s.evicts(r.Key, r.Value)) {
+			bytes += int64(r.Size())
 		}
 	}
 	cache.ReplicasFull(bytes)
