@@ -74,6 +74,21 @@ func TestBusyTagNeedsOneBatchPerTurn(t *testing.T) {
 	})
 }
 
+// A pop that has found nothing has no receipt. While its reply waits for the keys of its turn, a duplicate of it must
+// not take an element that no client would get.
+func TestDuplicateOfEmptyPopWhileJournalsOverlap(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}a")
+		pop := r.begin("pop {t}a")
+		answers := owner.DoBatch(r.t.Context(), []node.Op{pop, r.begin("push {t}a x; push {t}b x"), pop})
+		if a := answers[0]; a.Err != nil || len(a.Result.Value) > 0 {
+			r.t.Fatalf("the pop: got %q, %v", a.Result.Value, a.Err)
+		}
+		wantIs(r.t, "the duplicate", answers[2].Err, node.ErrUnknown)
+		r.wantValue(owner, "{t}a", "x")
+	})
+}
+
 // An election may keep a journal, but lose the keys of the previous turn that were in the same batch.
 func TestJournalSurvivesWithoutThePreviousKeys(t *testing.T) {
 	inLoopRing(t, func(r *loopRing) {

@@ -79,8 +79,8 @@ func (t *turn) deduplicate() error {
 			fresh = append(fresh, j)
 			continue
 		}
-		seen := slices.ContainsFunc(fresh, func(other *job) bool { return other.Request == j.Request && other.Floor != 0 })
-		if seen && !mutant.MessagesOverlap.On() {
+		sameRequest := func(other *job) bool { return other.Request == j.Request && other.Floor != 0 }
+		if slices.ContainsFunc(fresh, sameRequest) && !mutant.MessagesOverlap.On() {
 			// Another attempt of this request is already part of the turn, and has no receipt yet. This attempt waits
 			// for the next turn, which will find the receipt (mutant.MessagesOverlap).
 			t.queue.putBack(t.jobs[i:])
@@ -91,8 +91,9 @@ func (t *turn) deduplicate() error {
 			fresh = append(fresh, t.jobs[i:]...)
 			return err
 		}
-		if found && t.previous != nil {
-			// The receipt may be that of the previous turn, whose replies must wait for its keys.
+		if t.previous != nil && (found || slices.ContainsFunc(t.previous.jobs, sameRequest)) {
+			// The replies of the previous turn must wait for its keys, and the receipt may be that turn's. A program
+			// that has changed nothing has no receipt, and enters the request table only with its reply.
 			t.queue.stalled = true
 			t.queue.putBack(t.jobs[i:])
 			return nil
