@@ -98,7 +98,7 @@ func addNoData(s kv.Store, records []kv.Record) bool {
 const (
 	treeBytes           = 30
 	tombstoneEntryBytes = 65
-	expiryEntryBytes    = 30
+	expiryEntryBytes    = 36
 )
 
 // weight returns the number of bytes that an item uses, or 0 for a nil item.
