@@ -145,7 +145,9 @@ func (j *job) mayPredateOwner(delay time.Duration) bool {
 func (j *job) finishRecall(need int) error {
 	q := j.past
 	someUnasked := len(q.answers)+len(q.failures) < len(j.keyRange.Group)
-	enough := func() bool { return len(q.answers) >= need && (!j.Retry || q.witnesses >= need || j.ownerKnowsAll(need)) }
+	enough := func() bool {
+		return len(q.answers) >= need && (!j.Retry || q.witnesses >= need || j.ownerKnowsAll(need))
+	}
 	if someUnasked && !enough() {
 		rest := q.pollRest(need)
 		j.server.Runtime.Gather(len(rest.members), rest.ask, nil, func(i int, err error) bool {
