@@ -157,8 +157,14 @@ func (c *Cache) relieveReplicas(ctx context.Context, d *database, owed int64) {
 			break
 		}
 	}
-	c.purge(ctx)
+	if _, tombstones := c.memory.usage(); tombstones >= minReliefPurge {
+		c.purge(ctx)
+	}
 }
+
+// minReliefPurge is the size of the fewest tombstones that are purged for full replicas. Fewer would free next to
+// nothing, and may hold the receipts that the retries of the rejected writes need.
+const minReliefPurge = 32 << 10
 
 // Evicts reports whether a record belongs to a cache that keeps the store from filling.
 func (c *Cache) Evicts(key, value []byte) bool {

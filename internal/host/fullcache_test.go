@@ -74,6 +74,7 @@ func TestCacheWaitsForReplicas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			all := startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)
+			time.Sleep(2 * node.DefaultConfig().MaxClockAhead) // a server that has just joined is no witness for a retry
 			var ballast []node.Store
 			for _, s := range all[1:] {
 				ballast = append(ballast, s.takeMemory(3<<20))
