@@ -3,6 +3,8 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
@@ -111,6 +113,13 @@ func TestSharedCapacity(t *testing.T) {
 // For every kind of record, the reported memory is within 10% of the heap usage. It is zero once the records are gone.
 func TestMemoryIsMeasured(t *testing.T) {
 	testtier.FullOnly(t)
+	// The test needs a process of its own, because memory of earlier tests could be freed between two measurements.
+	if only := "-test.run=^" + t.Name() + "$"; os.Args[len(os.Args)-1] != only {
+		if out, err := exec.CommandContext(t.Context(), os.Args[0], only).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
 	heap := func() int64 {
 		runtime.GC()
 		runtime.GC() // collects the objects that had finalizers
