@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/burst"
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // flight tracks a batch of an event loop until its requests have been answered. It is the context of the batch.
 //
 // A write to a socket evicts the code that builds replies from the CPU's caches. When several requests are answered
-// together, the flight therefore builds all their replies before it writes the first.
+// together, the flight therefore builds all their replies first, and then writes them together.
 type flight struct {
 	context.Context
 	sent       time.Time
@@ -61,13 +62,35 @@ func (f *flight) finish(conns []*conn) {
 		return
 	}
 	took := time.Since(f.sent)
-	replies := make([]*buffer, 0, maxGathered)
+	ready, replies := conns[:0], make([]*buffer, 0, maxGathered)
 	for _, c := range conns {
 		c.deferred.request.Load().pace.answered(took)
-		replies = append(replies, c.buildReplies())
+		if b := c.buildReplies(); b != nil {
+			ready, replies = append(ready, c), append(replies, b)
+		} else {
+			c.resume()
+		}
 	}
-	for i, c := range conns {
-		c.finishRun(replies[i])
-	}
+	finishRuns(ready, replies)
 	clear(conns)
+}
+
+// finishRuns is like conn.finishRun for several connections, but needs fewer system calls. The caller is the only user
+// of these connections (see parking.go), so two calls never lock the same one.
+func finishRuns(conns []*conn, buffers []*buffer) {
+	outputs := make([]rawio.Output, 0, maxGathered)
+	for i, c := range conns {
+		r := &c.replies
+		r.mu.Lock()
+		outputs = append(outputs, rawio.Output{Bytes: buffers[i].bytes})
+		if r.direct() {
+			outputs[i].Socket = r.socket.raw // nil with TLS
+		}
+	}
+	rawio.WriteMany(outputs)
+	for i, c := range conns {
+		c.replies.sendRest(buffers[i], outputs[i].Written)
+		c.replies.mu.Unlock()
+		c.passOn()
+	}
 }

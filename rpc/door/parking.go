@@ -212,6 +212,11 @@ func (c *conn) finishRun(replies *buffer) {
 		return
 	}
 	c.replies.send(replies)
+	c.passOn()
+}
+
+// passOn leaves a connection whose run has ended to its event loop or, if input remains, to its goroutine.
+func (c *conn) passOn() {
 	if c.atRest() {
 		c.becomeIdle()
 	} else {

@@ -45,12 +45,20 @@ func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
 
 // send writes as much of b as it can without blocking, and queues the rest. It takes ownership of b.
 func (r *replies) send(b *buffer) {
-	r.metrics.sent(len(b.bytes))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n := 0
-	if !r.writing && r.err == nil && len(b.bytes) > 0 {
-		n, r.err = r.socket.writeNow(b.bytes)
+	r.sendRest(b, 0)
+}
+
+// direct reports whether a reply can go straight to the socket. The caller holds the lock.
+func (r *replies) direct() bool { return !r.writing && r.err == nil }
+
+// sendRest is send for a buffer whose first n bytes have been written. The caller holds the lock.
+func (r *replies) sendRest(b *buffer, n int) {
+	r.metrics.sent(len(b.bytes))
+	if r.direct() && n < len(b.bytes) {
+		more, err := r.socket.writeNow(b.bytes[n:])
+		n, r.err = n+more, err
 	}
 	if r.err != nil || n == len(b.bytes) && (r.writing || !r.socket.behind()) {
 		b.recycle()
