@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/hugepages"
 )
 
 func main() {
@@ -21,6 +22,7 @@ func main() {
 		paceHeap()
 	}
 	boundHeap(true) // until the settings are known
+	go hugepages.Maintain()
 	stderr := spoolOf(os.Stderr)
 	code := run(context.Background(), environment{
 		args: os.Args[1:], environ: os.Environ(), installed: connect.InstalledConfig,

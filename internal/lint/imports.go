@@ -54,6 +54,7 @@ var ours = []struct {
 	{"internal/keyspace", nil},
 	{"internal/redo", nil},
 	{"internal/histogram", nil},
+	{"internal/hugepages", nil},
 	{"internal/prefetch", nil},
 	{"internal/recycle", []string{"node/kv"}},
 	{"internal/live", nil},
