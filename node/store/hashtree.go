@@ -109,6 +109,26 @@ func (b *block) add(at site, d delta) (*block, site) {
 	}
 }
 
+// addShared adds the sum of deltas to the blocks on the path that they share, except for the last block, which it
+// returns. The caller must pass each delta to that block's add. The keys of one hash tag share a dozen blocks.
+func (b *block) addShared(at site, deltas []delta) (*block, site) {
+	if len(deltas) < 2 {
+		return b, at
+	}
+	sum, differing := deltas[0], uint64(0)
+	for _, d := range deltas[1:] {
+		sum.count, sum.hash = sum.count+d.count, sum.hash+d.hash
+		differing |= d.prefix ^ sum.prefix
+	}
+	for kids := b.kids.Load(); kids != nil && at.digit(differing) == 0; kids = b.kids.Load() {
+		b.count.Add(sum.count)
+		b.hash.Add(sum.hash)
+		b = &kids[at.digit(sum.prefix)]
+		at.depth++
+	}
+	return b, at.of(sum.prefix)
+}
+
 // leaf returns the leaf that contains prefix, searching from block b. The site argument is the location of b.
 func (b *block) leaf(at site, prefix uint64) (*block, site) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {

@@ -96,7 +96,7 @@ func (m *Memory) Expire(before int64, limit int) (keys [][]byte, err error) {
 		if s.firstExpiry() <= oldest { // otherwise the key has been written in the meantime
 			it := s.expiries[0].item
 			gone := expired(it.record())
-			m.set(s, it.place, s.find(it.place, it.key()), newItem(&gone))
+			s.count(m.set(s, it.place, s.find(it.place, it.key()), newItem(&gone)))
 			keys = append(keys, it.key())
 		}
 		firsts[i] = s.firstExpiry()

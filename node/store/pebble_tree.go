@@ -106,8 +106,9 @@ func (t *treeState) resume() {
 // add applies the deltas of a commit to the tree, and requests any recount or checkpoint that has become due. The
 // caller holds the commit's lane.
 func (t *treeState) add(deltas []delta) {
+	fork, forkAt := t.root.addShared(site{}, deltas)
 	for _, d := range deltas {
-		leaf, at := t.root.add(site{}, d)
+		leaf, at := fork.add(forkAt, d)
 		if w := t.watch; w != nil && w.at.holds(d.prefix) {
 			w.mu.Lock()
 			w.deltas = append(w.deltas, d)

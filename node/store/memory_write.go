@@ -1,0 +1,148 @@
+package store
+
+import (
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// lockedWrites is the maximum number of records that are written per acquisition of a shard's lock.
+const lockedWrites = 32
+
+// Apply implements kv.Store.
+func (m *Memory) Apply(records []kv.Record) ([]kv.Version, error) {
+	if err := m.admit(records); err != nil {
+		return nil, err
+	}
+	versions := make([]kv.Version, len(records))
+	m.write(records, func(same []slot, was kv.Version) *kv.Record { return applied(records, same, was, versions) })
+	return versions, nil
+}
+
+// Replace implements kv.Store. It does not enforce the memory limit. This is safe because each caller has already
+// checked the limit with Writable, unless the caller is only restoring an earlier record.
+func (m *Memory) Replace(records []kv.Record, stored []kv.Version) ([]bool, error) {
+	done := make([]bool, len(records))
+	m.write(records, func(same []slot, was kv.Version) *kv.Record { return replaced(records, same, was, stored, done) })
+	return done, nil
+}
+
+// write passes the records and the stored version of each key to choose, and stores the record that choose returns. If
+// choose returns nil, the key stays unchanged. The key's shard stays locked from the comparison to the write.
+func (m *Memory) write(records []kv.Record, choose func(same []slot, was kv.Version) *kv.Record) {
+	m.prefetchRecords(records)
+	slots := inOrder(records, spareSlots.Get(len(records)))
+	defer spareSlots.Put(slots)
+	deltas := make([]delta, 0, lockedWrites)
+	for len(slots) > 0 {
+		s := m.lock(slots[0].id(records))
+		before := s.tree.n
+		for deltas = deltas[:0]; len(slots) > 0 && len(deltas) < lockedWrites && s.site.holds(slots[0].prefix); {
+			same := slots[:sameKey(records, slots)]
+			slots = slots[len(same):]
+			id := same[0].id(records)
+			there := s.find(id, records[same[0].record].Key)
+			r := choose(same, there.found().version())
+			if r == nil {
+				break // so that unchanged keys cannot hold the lock for long
+			}
+			now := newItem(r)
+			now.place = id
+			deltas = append(deltas, m.set(s, id, there, now))
+		}
+		s.count(deltas...)
+		after := s.tree.n
+		s.mu.Unlock()
+		if after > before {
+			m.records.Add(int64(after - before))
+		}
+		if after >= growAt && len(*m.table.Load()) == 1 {
+			m.grow()
+		}
+	}
+}
+
+// set replaces the item in a leaf with a new item, and updates the time indexes and the memory accounting. A nil leaf
+// means an insertion, and a nil item means a removal. The caller holds the shard's lock, and must pass the result to
+// shard.count before it unlocks.
+func (m *Memory) set(s *shard, id ring.ID, there *leaf, now *item) delta {
+	was, key := there.found(), now
+	switch {
+	case now == nil:
+		key = was
+		s.tree.delete(place{id, key.key()})
+	case was == nil:
+		s.tree.insert(leaf{prefixOf(id), now})
+	default:
+		there.item = now
+	}
+	before, after := was.head(), now.head()
+	m.indexTombstone(prefixOf(id), was, now, before, after)
+	m.indexExpiry(s, was, now, before, after)
+	if m.capacity != nil {
+		more := now.weight() - was.weight()
+		m.weight.Add(more)
+		m.capacity.used.Add(more)
+		if before.tombstone {
+			m.weighTombstones(-was.weight())
+		}
+		if after.tombstone {
+			m.weighTombstones(now.weight())
+		}
+	}
+	return deltaOf(id, key.key(), before.version, after.version)
+}
+
+// Drop implements kv.Store.
+func (m *Memory) Drop(entries []kv.Entry) (int, error) {
+	dropped := 0
+	for _, e := range entries {
+		removed := m.drop(e)
+		if removed {
+			dropped++
+		}
+	}
+	m.records.Add(int64(-dropped))
+	return dropped, nil
+}
+
+func (m *Memory) drop(e kv.Entry) bool {
+	e.Place = placeOf(e.Place, e.Key)
+	s := m.lock(e.Place)
+	defer s.mu.Unlock()
+	found := s.find(e.Place, e.Key)
+	if found == nil || found.head().version != e.Version {
+		return false
+	}
+	s.count(m.set(s, e.Place, found, nil))
+	return true
+}
+
+// count applies the deltas of writes to the hash tree, and splits or merges blocks as needed. A split sums the shard's
+// records, so it must wait until all deltas have been added.
+func (s *shard) count(deltas ...delta) {
+	fork, forkAt := s.sums.addShared(s.site, deltas)
+	crowded := false
+	for _, d := range deltas {
+		leaf, at := fork.add(forkAt, d)
+		crowded = crowded || leaf.crowded(at)
+	}
+	for _, d := range deltas {
+		if crowded {
+			s.split(d.prefix)
+		}
+		if d.count < 0 {
+			s.sums.join(s.site, d.prefix)
+		}
+	}
+}
+
+// split splits the leaf of the hash tree that contains prefix, if that leaf is crowded.
+func (s *shard) split(prefix uint64) {
+	leaf, at := s.sums.leaf(s.site, prefix)
+	for leaf.crowded(at) {
+		var sums [16]kv.Summary
+		s.sum(at.span(), func(prefix uint64) *kv.Summary { return &sums[at.digit(prefix)] })
+		leaf.split(&sums)
+		leaf, at = leaf.leaf(at, prefix) // nearby records may all go to one child, which is then crowded too
+	}
+}
