@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// tagBytes is the length of the part of a position that ring.BySlot derives from the key's hash tag.
-const tagBytes = 6
+// TagBytes is the length of the part of a position that ring.BySlot derives from the key's hash tag.
+const TagBytes = 6
 
 // Placer computes ring positions. It remembers the hash of one busy tag, which saves one of two SHA-256 sums for each
 // key of a job queue, a large transaction or a single-shard database. The zero value is ready to use.
@@ -21,7 +21,7 @@ type Placer struct {
 
 type placedTag struct {
 	tag    []byte
-	prefix [tagBytes]byte
+	prefix [TagBytes]byte
 }
 
 // Of returns rule.Of(key).
@@ -39,7 +39,7 @@ func (p *Placer) Of(rule ring.Placement, key []byte) ring.ID {
 	missed := binary.BigEndian.Uint32(place[:])
 	previous := p.missed.Swap(missed)
 	if previous == missed {
-		p.busy.Store(&placedTag{bytes.Clone(tag), [tagBytes]byte(place[:])})
+		p.busy.Store(&placedTag{bytes.Clone(tag), [TagBytes]byte(place[:])})
 	}
 	return place
 }

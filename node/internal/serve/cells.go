@@ -37,15 +37,31 @@ func (c *cell) visible() kv.Record {
 func (c *cell) found() bool { return c.Exists() && !c.expired }
 
 // maxScanned is the number of cells up to which a linear search is cheaper than a map.
-const maxScanned = 8
+const maxScanned = 64
+
+// cellIndex finds the cells of a turn.
+type cellIndex struct {
+	hints [maxScanned]byte // of the keys of the first cells, so that a search need not visit each cell
+	byKey map[string]*cell // nil while there are few cells
+}
+
+// hintOf returns a cheap hash of a key. The keys of a hash tag usually differ in their last bytes.
+func hintOf(key []byte) byte {
+	hint := byte(len(key))
+	for _, b := range key[max(len(key)-4, 0):] {
+		hint = 31*hint + b
+	}
+	return hint
+}
 
 // find returns the cell of a key, or nil if the turn has not used the key.
 func (t *turn) find(key []byte) *cell {
 	if t.byKey != nil {
 		return t.byKey[string(key)]
 	}
-	for _, c := range t.cells {
-		if bytes.Equal(c.Key, key) {
+	hint := hintOf(key)
+	for i, c := range t.cells {
+		if t.hints[i] == hint && bytes.Equal(c.Key, key) {
 			return c
 		}
 	}
@@ -83,9 +99,12 @@ func (t *turn) newCell() *cell {
 // keep adds a cell to the turn.
 func (t *turn) keep(c *cell) {
 	t.cells = append(t.cells, c)
-	if t.byKey != nil {
+	switch n := len(t.cells); {
+	case n <= maxScanned:
+		t.hints[n-1] = hintOf(c.Key)
+	case t.byKey != nil:
 		t.byKey[string(c.Key)] = c
-	} else if len(t.cells) > maxScanned {
+	default:
 		t.byKey = make(map[string]*cell, 2*len(t.jobs))
 		for _, c := range t.cells {
 			t.byKey[string(c.Key)] = c

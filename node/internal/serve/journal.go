@@ -11,7 +11,6 @@ import (
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
-	"github.com/chordkv/chord/ring"
 )
 
 // A transaction atomically changes several keys that have the same hash tag. Elections and repair copy one record at a
@@ -37,6 +36,7 @@ type journalState struct {
 	written kv.Version   // the version of the journal's record
 	format8 bool         // the journal has format 8
 	neutral bool         // the result of addsNothing
+	sorted  []*cell      // the changed cells in ring order; nil unless there are very many
 	carried *turn        // the previous turn, if this turn's commit writes its keys
 
 	overtaken bool // the journal belongs to a cache, and may use the reserve; see overtakenInCache
@@ -189,8 +189,9 @@ func (t *turn) buildRecords() error {
 		}
 	}
 	if len(changed) > maxStepRecords {
-		// commitKeys writes in ring order. If the versions have that order too, a store only appends to its time index.
-		sortByPlace(changed, func(i int) ring.ID { return t.cells[i].Place })
+		// In ring order, each commit of commitKeys touches only a small part of a store. The versions get that order
+		// too, so that the store only appends to its time index.
+		t.sorted = sortCells(t.cells, changed)
 	}
 	t.records = make([]kv.Record, 0, len(changed))
 	for _, i := range changed {
@@ -230,10 +231,7 @@ func (t *turn) encodeJournal() ([]byte, error) {
 	if t.previous != nil && !mutant.OverlapForgets.On() {
 		earlier = t.previous.records
 	}
-	superseded := func(r *kv.Record) bool {
-		c := t.find(r.Key)
-		return c != nil && c.next != nil && c.next != r
-	}
+	superseded := func(r *kv.Record) bool { return t.changed(r.Key) }
 	value := encodeRecords(superseded, earlier, t.records)
 	if len(value) > maxJournalBytes {
 		return nil, fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", kv.ErrInvalid, len(value), maxJournalBytes)

@@ -40,13 +40,13 @@ const (
 // maxJournalBytes limits the size of a journal in format 8, and so of the writes of one program.
 const maxJournalBytes = 128 << 20
 
-// encodeRecords returns an inline journal with the records of all lists, except those for which omit, which may be nil,
-// reports true.
+// encodeRecords returns an inline journal with the records of all lists, except those of the first list for which
+// omit, which may be nil, reports true.
 func encodeRecords(omit func(r *kv.Record) bool, lists ...[]kv.Record) []byte {
 	included, size := make([]*kv.Record, 0, 64), 32
-	for _, records := range lists {
+	for n, records := range lists {
 		for i := range records {
-			if r := &records[i]; omit == nil || !omit(r) {
+			if r := &records[i]; n > 0 || omit == nil || !omit(r) {
 				included = append(included, r)
 				size += estimateSize(r)
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -162,9 +163,10 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 // commitKeys commits the keys of the turn p, whose journal has committed. Unless final is true, a full store can make
 // it fail without ErrUnknown, and no key has then changed.
 func (t *turn) commitKeys(p *turn, final bool) error {
-	cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
-	// In the order of the stores, each commit touches only a small part of them.
-	sortByPlace(cells, func(c *cell) ring.ID { return c.Place })
+	cells := p.sorted
+	if cells == nil {
+		cells = slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
+	}
 	for len(cells) > 0 {
 		n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
 		err := t.commitNow(func(c *commit) {
@@ -180,21 +182,21 @@ func (t *turn) commitKeys(p *turn, final bool) error {
 	return nil
 }
 
-// sortByPlace sorts items by their ring positions. It copies the positions first, because each comparison would
-// otherwise miss the CPU cache twice.
-func sortByPlace[T any](items []T, placeOf func(T) ring.ID) {
-	type placed struct {
-		place ring.ID
-		item  T
+// sortCells sorts indexes of the cells of one hash tag by ring position, and returns those cells. The order serves only
+// speed, so a few positions may stay out of order.
+func sortCells(cells []*cell, indexes []int) []*cell {
+	// Plain numbers sort several times faster than anything that needs a comparison function.
+	keys := make([]uint64, len(indexes))
+	for n, i := range indexes {
+		keys[n] = uint64(binary.BigEndian.Uint32(cells[i].Place[env.TagBytes:]))<<32 | uint64(i)
 	}
-	all := make([]placed, len(items))
-	for i, item := range items {
-		all[i] = placed{placeOf(item), item}
+	slices.Sort(keys)
+	sorted := make([]*cell, len(keys))
+	for n, key := range keys {
+		indexes[n] = int(uint32(key))
+		sorted[n] = cells[indexes[n]]
 	}
-	slices.SortFunc(all, func(a, b placed) int { return a.place.Compare(b.place) })
-	for i := range all {
-		items[i] = all[i].item
-	}
+	return sorted
 }
 
 // commitRecords commits records in steps of limited size. It calls prepare for each commit, which has its records.

@@ -27,8 +27,8 @@ type turn struct {
 	jobs     []*job // the jobs that have not been answered yet, apart from reads; all are of one kind
 	entered  bool   // an election waits for the turn; see enter
 
-	cells []*cell          // the keys that the turn has used, in the order of first use
-	byKey map[string]*cell // nil while there are few cells
+	cells []*cell // the keys that the turn has used, in the order of first use
+	cellIndex
 
 	// What the turn waits for after it has run, and how much of that has not ended yet.
 	commits  []*commit
