@@ -39,7 +39,7 @@ func (t *turn) checkpoint(key []byte, waiting *job) {
 	j.Op = &kv.Op{Kind: kv.OpProgram, Key: key, Value: redo.Checkpoint(key)}
 	j.place, _ = t.server.PlaceOf(key)
 	j.kind, j.heldBytes, j.pooled = checkpointing, 0, nil
-	j.from = &caller{t.server.Context, func([]kv.Answer) {}}
+	j.from = &caller{ctx: t.server.Context, deliver: func([]kv.Answer) {}}
 	t.checkpoints = append(t.checkpoints, &j)
 	t.checkpointed = append(t.checkpointed, waiting)
 }

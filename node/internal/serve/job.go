@@ -62,6 +62,7 @@ const (
 type caller struct {
 	ctx     context.Context   // once it has ended, the caller's programs no longer start
 	deliver func([]kv.Answer) // must not block
+	divided bool              // the caller has forwarded the rest of its batch; see state_hold.go
 }
 
 // Submit implements Process.Submit. It starts operations on keys that this server owns, and never forwards them.
@@ -75,7 +76,7 @@ func (s *Server) Submit(ctx context.Context, ops []kv.Op, answer func([]kv.Answe
 
 // serveAdmitted starts client operations that the kv.Cache, if there is one, has admitted.
 func (s *Server) serveAdmitted(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
-	from := &caller{ctx, answer}
+	from := &caller{ctx: ctx, deliver: answer}
 	jobs := jobLists.Get(len(ops))
 	for i := range ops {
 		jobs[i] = newJob(&ops[i], from, i)
@@ -169,7 +170,7 @@ func (s *Server) start(jobs []*job) {
 // jobs' programs do not start after the end of patience.
 func (s *Server) await(ctx, patience context.Context, jobs []*job) []kv.Answer {
 	collected := newBatchAnswers(len(jobs))
-	from := &caller{patience, collected.putAll}
+	from := &caller{ctx: patience, deliver: collected.putAll}
 	reads := make([]bool, len(jobs))
 	for i, j := range jobs {
 		j.from, j.index = from, i

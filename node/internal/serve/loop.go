@@ -23,6 +23,8 @@ import (
 //   - If a round takes long, because of a script, a disk or a replica, the loop stops waiting for it, and takes back
 //     the turns that have not begun.
 //
+// state_hold.go describes the one case in which an idle loop does not start a round at once.
+//
 // See docs/decisions/0037-the-owners-loop.md.
 
 const (
@@ -47,18 +49,23 @@ func (s *Server) enqueue(jobs []*job) {
 	if len(jobs) == 0 {
 		return
 	}
-	out := outbox{server: s, ready: make([]*queue, 0, len(jobs))}
+	out := outbox{server: s}
+	ready := make([]*queue, 0, roundSize/4)
+	divided := jobs[0].from.divided
 	for _, j := range jobs {
 		created, ok := s.queues.add(j)
 		if !ok {
 			out.fail(j, errlike.New(kv.ErrConsistency, "%d operations are already waiting for this key or hash tag", maxQueued))
 		}
 		if created != nil {
-			out.ready = append(out.ready, created)
+			ready = append(ready, created)
 		}
 	}
-	if len(out.ready) < len(jobs) {
+	if len(ready) < len(jobs) {
 		s.watchQueues()
+	}
+	if len(ready) > 0 {
+		s.proceed(s.loop.arrive(ready, divided))
 	}
 	out.flush()
 }

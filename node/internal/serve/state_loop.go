@@ -15,6 +15,7 @@ type loop struct {
 	rounds   []*round // the rounds that the next round waits for
 	starting bool     // a task is about to call begin
 	ticking  bool     // a timer is about to call tick
+	hold
 }
 
 // loopAction is what the caller of a method of loop must do.
@@ -42,7 +43,7 @@ func (l *loop) begin() (*round, loopAction) {
 	r := &round{todo: slices.Clone(l.waiting[:n]), executed: make([]*turn, 0, n)}
 	l.waiting = slices.Delete(l.waiting, 0, n)
 	l.rounds = append(l.rounds, r)
-	l.starting = false
+	l.starting, l.held = false, 0
 	return r, l.decide(n > 1)
 }
 
@@ -56,16 +57,17 @@ func (l *loop) tick() (slow []*round, next loopAction) {
 		}
 		r.seen = true
 	}
-	l.ticking = false
+	l.ticking, l.held = false, 0
 	return slow, l.decide(len(l.rounds) > len(slow))
 }
 
 // decide returns the next action. watch is true if a slow round could delay its own turns. The caller holds the lock.
 func (l *loop) decide(watch bool) (next loopAction) {
 	waiting := len(l.waiting) > 0 && !l.starting
-	next.start = waiting && (len(l.rounds) == 0 || len(l.waiting) >= roundSize)
-	held := waiting && !next.start
-	next.tick = !l.ticking && (watch || held)
+	due := len(l.rounds) == 0 && len(l.waiting) > l.held
+	next.start = waiting && (due || len(l.waiting) >= roundSize)
+	delayed := waiting && !next.start
+	next.tick = !l.ticking && (watch || delayed)
 	l.starting = l.starting || next.start
 	l.ticking = l.ticking || next.tick
 	return next
