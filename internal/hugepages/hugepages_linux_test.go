@@ -3,6 +3,7 @@ package hugepages
 import (
 	"bytes"
 	"os"
+	"regexp"
 	"slices"
 	"testing"
 	"unsafe"
@@ -32,14 +33,13 @@ func TestAnonymous(t *testing.T) {
 	}
 }
 
-// A huge page is resident as a whole, which shows what convert has converted.
+// A huge page is resident as a whole, which shows what a pass has converted.
 func TestOnlyDenseMemoryIsConverted(t *testing.T) {
-	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
-	pagemap, err := os.Open("/proc/self/pagemap")
-	if err != nil || !wanted(string(mode)) || !supported() {
+	c := newConverter()
+	if c == nil {
 		t.Skip("Maintain does nothing on this machine")
 	}
-	defer pagemap.Close()
+	defer c.pagemap.Close()
 	memory, err := unix.Mmap(-1, 0, 4*hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		t.Fatal(err)
@@ -53,15 +53,42 @@ func TestOnlyDenseMemoryIsConverted(t *testing.T) {
 	}
 	before := bytes.Clone(memory) // maps the kernel's page of zeros into the gaps
 
-	if errno := (mapping{start, start + 4*hugePage}).convert(pagemap); errno != 0 {
-		t.Skipf("the kernel has provided no huge page: %v", errno)
+	all := []mapping{{start, start + 4*hugePage}}
+	c.pass(all, false)
+	if c.failure != 0 {
+		t.Skipf("the kernel has provided no huge page: %v", c.failure)
 	}
 	for i, want := range []int{pagesPerHuge, touched[1], touched[2]} {
-		if got := resident(pagemap, start+skipped+uintptr(i)*hugePage); got != want {
+		if got, _ := resident(c.pagemap, start+skipped+uintptr(i)*hugePage); got != want {
 			t.Errorf("after %d pages were written, %d are resident; want %d", touched[i], got, want)
 		}
 	}
 	if !bytes.Equal(memory, before) {
 		t.Error("the contents have changed")
+	}
+
+	if err := unix.Madvise(memory[skipped:][:hugePage/2], unix.MADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
+	splits := splitCounters(t)
+	c.pass(all, false)
+	if splitCounters(t) == splits {
+		t.Error("the kernel has not tried to split a huge page that is half empty")
+	}
+}
+
+// splitCounters returns the machine's numbers of successful and failed splits.
+func splitCounters(t *testing.T) string {
+	vmstat, err := os.ReadFile("/proc/vmstat")
+	if err != nil {
+		t.Skip(err)
+	}
+	return string(regexp.MustCompile(`(thp_split_page.*\n)+`).Find(vmstat))
+}
+
+func TestUserCanOptOut(t *testing.T) {
+	t.Setenv("GODEBUG", "disablethp=1")
+	if newConverter() != nil {
+		t.Error("the setting is ignored")
 	}
 }
