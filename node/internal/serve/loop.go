@@ -64,7 +64,7 @@ func (s *Server) enqueue(jobs []*job) {
 	if len(ready) < len(jobs) {
 		s.watchQueues()
 	}
-	if len(ready) > 0 {
+	if len(ready) > 0 || s.loop.forwarding.Load() { // a job may have joined a queue that is held
 		s.proceed(s.loop.arrive(ready, divided))
 	}
 	out.flush()

@@ -6,7 +6,7 @@ import "sync/atomic"
 // need one round trip less than the forwarded ones, so they have time to wait for writes from other servers, and to
 // share their round. That saves messages and syncs.
 //
-// The loop holds local writes only if others have recently arrived in time, so a lightly loaded server never waits. It
+// The loop holds local writes only if others have usually arrived in time during the last few batches. It
 // releases them at the first response to a forwarded write or, if an owner hangs, at the next tick.
 
 const (
@@ -43,6 +43,7 @@ func (l *loop) arrive(ready []*queue, divided bool) loopAction {
 	case !divided || l.held > 0:
 		l.forwarding.Store(false)
 		l.confidence = min(l.confidence+1, maxConfidence)
+		l.held = 0
 	case l.confidence >= holdConfidence && len(ready) <= maxHeld:
 		l.held = len(ready)
 	}

@@ -33,11 +33,12 @@ func TestHeldWritesAreReleased(t *testing.T) {
 		event func(l *loop) loopAction
 		turns int
 	}{
-		"another write":         {func(l *loop) loopAction { return l.arrive(make([]*queue, 1), false) }, 6},
-		"another divided batch": {func(l *loop) loopAction { return divide(l, 3) }, 8},
-		"another turn":          {func(l *loop) loopAction { return l.add(make([]*queue, 1), nil) }, 6},
-		"a response":            {(*loop).endForwarding, 5},
-		"a tick":                {func(l *loop) loopAction { _, next := l.tick(); return next }, 5},
+		"another write":           {func(l *loop) loopAction { return l.arrive(make([]*queue, 1), false) }, 6},
+		"another divided batch":   {func(l *loop) loopAction { return divide(l, 3) }, 8},
+		"a write to a held queue": {func(l *loop) loopAction { return l.arrive(nil, false) }, 5},
+		"another turn":            {func(l *loop) loopAction { return l.add(make([]*queue, 1), nil) }, 6},
+		"a response":              {(*loop).endForwarding, 5},
+		"a tick":                  {func(l *loop) loopAction { _, next := l.tick(); return next }, 5},
 	} {
 		l := busyLoop()
 		if next := divide(l, 5); next != (loopAction{tick: true}) {
