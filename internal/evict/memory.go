@@ -138,10 +138,14 @@ func (c *Cache) ReplicasFull(bytes int64) {
 	if c.memory == nil || c.memory.above(waitAt, 0) { // the caches already wait and shrink for the local store
 		return
 	}
-	caches := int64(len(c.memory.caches))
+	total := int64(1)
+	for _, d := range c.memory.caches {
+		total += max(d.used.Load(), 0)
+	}
 	for _, d := range c.memory.caches {
 		if d.budget.active.Load() {
-			d.budget.owed.Add((bytes + caches - 1) / caches)
+			share := min(float64(max(d.used.Load(), 0))/float64(total), 1) // an empty cache has nothing to evict
+			d.budget.owed.Add(1 + int64(share*float64(bytes)))
 			signal(d.budget.pressure)
 		}
 	}
