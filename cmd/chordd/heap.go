@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/host"
 )
@@ -12,14 +13,24 @@ import (
 // A small heap holds mostly short-lived messages, and collecting whenever it doubles takes a quarter of the CPU under
 // load. A large heap holds mostly in-memory records, where a generous garbage allowance would waste memory. So the
 // allowance is four times the live heap while that is small, and half of it plus garbageAllowance when it is large.
+//
+// A server without a disk allocates no blocks for its reads, and needs its memory for records. Its garbageAllowance
+// therefore shrinks to zero as the heap grows.
 const (
 	maxPercent       = 400
 	garbageAllowance = 32 << 20
 )
 
-// percentFor returns GOGC for a heap of which so many bytes are live.
-func percentFor(live uint64) int {
-	return int(min(maxPercent, 50+100*garbageAllowance/max(live, 1)))
+// inMemory is set once the server is known to have an in-memory store.
+var inMemory atomic.Bool
+
+// percentFor returns GOGC for a heap with the given number of live bytes.
+func percentFor(live uint64, inMemory bool) int {
+	allowance := uint64(garbageAllowance)
+	if inMemory {
+		allowance -= min(allowance, live/4)
+	}
+	return int(min(maxPercent, 50+100*allowance/max(live, 1)))
 }
 
 // heapLimit returns the part of the available memory that the Go runtime may use. The rest is for the program's code
@@ -48,7 +59,7 @@ func paceHeap() {
 	var after func(*collected)
 	after = func(c *collected) {
 		metrics.Read(live)
-		if now := percentFor(live[0].Value.Uint64()); now != percent { // setting it stops everything for a moment
+		if now := percentFor(live[0].Value.Uint64(), inMemory.Load()); now != percent { // setting it stops everything for a moment
 			percent = now
 			debug.SetGCPercent(now)
 		}

@@ -12,8 +12,13 @@ import (
 
 func TestPercentFor(t *testing.T) {
 	for live, want := range map[uint64]int{0: 400, 8 << 20: 400, 32 << 20: 150, 64 << 20: 100, 1 << 30: 53} {
-		if got := percentFor(live); got != want {
+		if got := percentFor(live, false); got != want {
 			t.Errorf("%d MiB: got %d, want %d", live>>20, got, want)
+		}
+	}
+	for live, want := range map[uint64]int{0: 400, 8 << 20: 400, 32 << 20: 125, 64 << 20: 75, 1 << 30: 50} {
+		if got := percentFor(live, true); got != want {
+			t.Errorf("%d MiB in memory: got %d, want %d", live>>20, got, want)
 		}
 	}
 }
