@@ -99,10 +99,12 @@ func (c *cache) open(indexBytes, recordBytes int64) (err error) {
 	}
 	c.buckets = buckets
 	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
+	// The buckets of all shards are adjacent. Unlike the logs, they soon use all their memory, which then suits huge
+	// pages.
+	logs := c.memory[cacheShards*buckets*bucketBytes:]
 	for i := range c.shards {
-		own := c.memory[i*shardBytes:][:shardBytes]
-		c.shards[i].records = own[:logBytes:logBytes]
-		c.shards[i].buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&own[logBytes])), buckets)
+		c.shards[i].records = logs[i*logBytes:][:logBytes:logBytes]
+		c.shards[i].buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&c.memory[i*buckets*bucketBytes])), buckets)
 	}
 	return nil
 }
@@ -151,8 +153,7 @@ func (c *cache) prefetch(n int, keyAt func(i int) place) {
 	for i := range min(n, maxPrefetch) {
 		at := keyAt(i)
 		shard, number, home := c.locate(&at.id)
-		shardEnd := (shard + 1) * (len(c.memory) / cacheShards)
-		b := unsafe.Pointer(&c.memory[shardEnd-(c.buckets-number)*int(unsafe.Sizeof(bucket{}))])
+		b := unsafe.Pointer(&c.memory[(shard*c.buckets+number)*int(unsafe.Sizeof(bucket{}))])
 		var layout bucket
 		prefetch.Line(b)
 		prefetch.Line(unsafe.Add(b, unsafe.Offsetof(layout.fingerprints)+uintptr(home)*unsafe.Sizeof(layout.fingerprints[0])))
