@@ -58,6 +58,16 @@ func TestLargeTransactions(t *testing.T) {
 	})
 }
 
+// Deleted keys take little of the budget, but the owner's commit of too many would exhaust a small server's memory.
+func TestTooManyKeysAreRefused(t *testing.T) {
+	const most = 5000
+	o := newOwner(t, Config{Memory: quota.NewPool(most * poolBytesPerKey)})
+	o.sizes = collection.SizesFor(1 << 20)
+	names := o.store(most+1, []byte("v"))
+	o.expect("failed: "+quota.ErrTooLarge.Error(), lines("del "+strings.Join(names, " ")))
+	o.expect(":5000", lines("del "+strings.Join(names[:most], " ")))
+}
+
 // each returns a program with one command for each name.
 func each(format string, names []string) (p Program) {
 	for _, name := range names {
