@@ -21,8 +21,8 @@ const (
 	garbageAllowance = 32 << 20
 )
 
-// inMemory is set once the server is known to have an in-memory store.
-var inMemory atomic.Bool
+// storeInMemory is set once the server is known to have an in-memory store.
+var storeInMemory atomic.Bool
 
 // percentFor returns GOGC for a heap with the given number of live bytes.
 func percentFor(live uint64, inMemory bool) int {
@@ -59,7 +59,7 @@ func paceHeap() {
 	var after func(*collected)
 	after = func(c *collected) {
 		metrics.Read(live)
-		if now := percentFor(live[0].Value.Uint64(), inMemory.Load()); now != percent { // setting it stops everything for a moment
+		if now := percentFor(live[0].Value.Uint64(), storeInMemory.Load()); now != percent { // setting it stops everything for a moment
 			percent = now
 			debug.SetGCPercent(now)
 		}

@@ -22,7 +22,7 @@ import (
 
 // runServe implements chordd without --dev. It runs one server until it receives a signal.
 func runServe(ctx context.Context, s *settings, env environment) error {
-	inMemory.Store(s.cfg.Store == host.StoreMemory)
+	storeInMemory.Store(s.cfg.Store == host.StoreMemory)
 	boundHeap(s.cfg.Store != host.StoreMemory)
 	log := s.logger(env)
 	stop, now, release := stopContexts(ctx, env.signals(), log)
