@@ -16,6 +16,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/keylock"
 )
 
 // Config configures a [Door].
@@ -65,6 +66,7 @@ type Door struct {
 
 	waitQueues waitQueues
 	turns      turns
+	renames    keylock.Table   // see lockTags
 	local      *program.Runner // for scripts without keys, and for compare-and-set
 	scripts    *lua.Scripts
 	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections

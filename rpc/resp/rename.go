@@ -114,6 +114,13 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		defer cancel()
 		lastStart = deadline.Add(-left / 2) // an attempt that runs into the deadline has an unknown outcome
 	}
+	if atOwner {
+		unlock, err := s.door.lockTags(forward, from, to)
+		if err != nil {
+			return errBusyDestination
+		}
+		defer unlock()
+	}
 	lost := false
 	for attempt := 1; ; attempt++ {
 		r := &renaming{keys: keys, ifNone: ifNone, atOwner: atOwner, from: from, to: to}

@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 	rpcclient "github.com/chordkv/chord/rpc/internal/client"
 )
@@ -51,6 +52,15 @@ type renameRequest struct {
 
 	Timeout  time.Duration
 	Patience time.Duration // how long the owner waits for the queue of the destination
+}
+
+// lockTags waits until this server has no other rename between the tags of two keys, in either direction. The owners
+// would serialize those renames anyway. If all of them waited in the owners' queues, however, each rename that gave up
+// on a cycle would pass its tag to another, which would close the cycle again.
+func (d *Door) lockTags(ctx context.Context, from, to []byte) (unlock func(), err error) {
+	a, b := string(ring.Tag(from)), string(ring.Tag(to))
+	quota.From(ctx).Yield()
+	return d.renames.Lock(ctx, min(a, b)+"}"+max(a, b))
 }
 
 // runAtOwner makes an attempt at the owner of the source. forward ends before ctx, which leaves time to resolve a
