@@ -128,8 +128,10 @@ func (c *comparison) run() ([]*series, error) {
 	for round := range c.rounds {
 		for i, w := range c.workloads {
 			for turn := range c.systems {
-				// The order rotates, because a system's background work can slow down the system that runs next.
+				// A system's background work can slow down the system that runs next. The order also rotates, because
+				// awaitIdle does not see the work of the disk.
 				j := (round + turn) % len(c.systems)
+				awaitIdle(c.others(j).usages)
 				sample, err := c.systems[j].measure(w, c.clients, c.duration, uint64(1+round*len(c.workloads)+i))
 				if err != nil {
 					return nil, fmt.Errorf("%s on %s: %w", w.name, c.systems[j].name, err)
@@ -140,6 +142,17 @@ func (c *comparison) run() ([]*series, error) {
 		}
 	}
 	return results, nil
+}
+
+// others returns the servers of all systems but one.
+func (c *comparison) others(except int) *system {
+	all := new(system)
+	for j, s := range c.systems {
+		if j != except {
+			all.pids = append(all.pids, s.pids...)
+		}
+	}
+	return all
 }
 
 // prepare writes the datasets, and runs each workload briefly to fill caches and open connections between servers.

@@ -46,3 +46,22 @@ func highest(before, after []usage) (most usage) {
 	}
 	return most
 }
+
+const (
+	idleWindow  = 100 * time.Millisecond
+	maxIdleWait = 10 * time.Second
+)
+
+// awaitIdle waits until no server uses more than a fifth of a core, but at most for maxIdleWait. After large writes,
+// compactions continue for longer than a measurement takes.
+func awaitIdle(usages func() []usage) {
+	before := usages()
+	for end := time.Now().Add(maxIdleWait); len(before) > 0 && time.Now().Before(end); {
+		time.Sleep(idleWindow)
+		after := usages()
+		if highest(before, after).cpu <= idleWindow/5 {
+			return
+		}
+		before = after
+	}
+}

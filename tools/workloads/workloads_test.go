@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -123,5 +124,19 @@ func TestReport(t *testing.T) {
 		jobs on old: ERR no`
 	if err != nil || !slices.Equal(strings.Fields(out.String()), strings.Fields(want)) {
 		t.Errorf("got %v and\n%s", err, out.String())
+	}
+}
+
+func TestAwaitIdle(t *testing.T) {
+	for busy, want := range map[time.Duration]time.Duration{
+		0: idleWindow, 3 * time.Second: 3*time.Second + idleWindow, time.Hour: maxIdleWait,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			awaitIdle(func() []usage { return []usage{{}, {cpu: min(time.Since(began), busy) / 2}} })
+			if got := time.Since(began); got != want {
+				t.Errorf("waited %v for a server that is busy for %v, want %v", got, busy, want)
+			}
+		})
 	}
 }
