@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -285,7 +286,7 @@ func decodeRecord(diskKey, raw []byte) (kv.Record, error) {
 		return kv.Record{}, err
 	}
 	key, body := userKey(diskKey), bodyOf(raw)
-	both := append(append(make([]byte, 0, len(key)+len(body)), key...), body...)
+	both := bytes.Join([][]byte{key, body}, nil) // unlike make, Join does not zero the memory first
 	return recordOf(placeIn(diskKey), both[:len(key):len(key)], both[len(key):]), nil
 }
 
