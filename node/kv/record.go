@@ -108,6 +108,9 @@ type Entry struct {
 // Want is a request to read one key from a replica; see Peers.Fetch.
 type Want struct {
 	Key []byte
+	// Place is the key's ring position, or zero. It saves the replica from hashing the key. The replica does not verify
+	// it, and finds no record at a wrong position.
+	Place ring.ID
 	// Have is the version that the caller already has. If the replica has the same version, the response omits the record.
 	Have Version
 	// Bare asks the replica to return only the key's version, without the record. In a request without a ballot, Bare

@@ -103,12 +103,16 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err
 	}
+	rule, err := r.Placing()
+	if err != nil {
+		return nil, err
+	}
 	places := placeLists.Get(len(wants))
 	defer placeLists.Put(places)
 	for i := range wants {
-		var err error
-		if places[i], err = r.PlaceOf(wants[i].Key); err != nil {
-			return nil, err
+		places[i] = wants[i].Place
+		if places[i].IsZero() {
+			places[i] = r.Placer.Of(rule, wants[i].Key)
 		}
 	}
 	r.Prefetch(len(wants), func(i int) (ring.ID, []byte) {

@@ -8,8 +8,8 @@ import (
 )
 
 // A key is hashed once, when it enters the server. From then on, operations, records, entries and cursors carry its
-// ring position in their Place field. Messages do not contain positions, so this file computes them for records and
-// entries from other servers. In tests, a store panics if it gets a key without its position.
+// ring position in their Place field. Records and entries travel between servers without their positions, so this file
+// computes them again. In tests, a store panics if it gets a key without its position.
 //
 // A server that has not joined a ring does not know yet how that ring hashes keys, so it accepts no records. Any
 // records that it receives were meant for a previous server at the same address.

@@ -97,7 +97,7 @@ func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	if c.to.IsZero() { // the peer checks its identity if the call names one
 		c.to = r.group[member]
 	}
-	w := kv.Want{Key: b.ops[r.index].Key, Bare: !wantRecord}
+	w := kv.Want{Key: b.ops[r.index].Key, Place: r.place, Bare: !wantRecord}
 	if r.hasRecord && (r.record.Expires == 0 || mutant.NearExpiryUnasked.On()) {
 		// The record never expires, so the peer only has to compare versions. For any other record, the peer must read
 		// it and check the expiry by its own clock (mutant.NearExpiryUnasked).

@@ -550,6 +550,7 @@ type Want struct {
 	Clock         uint64                 `protobuf:"fixed64,7,opt,name=clock,proto3" json:"clock,omitempty"`                        // version time at which the owner will judge whether the record has expired, or 0
 	TraceFrom     *Version               `protobuf:"bytes,8,opt,name=trace_from,json=traceFrom,proto3" json:"trace_from,omitempty"` // search for the request among the write with this version and the writes before it
 	IssuedMs      int64                  `protobuf:"varint,9,opt,name=issued_ms,json=issuedMs,proto3" json:"issued_ms,omitempty"`   // time of that request's first attempt, as in PutRequest
+	Place         []byte                 `protobuf:"bytes,10,opt,name=place,proto3" json:"place,omitempty"`                         // the key's ring position: 20 bytes, or empty if the replica must compute it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -638,6 +639,13 @@ func (x *Want) GetIssuedMs() int64 {
 		return x.IssuedMs
 	}
 	return 0
+}
+
+func (x *Want) GetPlace() []byte {
+	if x != nil {
+		return x.Place
+	}
+	return nil
 }
 
 type Found struct {
@@ -1661,7 +1669,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
-	"\x0eSettleResponse\"\xe9\x01\n" +
+	"\x0eSettleResponse\"\xff\x01\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12%\n" +
 	"\x04have\x18\x02 \x01(\v2\x11.chord.v1.VersionR\x04have\x12\x12\n" +
@@ -1671,7 +1679,9 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x05clock\x18\a \x01(\x06R\x05clock\x120\n" +
 	"\n" +
 	"trace_from\x18\b \x01(\v2\x11.chord.v1.VersionR\ttraceFrom\x12\x1b\n" +
-	"\tissued_ms\x18\t \x01(\x03R\bissuedMs\"\xf7\x01\n" +
+	"\tissued_ms\x18\t \x01(\x03R\bissuedMs\x12\x14\n" +
+	"\x05place\x18\n" +
+	" \x01(\fR\x05place\"\xf7\x01\n" +
 	"\x05Found\x12+\n" +
 	"\aversion\x18\x01 \x01(\v2\x11.chord.v1.VersionR\aversion\x12(\n" +
 	"\x06record\x18\x02 \x01(\v2\x10.chord.v1.RecordR\x06record\x12'\n" +

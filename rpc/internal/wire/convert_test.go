@@ -211,7 +211,7 @@ func TestConvertRoundTrip(t *testing.T) {
 		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 1, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.ballot()}, Records: records})
 		check("records", stores.Records, records, stores.Err)
 
-		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7, TraceFrom: g.version()}}
+		wants := []node.Want{{Key: g.bytes(3), Place: g.id(), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7, TraceFrom: g.version()}}
 		reads := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 2, Wants: wants})
 		check("wants", reads.Wants, wants, reads.Err)
 

@@ -100,7 +100,11 @@ func appendWant(b []byte, field protowire.Number, w *node.Want) []byte {
 	b = appendUint(b, 6, uint64(ageToProto(w.Age)))
 	b = appendFixed(b, 7, w.Clock)
 	b = appendVersion(b, 8, w.TraceFrom)
-	return end(appendUint(b, 9, uint64(w.Issued)), at)
+	b = appendUint(b, 9, uint64(w.Issued))
+	if !w.Place.IsZero() {
+		b = appendBytes(b, 10, w.Place[:])
+	}
+	return end(b, at)
 }
 
 func readWant(message []byte, w *node.Want) (err error) {
@@ -123,6 +127,8 @@ func readWant(message []byte, w *node.Want) (err error) {
 			w.Issued = int64(f.uint)
 		case 8:
 			w.TraceFrom, err = readVersion(f.bytes)
+		case 10:
+			w.Place, err = IdFromProto("wants.place", f.bytes)
 		}
 	}
 	return cmp.Or(f.err, err, checkWireKey("wants.key", w.Key))

@@ -143,7 +143,7 @@ func TestWireOfReplicas(t *testing.T) {
 		alone(c, "apply response", size, err, &ReplicaReply{Versions: versions})
 		c.value("apply response", gotVersions, versions)
 
-		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Minute, Clock: 7, TraceFrom: g.version()}}
+		wants := []node.Want{{Key: g.bytes(3), Place: g.id(), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Minute, Clock: 7, TraceFrom: g.version()}}
 		gotWants, size, err := w.FetchRequest(wants)
 		alone(c, "fetch request", size, err, &ReplicaCall{Wants: wants})
 		c.value("fetch request", gotWants, wants)
