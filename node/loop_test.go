@@ -261,3 +261,48 @@ func TestAttemptsInOneTurn(t *testing.T) {
 func largeProgram(tag string) string {
 	return fmt.Sprintf("push %s0 %s; push %[1]s1 %[2]s; push %[1]s2 %[2]s", tag, strings.Repeat("x", loopValueBytes*3/4))
 }
+
+// While a server waits for the writes that it has forwarded, its own share of that batch waits for other writes. It
+// does not wait for an owner that hangs.
+func TestLocalWritesWaitForOthers(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		local, remote := r.roles("key")
+		own, forwarded := r.keysOf(local, "own-%d", 5), r.keysOf(remote, "forwarded-%d", 4)
+		var ops []node.Op
+		for _, key := range slices.Concat(own[1:], forwarded) {
+			ops = append(ops, putOp(key, "x"))
+		}
+		var batches atomic.Int64
+		r.filter.Store(new(func(to string, records []node.Record) []node.Record {
+			if strings.HasPrefix(string(records[0].Key), "forwarded") {
+				time.Sleep(100 * time.Millisecond)
+			} else if to == remote.addr {
+				batches.Add(1)
+			}
+			return records
+		}))
+		// run returns the number of batches that the local server has sent long before the remote one responds.
+		run := func(anotherWrite bool) int64 {
+			batches.Store(0)
+			var all sync.WaitGroup
+			defer all.Wait()
+			all.Go(func() {
+				for _, a := range local.DoBatch(r.t.Context(), ops) {
+					if a.Err != nil {
+						r.t.Error(a.Err)
+					}
+				}
+			})
+			time.Sleep(time.Millisecond)
+			if anotherWrite {
+				r.want(local, putOp(own[0], "x"), "")
+			}
+			time.Sleep(10 * time.Millisecond)
+			return batches.Load()
+		}
+		got := []int64{run(true), run(true), run(true), run(true), run(false)}
+		if want := []int64{2, 2, 2, 1, 1}; !slices.Equal(got, want) {
+			r.t.Errorf("the runs took %v batches, want %v", got, want)
+		}
+	})
+}
