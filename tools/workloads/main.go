@@ -131,7 +131,7 @@ func (c *comparison) run() ([]*series, error) {
 				// A system's background work can slow down the system that runs next. The order also rotates, because
 				// awaitIdle does not see the work of the disk.
 				j := (round + turn) % len(c.systems)
-				awaitIdle(c.others(j).usages)
+				awaitIdle(c.others(j).usages, time.Sleep)
 				sample, err := c.systems[j].measure(w, c.clients, c.duration, uint64(1+round*len(c.workloads)+i))
 				if err != nil {
 					return nil, fmt.Errorf("%s on %s: %w", w.name, c.systems[j].name, err)

@@ -54,10 +54,10 @@ const (
 
 // awaitIdle waits until no server uses more than a fifth of a core, but at most for maxIdleWait. After large writes,
 // compactions continue for longer than a measurement takes.
-func awaitIdle(usages func() []usage) {
+func awaitIdle(usages func() []usage, sleep func(time.Duration)) {
 	before := usages()
-	for end := time.Now().Add(maxIdleWait); len(before) > 0 && time.Now().Before(end); {
-		time.Sleep(idleWindow)
+	for left := maxIdleWait; len(before) > 0 && left > 0; left -= idleWindow {
+		sleep(idleWindow)
 		after := usages()
 		if highest(before, after).cpu <= idleWindow/5 {
 			return

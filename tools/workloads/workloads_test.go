@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -131,12 +130,11 @@ func TestAwaitIdle(t *testing.T) {
 	for busy, want := range map[time.Duration]time.Duration{
 		0: idleWindow, 3 * time.Second: 3*time.Second + idleWindow, time.Hour: maxIdleWait,
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
-			awaitIdle(func() []usage { return []usage{{}, {cpu: min(time.Since(began), busy) / 2}} })
-			if got := time.Since(began); got != want {
-				t.Errorf("waited %v for a server that is busy for %v, want %v", got, busy, want)
-			}
-		})
+		var waited time.Duration
+		usages := func() []usage { return []usage{{}, {cpu: min(waited, busy) / 2}} }
+		awaitIdle(usages, func(d time.Duration) { waited += d })
+		if waited != want {
+			t.Errorf("waited %v for a server that is busy for %v, want %v", waited, busy, want)
+		}
 	}
 }
