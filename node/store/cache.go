@@ -30,6 +30,7 @@ type cache struct {
 	idSeed, keySeed maphash.Seed
 	memory          []byte // backs all shards; nil if the cache is disabled
 	buckets         int    // per shard
+	recordBytes     int64  // of all shards
 	shards          [cacheShards]cacheShard
 }
 
@@ -97,7 +98,7 @@ func (c *cache) open(indexBytes, recordBytes int64) (err error) {
 	if c.memory, err = allocate(cacheShards * shardBytes); err != nil {
 		return err
 	}
-	c.buckets = buckets
+	c.buckets, c.recordBytes = buckets, recordBytes
 	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
 	// The buckets of all shards are adjacent. Unlike the logs, they soon use all their memory, which then suits huge
 	// pages.

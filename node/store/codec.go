@@ -304,9 +304,13 @@ func recordOf(at ring.ID, key, raw []byte) kv.Record {
 		Tombstone: h.tombstone,
 		Expires:   h.expires,
 		Request:   kv.RequestID(raw[18:headerBytes]),
-		History:   kv.History(sharedString(p.history)),
-		Receipts:  kv.Receipts(sharedString(p.receipts)),
 		Manifest:  raw[1]&flagManifest != 0,
+	}
+	if len(p.history) > 0 {
+		r.History = kv.History(unsafe.String(&p.history[0], len(p.history)))
+	}
+	if len(p.receipts) > 0 {
+		r.Receipts = kv.Receipts(unsafe.String(&p.receipts[0], len(p.receipts)))
 	}
 	if raw[0] >= formFormat {
 		r.Flags, r.Form = binary.BigEndian.Uint64(raw[headerBytes:]), kv.Form(raw[headerBytes+8])
@@ -315,14 +319,6 @@ func recordOf(at ring.ID, key, raw []byte) kv.Record {
 		r.Value = p.value
 	}
 	return r
-}
-
-// sharedString converts bytes that never change to a string, without a copy. An empty result keeps no memory alive.
-func sharedString(b []byte) string {
-	if len(b) == 0 {
-		return ""
-	}
-	return unsafe.String(&b[0], len(b))
 }
 
 // expired returns the tombstone that replaces an expired record. If the value was a large collection, its pages still

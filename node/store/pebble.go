@@ -184,23 +184,24 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 
 // syncLog waits until all earlier commits are synced. Calls that arrive during a sync share the next one. A failed sync
 // is fatal, unless the store is closing.
-func (p *Pebble) syncLog() error {
-	defer p.unwatchDisk(p.watchDisk())
-	// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
-	b := p.db.NewBatch()
-	err := b.LogData(nil, nil)
+func (p *Pebble) syncLog() error { return p.finishSync(nil) }
+
+// finishSync waits for the sync that a batch has started, and releases the batch. If b is nil, it first starts a sync.
+func (p *Pebble) finishSync(b *pebble.Batch) (err error) {
+	timer := p.watchDisk()
+	defer p.timers.Put(timer)
+	defer timer.Stop()
+	if b == nil {
+		// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
+		b = p.db.NewBatch()
+		if err = b.LogData(nil, nil); err == nil {
+			err = p.db.ApplyNoSyncWait(b, pebble.Sync)
+		}
+	}
 	if err == nil {
-		err = p.db.ApplyNoSyncWait(b, pebble.Sync)
+		err = b.SyncWait()
 	}
 	if err != nil {
-		return p.syncFailed(err)
-	}
-	return p.finishSync(b)
-}
-
-// finishSync waits for the sync that a batch has started, and releases the batch.
-func (p *Pebble) finishSync(b *pebble.Batch) error {
-	if err := b.SyncWait(); err != nil {
 		return p.syncFailed(err)
 	}
 	return b.Close()
@@ -213,7 +214,7 @@ func (p *Pebble) syncFailed(err error) error {
 	return err
 }
 
-// watchDisk starts a timer that reports a slow disk. The caller must pass it to unwatchDisk when its wait for the disk
+// watchDisk starts a timer that reports a slow disk. The caller must stop the timer when its wait for the disk
 // ends. The store does not use Pebble's vfs.WithDiskHealthChecks, which would wake an idle server every two seconds for
 // each file that is open for writing.
 func (p *Pebble) watchDisk() *time.Timer {
@@ -225,11 +226,6 @@ func (p *Pebble) watchDisk() *time.Timer {
 		p.slowWrites.Add(1)
 		p.slowLog.Warn().Str("dir", p.dir).Msgf("slow disk: a write has been blocked for %v", slowDisk)
 	})
-}
-
-func (p *Pebble) unwatchDisk(t *time.Timer) {
-	t.Stop()
-	p.timers.Put(t)
 }
 
 // fail permanently marks the store as broken, and reports the first such error to PebbleOptions.Fatal.

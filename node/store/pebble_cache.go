@@ -82,7 +82,8 @@ func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok
 		return r, t, false
 	}
 	t = p.ticket(id)
-	absent, both := at.absent(), at.appendBody(key)
+	both := at.appendBody(key)
+	absent := both == nil && at.absent()
 	if absent && at.slot < 0 && !t.committing() {
 		at.set(head{}, nil) // tells cacheBatch that this server reads the key
 	}
@@ -134,18 +135,6 @@ func (p *Pebble) cachedVersion(id ring.ID, key []byte) (v kv.Version, t ticket, 
 	return v, t, ok
 }
 
-// cachedHead returns the cached head of a key's record, and reports whether there is one. The caller must have locked
-// the key's stripe, so that no commit can overlap the call.
-func (p *Pebble) cachedHead(id ring.ID, key []byte) (head, bool) {
-	at, ok := p.cache.lock(id, key)
-	if !ok {
-		return head{}, false
-	}
-	defer at.unlock()
-	at.prefetchEntry() // the commit will overwrite the entry
-	return at.head()
-}
-
 // offer caches what a read has found in the database, unless it may be stale. body may be nil, and a
 // zero head means that the key has no record.
 func (p *Pebble) offer(t ticket, id ring.ID, key []byte, h head, body []byte) {
@@ -157,14 +146,22 @@ func (p *Pebble) offer(t ticket, id ring.ID, key []byte, h head, body []byte) {
 	}
 }
 
-// writeThrough applies a change to the cache, and then commits it to the database. The cache must come first, because
-// Pebble may take over the memory of a batch when it commits the batch.
+// writeThrough applies a change to the cache, and then passes it to Pebble, which logs it and makes it visible. The
+// cache must come first, because Pebble may take over the memory of a batch when it commits the batch.
 func (p *Pebble) writeThrough(c *change) error {
 	advanceEpochs(c.stripes)
 	defer advanceEpochs(c.stripes)
 	err := p.cacheBatch(c.batch)
-	if err == nil {
-		err = p.publish(c)
+	if err == nil && p.opts.Sync == SyncAlways {
+		p.markUnsynced(c)
+	}
+	switch {
+	case err != nil:
+	case c.syncs:
+		err = p.db.ApplyNoSyncWait(c.batch, pebble.Sync)
+	default:
+		err = p.db.Apply(c.batch, pebble.NoSync)
+		p.dirty.Store(true)
 	}
 	if err != nil {
 		p.cache.clear()
@@ -176,8 +173,7 @@ func (p *Pebble) writeThrough(c *change) error {
 // whole record only if this server has read the key. Most writes are for keys that another server reads, and their
 // records would evict those that this server reads.
 func (p *Pebble) cacheBatch(b *pebble.Batch) error {
-	_, recordBytes, _ := p.opts.cacheShares()
-	roomPerRecord := recordBytes / max(p.tree.root.count.Load(), 1)
+	roomPerRecord := p.cache.recordBytes / max(p.tree.root.count.Load(), 1)
 	for ops := b.Reader(); ; {
 		kind, diskKey, raw, ok, err := ops.Next()
 		if !ok {
@@ -193,7 +189,7 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 		if kind == pebble.InternalKeyKindSet {
 			body := bodyOf(raw)
 			h, _, _ := decodeBody(body) // the caller has just encoded it
-			wasRead := (at.slot >= 0 && at.absent()) || at.data() != nil
+			wasRead := at.data() != nil || (at.slot >= 0 && at.absent())
 			if !wasRead && int64(len(body)) > roomPerRecord {
 				body = nil
 			}

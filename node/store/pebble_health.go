@@ -94,10 +94,10 @@ func (s *syncs) time(sync func() error) error {
 	took := s.clock.stop() - began
 	i := slices.Index(s.began, began)
 	s.began = slices.Delete(s.began, i, i+1)
-	s.judge(took)
 	if took < slowSync {
 		s.spent /= 2
 	} else {
+		s.judge(took)
 		s.spent = min(s.spent+took, strainedAfter)
 	}
 	return err

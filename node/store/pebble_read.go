@@ -137,14 +137,6 @@ func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 // Close implements io.Closer for the values that Get returns. It does nothing.
 func (r *newReader) Close() error { return nil }
 
-// finish releases the iterator.
-func (r *newReader) finish() error {
-	if r.it == nil {
-		return nil
-	}
-	return closeWalked(r.it)
-}
-
 // damageAt returns the damage that covers exactly one record.
 func damageAt(diskKey []byte) damage {
 	return damage{from: string(diskKey), after: string(diskKey) + "\x00"}

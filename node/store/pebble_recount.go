@@ -209,9 +209,6 @@ func (t *treeState) setUnsure(at site, where []damage) {
 }
 
 func (t *treeState) isUnsure(at site) bool {
-	if t.unsures.Load() == 0 {
-		return false
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_, ok := t.unsure[at]

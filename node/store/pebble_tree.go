@@ -106,7 +106,10 @@ func (t *treeState) resume() {
 // add applies the deltas of a commit to the tree, and requests any recount or checkpoint that has become due. The
 // caller holds the commit's lane.
 func (t *treeState) add(deltas []delta) {
-	fork, forkAt := t.root.addShared(site{}, deltas)
+	fork, forkAt := t.root, site{}
+	if len(deltas) > 1 {
+		fork, forkAt = fork.addShared(forkAt, deltas)
+	}
 	for _, d := range deltas {
 		leaf, at := fork.add(forkAt, d)
 		if w := t.watch; w != nil && w.at.holds(d.prefix) {
@@ -114,7 +117,7 @@ func (t *treeState) add(deltas []delta) {
 			w.deltas = append(w.deltas, d)
 			w.mu.Unlock()
 		}
-		if leaf.crowded(at) || t.isUnsure(at) {
+		if leaf.crowded(at) || (t.unsures.Load() > 0 && t.isUnsure(at)) {
 			t.ask(due{d.prefix, at})
 		}
 	}

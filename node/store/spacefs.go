@@ -130,8 +130,11 @@ func (f *spaceFS) MkdirAll(dir string, perm os.FileMode) error {
 
 // Write implements io.Writer.
 func (f *spaceFile) Write(p []byte) (int, error) {
-	done := 0
-	err := f.fs.try(f.use, func() error {
+	done, err := f.File.Write(p)
+	if err == nil || !isNoSpace(err) {
+		return done, err
+	}
+	err = f.fs.try(f.use, func() error {
 		n, err := f.File.Write(p[done:])
 		done += n
 		return err
