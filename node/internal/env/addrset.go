@@ -17,7 +17,10 @@ func (s *AddrSet) all() []string {
 }
 
 // Has reports whether addr is in the set.
-func (s *AddrSet) Has(addr string) bool { return slices.Contains(s.all(), addr) }
+func (s *AddrSet) Has(addr string) bool {
+	list := s.list.Load()
+	return list != nil && slices.Contains(*list, addr)
+}
 
 // Set adds addr to the set if the second argument is true, and otherwise removes addr. It reports whether the set has
 // changed.

@@ -1,7 +1,9 @@
 package overlay
 
 import (
+	"encoding/binary"
 	"slices"
+	"sort"
 
 	"github.com/chordkv/chord/ring"
 )
@@ -19,26 +21,21 @@ type ownerTable struct {
 // The result is the owner of id, unless the ring has just changed.
 func (o *Overlay) OwnerNearby(id ring.ID) ring.Ref {
 	t := o.owners.Load()
-	if t == nil || !t.current(o.Nodes) {
+	current := t != nil && slices.EqualFunc(o.Nodes, t.seen, func(n *Node, s *Snapshot) bool { return n.Snap.Load() == s })
+	if !current {
 		t = newOwnerTable(o.Nodes)
 		o.owners.Store(t)
 	}
-	i, _ := slices.BinarySearchFunc(t.nodes, id, func(r ring.Ref, id ring.ID) int { return r.ID.Compare(id) })
+	prefix := binary.BigEndian.Uint64(id[:]) // nearly always decides, and needs no copies
+	i := sort.Search(len(t.nodes), func(i int) bool {
+		other := binary.BigEndian.Uint64(t.nodes[i].ID[:])
+		return other > prefix || other == prefix && !t.nodes[i].ID.Less(id)
+	})
 	i %= len(t.nodes)
 	if t.known[i] {
 		return t.nodes[i]
 	}
 	return ring.Ref{}
-}
-
-// current reports whether the table was built from the latest snapshots of the local nodes.
-func (t *ownerTable) current(own []*Node) bool {
-	for i, n := range own {
-		if n.Snap.Load() != t.seen[i] {
-			return false
-		}
-	}
-	return true
 }
 
 func newOwnerTable(own []*Node) *ownerTable {

@@ -243,7 +243,7 @@ func (r *Replica) acceptsAll(by kv.Ballot, records []kv.Record) error {
 // accepts applies the rules of Accepts to one promise.
 func accepts(promise *kv.Promise, by kv.Ballot) error {
 	switch {
-	case promise.Promised.Newer(by) && !mutant.PromiseIgnored.On():
+	case promise.Promised != by && promise.Promised.Newer(by) && !mutant.PromiseIgnored.On():
 		return kv.Superseded(promise.Promised)
 	case promise.Filled != by && !mutant.UnfilledCount.On():
 		return kv.ErrNotFilled

@@ -5,7 +5,6 @@ import (
 
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
-	"github.com/chordkv/chord/node/kv"
 )
 
 // CheckClock implements Process.CheckClock. The clock calls check before it assigns a version.
@@ -31,13 +30,4 @@ func (r *Replica) RecallClock(upTo time.Time, note func(upTo time.Time) error) {
 func (r *Replica) GaveUpTo() time.Time {
 	epochs := min(r.Promises.Highest.Load(), r.Clock.Wall()+hlc.SpanOf(r.Clock.MaxAhead))
 	return time.UnixMilli(int64(max(r.Clock.Last.Load(), epochs)>>16) + 1)
-}
-
-// observe advances the clock past a received version. If the version is too far ahead, it reports that and fails.
-func (r *Replica) observe(v kv.Version) error {
-	err := r.Clock.Observe(v)
-	if err != nil && r.Events.ClockAhead != nil {
-		r.Events.ClockAhead(hlc.Ahead(v.Time, r.Clock.Wall()))
-	}
-	return err
 }

@@ -60,7 +60,10 @@ func (r *Replica) beginWrite(records []kv.Record) (id uint64) {
 
 // endWrite wakes the readers that wait for a store call, which has returned err.
 func (r *Replica) endWrite(id uint64, err error) {
-	if !r.inMemory {
-		WakeAll(r.unsynced.end(id, err))
+	if r.inMemory {
+		return
+	}
+	for _, wake := range r.unsynced.end(id, err) {
+		wake()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -43,7 +44,12 @@ func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	if err := r.placeRecords(records); err != nil {
 		return err
 	}
-	return r.observe(newestOf(records))
+	newest := newestOf(records)
+	err := r.Clock.Observe(newest)
+	if err != nil && r.Events.ClockAhead != nil {
+		r.Events.ClockAhead(hlc.Ahead(newest.Time, r.Clock.Wall()))
+	}
+	return err
 }
 
 // newestOf returns the newest version among records. Advancing the clock past that version covers all the others, and

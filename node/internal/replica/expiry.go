@@ -28,7 +28,7 @@ func (r *Replica) Early(rec *kv.Record) bool {
 // Stored reads a record from the local store. It returns ErrCorrupt if the value was removed prematurely; see Early.
 func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err error) {
 	rec, ok, err = r.Store.GetAt(at, key)
-	if err == nil && r.Early(&rec) {
+	if err == nil && rec.Tombstone && r.Early(&rec) {
 		return kv.Record{}, false, errlike.New(kv.ErrCorrupt, "this server removed the value at %v before its TTL had expired", at)
 	}
 	return rec, ok, err

@@ -44,9 +44,10 @@ func (r *Replica) Remember(records []kv.Record) {
 		if rec := &records[i]; rec.Request != (kv.RequestID{}) && !mutant.RequestsLeft.On() {
 			r.Requests().Add(rec.Request, rec.Version)
 		}
-		if records[i].History != "" {
-			r.Requests().Outcomes.Add(&records[i])
+		if records[i].History == "" {
+			continue
 		}
+		r.Requests().Outcomes.Add(&records[i])
 		if BusyKey(&records[i]) && !mutant.RequestsLeft.On() {
 			r.rememberOverwritten(records[i].History)
 		}

@@ -29,10 +29,11 @@ func (r *Replica) checkAddressee(to kv.Member) error {
 	if r.Store == nil || r.Phase.Load() == env.Gone || r.Founds.Load() {
 		return kv.ErrNotReady
 	}
-	if r.Store.Birth() == 0 && !r.Refounds.Load() {
+	birth := r.Store.Birth()
+	if birth == 0 && !r.Refounds.Load() {
 		return kv.ErrNotReady
 	}
-	if to.Birth != 0 && !r.Self().Is(to) {
+	if to.Birth != 0 && (to.Birth != birth || to.Process != r.name) {
 		return kv.ErrAnother
 	}
 	return nil

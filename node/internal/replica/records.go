@@ -125,7 +125,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 // ReadBy reads a record from the local store if this server accepts the owner's ballot.
 func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
-	if err := r.Accepts(by, at); err != nil {
+	if err := accepts(r.Promises.At(at), by); err != nil {
 		return kv.Record{}, err
 	}
 	rec, _, err := r.Stored(at, key)

@@ -17,9 +17,12 @@ func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, don
 		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })
 		return
 	}
-	r.Callbacks.StartExchange(r.RecordDeadlines.Get(r.Env), to, parts, mayWait, func(answers []kv.PartAnswer) {
+	r.Callbacks.StartExchange(r.RecordDeadlines.At(r.Env, r.Steady()), to, parts, mayWait, func(answers []kv.PartAnswer) {
+		if answers[0].Err == nil {
+			r.Suspects.Drop(to.Addr)
+		}
 		for i := range answers {
-			if a := &answers[i]; a.Err != nil || i == 0 {
+			if a := &answers[i]; a.Err != nil {
 				a.Err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, a.Err)
 			}
 		}

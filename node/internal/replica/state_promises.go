@@ -72,7 +72,8 @@ func (d *Promises) At(id ring.ID) *kv.Promise {
 	if table == nil || len(*table) == 0 {
 		return &kv.NoPromise
 	}
-	return &(*table)[covering(*table, id)]
+	i, _ := find(*table, id)
+	return &(*table)[i%len(*table)]
 }
 
 // allPromisedTo reports whether this server has promised exactly the given ballot for all keys of a range. A replica
@@ -196,12 +197,6 @@ func find(table []kv.Promise, through ring.ID) (i int, found bool) {
 		return other > prefix || other == prefix && !table[i].Arc.Through.Less(through)
 	})
 	return i, i < len(table) && table[i].Arc.Through == through
-}
-
-// covering returns the index of the promise that covers a ring position. The table must not be empty.
-func covering(table []kv.Promise, id ring.ID) int {
-	i, _ := find(table, id)
-	return i % len(table)
 }
 
 // withChange returns a copy of a table in which f has been applied to the promises for exactly the given key range.

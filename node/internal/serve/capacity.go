@@ -47,7 +47,7 @@ func (s *Server) space(keyRange *owner.Range, level kv.Level) *space {
 		reserveFull = s.replica.Store.Deletable()
 	}
 	localSpace := full == nil
-	if localSpace {
+	if localSpace && s.full.Count.Load() > 0 {
 		full = s.checkReplicaSpace(keyRange, level)
 	}
 	if full == nil {
@@ -210,9 +210,6 @@ func (s *Server) noteFull(m kv.Member) {
 // checkReplicaSpace returns ErrStoreFull if so many replicas have recently been full that a write cannot reach its
 // quorum.
 func (s *Server) checkReplicaSpace(keyRange *owner.Range, level kv.Level) error {
-	if s.full.Count.Load() == 0 {
-		return nil
-	}
 	now := s.Steady()
 	withSpace := slices.DeleteFunc(slices.Clone(keyRange.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
 	if need := s.Need(level, s.Config.WriteQuorum, len(keyRange.Group)); len(withSpace) < need {

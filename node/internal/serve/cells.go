@@ -59,9 +59,12 @@ func (t *turn) find(key []byte) *cell {
 	if t.byKey != nil {
 		return t.byKey[string(key)]
 	}
-	hint := hintOf(key)
+	var hint byte
+	if len(t.cells) > 1 {
+		hint = hintOf(key)
+	}
 	for i, c := range t.cells {
-		if t.hints[i] == hint && bytes.Equal(c.Key, key) {
+		if (i == 0 || t.hints[i] == hint) && bytes.Equal(c.Key, key) {
 			return c
 		}
 	}
@@ -100,6 +103,7 @@ func (t *turn) newCell() *cell {
 func (t *turn) keep(c *cell) {
 	t.cells = append(t.cells, c)
 	switch n := len(t.cells); {
+	case n == 1: // most turns have one key, which needs no hint
 	case n <= maxScanned:
 		t.hints[n-1] = hintOf(c.Key)
 	case t.byKey != nil:

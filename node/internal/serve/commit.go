@@ -48,7 +48,7 @@ type tally struct {
 	ownerErr    error   // why it is not
 	refused     int     // replicas whose errors guarantee that they have not stored them
 	failures    []error // the errors of all replicas that have not acknowledged them
-	early       bool    // the turn has stopped waiting, because a majority has the records; see committed
+	early       bool    // the turn has stopped waiting, because a majority has the records; see batch.count
 	decided     bool    // the fields above no longer change
 }
 
@@ -104,12 +104,6 @@ func (c *commit) begin() {
 // (mutant.AckOwnLate).
 func (c *commit) succeeded() bool { return c.acks >= c.need && c.ownerStored }
 
-// committed reports whether a commit of single-key writes that needs more replicas than a majority has reached that
-// majority. Its turn then ends, so that one replica that hangs cannot block the writes that do not need it.
-func (c *commit) committed() bool {
-	return len(c.jobs) > 0 && c.ownerStored && c.acks > len(c.turn.keyRange.Group)/2
-}
-
 // end passes the outcome on. err is nil if the commit has succeeded, and the result of failure otherwise.
 func (c *commit) end(out *outbox, err error) {
 	if !c.early {
@@ -126,14 +120,16 @@ func (c *commit) end(out *outbox, err error) {
 // publish undoes begin. If the records have been stored, it also reports them to the watches and to Events.Gone.
 func (c *commit) publish(stored, quorum bool) {
 	s := c.turn.server
-	underway := &s.replica.Requests().Underway
+	underway, watched := &s.replica.Requests().Underway, s.replica.Watched.Load() != nil
 	for i := range c.records {
 		underway.End(c.records[i].Place)
-		if stored && quorum && !c.duplicate { // a duplicate may have been overwritten without ever being visible
+		if watched && stored && quorum && !c.duplicate { // a duplicate may have been overwritten without ever being visible
 			c.watched.Acknowledge(&c.records[i])
 		}
 	}
-	replica.WakeAll(c.watched.End())
+	if watched {
+		replica.WakeAll(c.watched.End())
+	}
 	if stored {
 		for _, g := range c.gone {
 			s.Events.Gone(g.key, g.expired)

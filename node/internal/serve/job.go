@@ -161,6 +161,9 @@ func (s *Server) start(jobs []*job) {
 	if len(reads) > 0 {
 		s.Runtime.Go(func() { s.read(reads) })
 	}
+	if len(recalls) == 0 {
+		return
+	}
 	for _, group := range s.groupJobs(recalls) {
 		s.Runtime.Go(func() { s.recallAndEnqueue(group) })
 	}

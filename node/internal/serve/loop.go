@@ -138,7 +138,9 @@ func (s *Server) runRound() {
 	s.proceed(next)
 	// CatchUp fails only if the server has stopped, and the turns then find that it owns no key.
 	_ = s.replica.Clock.CatchUp(s.Context)
-	s.prefetch(r)
+	if r.several {
+		s.prefetch(r)
+	}
 	out := outbox{server: s}
 	q, executed := r.next(nil)
 	// Bound: each iteration takes one of the round's queues.
@@ -168,9 +170,13 @@ func (s *Server) dispatch(turns []*turn, r *round) {
 		confirms = append(confirms, t.confirms...)
 		gathers = append(gathers, t.gathers...)
 	}
-	s.confirm(confirms)
-	for _, group := range s.groupJobs(gathers) {
-		s.Runtime.Go(func() { s.gather(group) })
+	if len(confirms) > 0 {
+		s.confirm(confirms)
+	}
+	if len(gathers) > 0 {
+		for _, group := range s.groupJobs(gathers) {
+			s.Runtime.Go(func() { s.gather(group) })
+		}
 	}
 	s.replicate(commits, r)
 }

@@ -26,7 +26,9 @@ type outbox struct {
 // succeed answers a job with a result.
 func (o *outbox) succeed(j *job, r kv.Result) {
 	r.Owner, r.Arc = j.keyRange.Node.Self, j.keyRange.Arc
-	o.server.Saw(j.began, j.place, j.Op, &r, nil)
+	if j.began != 0 {
+		o.server.Saw(j.began, j.place, j.Op, &r, nil)
+	}
 	o.add(j, kv.Answer{Result: r})
 }
 

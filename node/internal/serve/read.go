@@ -45,7 +45,9 @@ func (s *Server) read(jobs []*job) {
 	for i := range found {
 		confirms[i] = &found[i]
 	}
-	s.confirm(confirms)
+	if len(confirms) > 0 {
+		s.confirm(confirms)
+	}
 }
 
 // readNeed returns how many replicas must take part in a read.

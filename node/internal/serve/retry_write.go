@@ -130,6 +130,9 @@ func (w *write) earlierVersion(latest *kv.Record) (v kv.Version, known bool, err
 		return latest.Version, true, nil
 	}
 	v, known = w.server.replica.Requests().Find(w.Request)
+	if !known && w.past == nil { // nothing suggests an earlier attempt
+		return kv.Version{}, false, nil
+	}
 	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Version{}, false, w.refusedBefore(latest)
 	}

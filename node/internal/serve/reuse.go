@@ -46,26 +46,7 @@ func (j *job) recycle() {
 // reuse says whether the memory of a turn may be used again.
 type reuse struct {
 	shared   bool // something other than the turn's commits may refer to it for any length of time
-	reusable bool // the result of endsWithCommit
-}
-
-// endsWithCommit reports whether a turn that has run waits for nothing but the commit of one key. Once every replica
-// has acknowledged that commit, nothing refers to the turn.
-func (t *turn) endsWithCommit() bool {
-	if t.shared || len(t.commits) != 1 || len(t.confirms)+len(t.gathers) > 0 {
-		return false
-	}
-	return len(t.commits[0].jobs) > 0 || (t.atomicChange != nil && t.oneKey && !t.needsEnd())
-}
-
-// recycle ends the life of a turn.
-func (t *turn) recycle() {
-	if change := t.atomicChange; change != nil {
-		*change = atomicChange{}
-		atomicChanges.Put(change)
-	}
-	*t = turn{}
-	pooledTurns.Put(t)
+	reusable bool // nothing refers to the turn after its commit; see runTurn
 }
 
 // release drops a reference to the batch. The sender holds one, and so does each response until it has been handled.
@@ -75,8 +56,13 @@ func (b *batch) release() {
 		return
 	}
 	for _, c := range b.commits {
-		if c.turn.reusable {
-			c.turn.recycle()
+		if t := c.turn; t.reusable {
+			if change := t.atomicChange; change != nil {
+				*change = atomicChange{}
+				atomicChanges.Put(change)
+			}
+			*t = turn{}
+			pooledTurns.Put(t)
 		}
 	}
 	if cap(b.bySpan) > 2*roundSize || cap(b.records) > 4*roundSize {

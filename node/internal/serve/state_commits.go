@@ -36,8 +36,13 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 	defer b.mu.Unlock()
 	for i, sp := range spans {
 		for _, c := range sp.commits {
-			if !c.decided {
-				c.add(answers[i].Err, own)
+			switch err := answers[i].Err; {
+			case c.decided:
+			case err == nil:
+				c.acks++
+				c.ownerStored = c.ownerStored || own || mutant.AckOwnLate.On()
+			default:
+				c.addFailure(err, own)
 			}
 		}
 	}
@@ -46,7 +51,10 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 			continue
 		}
 		if !c.succeeded() && c.acks+len(c.failures) < c.asked {
-			if !c.early && c.committed() {
+			// Single-key writes that need more replicas than a majority end their turn at that majority, so that one
+			// replica that hangs cannot block the writes that do not need it.
+			committed := c.ownerStored && c.acks > len(c.turn.keyRange.Group)/2
+			if committed && len(c.jobs) > 0 && !c.early {
 				c.early = true
 				early = append(early, c)
 			}
@@ -62,13 +70,8 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 	return decided, early, len(decided) > 0 && b.undecided == 0
 }
 
-// add counts one response.
-func (t *tally) add(err error, own bool) {
-	if err == nil {
-		t.acks++
-		t.ownerStored = t.ownerStored || own || mutant.AckOwnLate.On()
-		return
-	}
+// addFailure counts a response that is not an acknowledgment.
+func (t *tally) addFailure(err error, own bool) {
 	if kv.Refusal(err) {
 		t.refused++
 	}

@@ -52,11 +52,11 @@ func (l *loop) arrive(ready []*queue, divided bool) loopAction {
 
 // endForwarding records that a forwarded operation has got its response.
 func (l *loop) endForwarding() loopAction {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if !l.forwarding.Load() {
 		return loopAction{}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.forwarding.Store(false)
 	l.confidence = max(l.confidence-1, 0)
 	l.held = 0

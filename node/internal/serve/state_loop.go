@@ -40,11 +40,11 @@ func (l *loop) begin() (*round, loopAction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := min(len(l.waiting), roundSize)
-	r := &round{todo: slices.Clone(l.waiting[:n]), executed: make([]*turn, 0, n)}
+	r := &round{several: n > 1, todo: slices.Clone(l.waiting[:n]), executed: make([]*turn, 0, n)}
 	l.waiting = slices.Delete(l.waiting, 0, n)
 	l.rounds = append(l.rounds, r)
 	l.starting, l.held = false, 0
-	return r, l.decide(n > 1)
+	return r, l.decide(r.several)
 }
 
 // tick returns the rounds that the previous tick has seen too. The caller must pass each of them to add.
@@ -75,7 +75,8 @@ func (l *loop) decide(watch bool) (next loopAction) {
 
 // round is a set of turns that one task executes in sequence, and that share their messages.
 type round struct {
-	seen bool // by a tick; guarded by the lock of the loop
+	several bool // the round has begun with more than one turn
+	seen    bool // by a tick; guarded by the lock of the loop
 
 	mu       sync.Mutex
 	todo     []*queue
@@ -98,14 +99,10 @@ func (r *round) next(t *turn) (q *queue, executed []*turn) {
 	return q, nil
 }
 
-// keys returns the keys of the queues that have not had their turn, in a list from keyLists. It returns none for a
-// single queue.
+// keys returns the keys of the queues that have not had their turn, in a list from keyLists.
 func (r *round) keys() []kv.Cursor {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.todo) < 2 {
-		return nil
-	}
 	keys := keyLists.Get(len(r.todo))
 	for i, q := range r.todo {
 		keys[i] = kv.Cursor{Place: q.place, Key: q.key}

@@ -64,7 +64,14 @@ func (qs *queues) add(j *job) (created *queue, ok bool) {
 	shard := &shards[int(j.place[5])%len(shards)] // that byte of the position is the same for all keys of a tag
 	shard.mu.Lock()
 	defer shard.mu.Unlock()
-	q := shard.find(j)
+	var q *queue
+	switch {
+	case mutant.TurnsOverlap.On():
+	case j.tagged:
+		q = shard.byTag[string(ring.Tag(j.Key))]
+	default:
+		q = shard.byKey[j.place]
+	}
 	if q == nil {
 		q = shard.create(j)
 		created = q
@@ -77,17 +84,6 @@ func (qs *queues) add(j *job) (created *queue, ok bool) {
 	}
 	q.waiting = append(q.waiting, j)
 	return created, true
-}
-
-// find returns the queue of a job, or nil. The caller holds the lock.
-func (s *queueShard) find(j *job) *queue {
-	switch {
-	case mutant.TurnsOverlap.On():
-		return nil
-	case j.tagged:
-		return s.byTag[string(ring.Tag(j.Key))]
-	}
-	return s.byKey[j.place]
 }
 
 // create adds an empty queue for a job. The caller holds the lock.

@@ -80,12 +80,14 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 	t.cells, t.commits = t.inline.cells[:0], t.inline.commits[:0]
 	t.parts.Store(1)
 	t.run()
-	waits := len(t.commits)+len(t.confirms)+len(t.gathers) > 0
-	if t.endsWithCommit() { // otherwise a late response to commitNow may be reading the field
-		t.reusable = true
+	awaited := len(t.commits) + len(t.confirms) + len(t.gathers)
+	// If a turn waits only for the commit of one key, nothing refers to it once every replica has acknowledged that.
+	// In a shared turn, a late response to commitNow may be reading the field.
+	if !t.shared && awaited == 1 && len(t.commits) == 1 {
+		t.reusable = len(t.commits[0].jobs) > 0 || (t.atomicChange != nil && t.oneKey && !t.needsEnd())
 	}
 	t.partDone(out)
-	if !waits {
+	if awaited == 0 {
 		return nil
 	}
 	return t
@@ -98,15 +100,21 @@ func (t *turn) run() {
 	t.jobs = t.bind(jobs)
 	reads = t.bind(reads)
 	t.previous, q.unwritten = q.unwritten, nil
-	if err := t.openJournal(); err != nil {
-		err = withoutEffect(err)
-		t.out.failAll(t.jobs, err)
-		t.out.failAll(reads, err)
-		return
+	if q.tagged {
+		if err := t.openJournal(); err != nil {
+			err = withoutEffect(err)
+			t.out.failAll(t.jobs, err)
+			t.out.failAll(reads, err)
+			return
+		}
 	}
-	t.readAll(reads)
-	t.prefetchRequests()
-	if t.mustFinishJournal() {
+	if len(reads) > 0 {
+		t.readAll(reads)
+	}
+	if len(t.jobs) > 1 || t.round.several {
+		t.prefetchRequests()
+	}
+	if q.tagged && t.mustFinishJournal() {
 		q.putBack(t.jobs)
 		t.jobs = nil
 	}
@@ -122,7 +130,9 @@ func (t *turn) run() {
 			t.runPrograms()
 		}
 	}
-	t.finishJournal()
+	if q.tagged {
+		t.finishJournal()
+	}
 }
 
 // prefetchRequests lets the CPU cache misses in the request table overlap.
@@ -157,7 +167,9 @@ func (t *turn) bind(jobs []*job) []*job {
 		j.keyRange = keyRange
 		return false
 	})
-	t.queue.putBack(later)
+	if len(later) > 0 {
+		t.queue.putBack(later)
+	}
 	return jobs
 }
 

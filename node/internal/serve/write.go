@@ -70,7 +70,9 @@ func (t *turn) writeAll() {
 			t.out.fail(j, err)
 		}
 	}
-	t.postpone(later)
+	if len(later) > 0 {
+		t.postpone(later)
+	}
 	if len(refused) > 0 {
 		t.whenConfirmed(refused[0], func(out *outbox, err error) { refuseAll(out, refused, err) })
 	}
@@ -95,12 +97,14 @@ func (t *turn) writeOne(j *job, space *space) error {
 		}
 		latest = &c.chain.records[len(c.chain.records)-1]
 	}
-	if j.needsCheckpoint(latest) {
+	if latest.Form != kv.Plain && j.needsCheckpoint(latest) {
 		t.checkpoint(j.Key, j)
 		return errLater
 	}
-	if err := space.check(j.Op, latest); err != nil {
-		return err
+	if space != nil {
+		if err := space.check(j.Op, latest); err != nil {
+			return err
+		}
 	}
 	if j.past == nil && j.needsRecall(latest) { // there has been an election, or the write has been delayed
 		t.yield()
@@ -109,7 +113,11 @@ func (t *turn) writeOne(j *job, space *space) error {
 		}
 	}
 	w := write{job: j, turn: t}
-	err = w.evaluate(latest)
+	if !j.Conditional() && latest.History == "" {
+		err = w.evaluatePlain(latest)
+	} else {
+		err = w.evaluate(latest)
+	}
 	// A failed condition and the answer to a duplicate both reveal the latest record, just as a read does.
 	reveals := w.duplicate || errors.Is(err, kv.ErrCondition)
 	switch {
@@ -132,7 +140,7 @@ func (t *turn) writeOne(j *job, space *space) error {
 		c.chain.cells = append(c.chain.cells, c)
 		c.chain.reserve, c.chain.duplicate = usesReserve(j.Op), w.duplicate
 	}
-	if !w.duplicate {
+	if mayBeGone := w.record.Tombstone || latest.Expires != 0; mayBeGone && !w.duplicate {
 		c.chain.noteGone(latest, &w.record)
 	}
 	c.chain.extend(&w.record)
@@ -212,9 +220,6 @@ func refuseAll(out *outbox, jobs []*job, err error) {
 // the outcome is the original one, and committing the record ensures that a quorum has synced that effect.
 func (w *write) evaluate(latest *kv.Record) (err error) {
 	s := w.server
-	if !w.Conditional() && latest.History == "" {
-		return w.evaluatePlain(latest)
-	}
 	if mutant.HistoryForgotten.On() && latest.Version.Origin != s.replica.Clock.Origin {
 		forgetful := *latest
 		forgetful.History = ""
@@ -282,7 +287,7 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 		// If the old record were sent again, it could reach a replica after the tombstone that replaced it was purged.
 		w.record = *latest
 	}
-	if !known {
+	if !known && began != 0 {
 		s.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	}
 	return nil
