@@ -68,22 +68,17 @@ var (
 // fails. If the read failed on an invalid frame, that error is the context's cause.
 func (s *Stream) Context() context.Context { return s.ctx }
 
-// RecvMsg implements grpc.ClientStream and grpc.ServerStream. It returns io.EOF if the other end has ended the stream
-// without an error.
-func (s *Stream) RecvMsg(m any) error {
-	flags, err := s.read(m)
-	if err == nil && flags == 0 {
-		return nil
-	}
-	s.cancel(err)
-	return err
-}
-
-// read reads one frame into m. It returns a status frame as an error.
-func (s *Stream) read(m any) (flags byte, err error) {
+// RecvMsg implements grpc.ClientStream and grpc.ServerStream. It returns a status frame as an error, which is io.EOF if
+// the other end has ended the stream normally.
+func (s *Stream) RecvMsg(m any) (err error) {
+	defer func() {
+		if err != nil {
+			s.cancel(err)
+		}
+	}()
 	head, err := s.in.Peek(headBytes)
 	if err != nil {
-		return 0, s.readFailed(err)
+		return s.readFailed(err)
 	}
 	flags, size := head[0], int(binary.BigEndian.Uint32(head[1:]))
 	_, _ = s.in.Discard(headBytes) // cannot fail after Peek
@@ -92,13 +87,13 @@ func (s *Stream) read(m any) (flags byte, err error) {
 		end = new(spb.Status)
 		m = end
 	} else if flags != 0 {
-		return flags, status.Errorf(codes.Internal, "unsupported frame flags %x", flags)
+		return status.Errorf(codes.Internal, "unsupported frame flags %x", flags)
 	}
 	if size > s.longest {
-		return flags, status.Errorf(codes.ResourceExhausted, "the message has %d bytes, but the limit is %d", size, s.longest)
+		return status.Errorf(codes.ResourceExhausted, "the message has %d bytes, but the limit is %d", size, s.longest)
 	}
 	if err := s.decode(size, m); err != nil {
-		return flags, err
+		return err
 	}
 	s.traffic.Received(headBytes + size)
 	if end != nil {
@@ -107,7 +102,7 @@ func (s *Stream) read(m any) (flags byte, err error) {
 			err = io.EOF
 		}
 	}
-	return flags, err
+	return err
 }
 
 // decode reads a message of the given size into m.

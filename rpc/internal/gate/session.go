@@ -167,6 +167,9 @@ func (s *session) verify(token string) (*access.Token, error) {
 	return &t, err
 }
 
+// Authenticated reports whether an RPC has a session. Otherwise SpeaksFor and SpeaksBy always succeed.
+func Authenticated(ctx context.Context) bool { return sessionOf(ctx) != nil }
+
 // SpeaksFor returns an error that wraps access.ErrDenied unless the caller hosts the virtual node. In a plaintext ring
 // it always succeeds.
 func SpeaksFor(ctx context.Context, id ring.ID) error {

@@ -1,4 +1,3 @@
-// Package keylock provides one lock for each key, within one process.
 package keylock
 
 import (

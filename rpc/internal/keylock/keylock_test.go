@@ -7,10 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chordkv/chord/internal/raced"
 )
 
 func TestLocksAreGrantedInOrderAndForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		var table Table
 		unlock, _ := table.Lock(t.Context(), "k")
 		var order []int

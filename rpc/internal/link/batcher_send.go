@@ -49,19 +49,6 @@ type outlet[C, R any] struct {
 	calls   []C
 }
 
-// due reports whether the queued calls should be sent now. The caller holds mu.
-func (b *batcher[C, R]) due() bool {
-	switch b.pace {
-	case Lazy:
-		return b.bytes >= maxLazy
-	case Gathered:
-		return b.awaited == 0 || b.bytes >= maxGathered
-	case balanced:
-		return len(b.sent) < promptCalls || len(b.queue) >= len(b.sent)
-	}
-	return true
-}
-
 // dueOrHeld reports whether a message can and should be sent now. If the queued calls are not due yet, it starts the
 // timer that limits their wait. The caller holds mu.
 func (b *batcher[C, R]) dueOrHeld() (due bool) {
@@ -69,8 +56,19 @@ func (b *batcher[C, R]) dueOrHeld() (due bool) {
 	if o == nil || o.busy || len(b.queue) == 0 {
 		return false // the goroutine that opens the stream, or that is sending, checks the queue afterward
 	}
-	due = o.late || b.due()
 	lazy := b.pace == Lazy
+	switch {
+	case o.late:
+		due = true
+	case lazy:
+		due = b.bytes >= maxLazy
+	case b.pace == Gathered:
+		due = b.awaited == 0 || b.bytes >= maxGathered
+	case b.pace == balanced:
+		due = len(b.sent) < promptCalls || len(b.queue) >= len(b.sent)
+	default:
+		due = true
+	}
 	if !due && (!o.held || o.lazy && !lazy) {
 		o.held, o.lazy = true, lazy
 		if lazy {

@@ -39,18 +39,21 @@ func (s *started[C, R]) deliver(w *waiter[C, R]) {
 func wakeAll[C batchCall, R batchReply](calls []*waiter[C, R]) {
 	for len(calls) > 0 {
 		common, n := calls[0].started, 1
-		for n < len(calls) && calls[n].started == common {
+		for common != nil && n < len(calls) && calls[n].started == common {
 			n++
 		}
-		ctx := context.Background()
-		if common != nil {
-			ctx = common.ctx
+		switch {
+		case common == nil:
+			calls[0].wake()
+		case n == 1:
+			common.deliver(calls[0])
+		default:
+			receiver := burst.Begin(common.ctx)
+			for _, w := range calls[:n] {
+				common.deliver(w)
+			}
+			receiver.EndBurst()
 		}
-		receiver := burst.Begin(ctx)
-		for _, w := range calls[:n] {
-			w.wake()
-		}
-		receiver.EndBurst()
 		calls = calls[n:]
 	}
 }

@@ -74,19 +74,20 @@ type burstLog struct {
 func (l *burstLog) BeginBurst() { l.text += "(" }
 func (l *burstLog) EndBurst()   { l.text += ")" }
 
-// The replies of one message form a burst, which does not wait for the other calls.
+// The replies of one message form a burst, which does not wait for the other calls. A single reply needs none.
 func TestRepliesOfOneMessageFormBurst(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		g, log := newBatching(), &burstLog{Context: t.Context()}
 		defer g.Close()
 		call := func(int) (*wire.OpCall, int) { return new(wire.OpCall), 1 }
-		g.Start(log, time.Time{}, AtOnce, 4, call, func(int, *wire.OpReply, error) { log.text += "x" })
+		g.Start(log, time.Time{}, AtOnce, 6, call, func(int, *wire.OpReply, error) { log.text += "x" })
 		s := <-g.streams
 		seqs := <-s.out
 		s.answer(seqs[:3]...)
-		s.answer(seqs[3])
+		s.answer(seqs[3:5]...)
+		s.answer(seqs[5])
 		synctest.Wait()
-		if want := "(xxx)(x)"; log.text != want {
+		if want := "(xxx)(xx)x"; log.text != want {
 			t.Errorf("got %s, want %s", log.text, want)
 		}
 	})

@@ -150,14 +150,18 @@ func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error
 	if direct {
 		by = 1
 	}
-	label, seconds := kind.String(), c.m.ops[kind][by]
-	if kind == node.OpProgram && op.Floor == 0 {
-		label, seconds = readProgram, c.m.readOnly[by]
+	readOnly, seconds := kind == node.OpProgram && op.Floor == 0, c.m.ops[kind][by]
+	if readOnly {
+		seconds = c.m.readOnly[by]
 	} else if direct {
 		seconds = c.m.direct[kind]
 	}
 	seconds.Observe(end.Sub(start).Seconds())
 	if err != nil {
+		label := kind.String()
+		if readOnly {
+			label = readProgram
+		}
 		code, _, _ := wire.Classify(err)
 		c.m.opErrors.WithLabelValues(label, code.String()).Inc()
 	}

@@ -54,9 +54,16 @@ func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 		return
 	}
 	x := exchanges.Get()
-	planned := r.conn.TakesParts() && x.planOneCall(to, parts)
-	if !planned {
-		planned = x.planCallPerPart(to, parts)
+	planned := len(parts) > 1 && r.conn.TakesParts() && x.planOneCall(to, parts)
+	if !planned { // try one call for each part
+		for i := range parts {
+			call, bytes := partCall(to, &parts[i])
+			if len(call.Records) < len(parts[i].Records) {
+				break
+			}
+			x.calls, x.bytes = append(x.calls, call), append(x.bytes, bytes)
+		}
+		planned = len(parts) > 0 && len(x.calls) == len(parts)
 	}
 	if !planned {
 		r.release()
@@ -89,33 +96,15 @@ func (x *exchange) planOneCall(to node.Member, parts []node.Part) bool {
 			bytes += parts[i].Records[n].Size()
 		}
 	}
-	if len(parts) < 2 || records > wire.MaxItems || bytes > wire.MaxBatchBytes {
+	if records > wire.MaxItems || bytes > wire.MaxBatchBytes {
 		return false
 	}
 	x.calls, x.bytes = append(x.calls, wire.ReplicaCall{Terms: wire.Terms{To: to}, Parts: parts}), append(x.bytes, bytes)
 	return true
 }
 
-// planCallPerPart makes one call for each part, and reports whether each part fits in a call.
-func (x *exchange) planCallPerPart(to node.Member, parts []node.Part) bool {
-	for i := range parts {
-		call, bytes := partCall(to, &parts[i])
-		if len(call.Records) < len(parts[i].Records) {
-			return false
-		}
-		x.calls, x.bytes = append(x.calls, call), append(x.bytes, bytes)
-	}
-	return len(parts) > 0
-}
-
-// setAnswers converts the outcome of call i.
-func (x *exchange) setAnswers(i int, reply *wire.ReplicaReply, err error) {
-	call := &x.calls[i]
-	if call.Parts == nil {
-		x.answers[i] = x.p.partAnswer(x.remote, x.to, call, reply, err)
-		x.answers[i].Found = slices.Clone(x.answers[i].Found) // it may have to outlive the reply
-		return
-	}
+// setAnswers converts the outcome of the call from planOneCall.
+func (x *exchange) setAnswers(call *wire.ReplicaCall, reply *wire.ReplicaReply, err error) {
 	if err = x.p.replyError(x.remote, reply, err); err == nil {
 		err = wire.PartAnswers(x.to.Addr, call.Parts, reply, x.answers)
 	}
@@ -126,7 +115,12 @@ func (x *exchange) setAnswers(i int, reply *wire.ReplicaReply, err error) {
 
 // replied handles the outcome of call i.
 func (x *exchange) replied(i int, reply *wire.ReplicaReply, err error) {
-	x.setAnswers(i, reply, err)
+	if call := &x.calls[i]; call.Parts != nil {
+		x.setAnswers(call, reply, err)
+	} else {
+		x.answers[i] = x.p.partAnswer(x.remote, x.to, call, reply, err)
+		x.answers[i].Found = slices.Clone(x.answers[i].Found) // it may have to outlive the reply
+	}
 	pending := x.pending.Add(-1)
 	if pending > 0 {
 		return

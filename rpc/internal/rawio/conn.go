@@ -12,7 +12,7 @@ import (
 // the stream.
 func Read(fd uintptr, b []byte) (int, error) {
 	for {
-		if n, err := read(fd, b); err != syscall.EINTR {
+		if n, err := call(sysRead, fd, b); err != syscall.EINTR {
 			return max(n, 0), err
 		}
 	}
@@ -21,7 +21,7 @@ func Read(fd uintptr, b []byte) (int, error) {
 // Write writes to a non-blocking socket. It returns syscall.EAGAIN if the socket has not accepted all of b.
 func Write(fd uintptr, b []byte) (written int, err error) {
 	for written < len(b) {
-		n, err := write(fd, b[written:])
+		n, err := call(sysWrite, fd, b[written:])
 		if err != nil && err != syscall.EINTR {
 			return written, err
 		}
@@ -97,6 +97,9 @@ func (c *conn) transfer(op string, d *direction, poll func(syscall.RawConn, func
 	d.bytes, d.done, d.err = b, 0, nil
 	err := poll(c.raw, d.attempt)
 	d.bytes = nil
+	if err == nil && d.err == nil {
+		return d.done, nil
+	}
 	return d.done, c.opError(op, err, d.err)
 }
 

@@ -14,7 +14,5 @@ type Output struct {
 // WriteMany is only a shortcut, and reports no errors. It may write part of an output or nothing, for example if the
 // operating system lacks such a call. The caller writes the rest with [Write], and learns of any error there.
 func WriteMany(outputs []Output) {
-	if len(outputs) > 1 {
-		writeMany(outputs)
-	}
+	writeMany(outputs)
 }

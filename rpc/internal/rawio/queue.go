@@ -44,6 +44,9 @@ func (c *conn) writeOrQueue(b []byte) (int, error) {
 		q.bytes, q.done, q.err = b, 0, nil
 		err := c.raw.Control(q.attempt) // unlike RawConn.Write, Control does not wait for a concurrent Flush
 		q.bytes = nil
+		if err == nil && q.err == nil {
+			return q.done, nil
+		}
 		if q.err != syscall.EAGAIN {
 			return q.done, c.opError("write", err, q.err)
 		}

@@ -13,8 +13,7 @@ import (
 const maxCall = 64 << 10
 
 // These calls skip the checks of the file layer, which read(2) and write(2) pass through.
-func read(fd uintptr, b []byte) (int, error)  { return call(unix.SYS_RECVFROM, fd, b) }
-func write(fd uintptr, b []byte) (int, error) { return call(unix.SYS_SENDTO, fd, b) }
+const sysRead, sysWrite = unix.SYS_RECVFROM, unix.SYS_SENDTO
 
 func call(number, fd uintptr, b []byte) (int, error) {
 	n, _, errno := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(min(len(b), maxCall)), 0, 0, 0)

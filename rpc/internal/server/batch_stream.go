@@ -81,14 +81,6 @@ func (m *inbound[T, P]) release() {
 	}
 }
 
-// releasesArguments reports whether the Processor is known not to use the lists that it is given after it has answered,
-// and not to keep those that it returns.
-func (s *Server) releasesArguments() bool {
-	p, _ := s.process()
-	_, ok := p.(*node.Process)
-	return ok
-}
-
 // sharedDeadlines creates the contexts for the calls of one stream. Calls with nearly the same deadline share a
 // context, because one context per call would cost about as much as decoding the call.
 type sharedDeadlines struct {

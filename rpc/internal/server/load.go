@@ -33,10 +33,6 @@ func newLoad(limit, longestMessage int) *load {
 
 // take waits until there is capacity for a message of a stream. The stream is not read meanwhile.
 func (l *load) take(ctx context.Context, bytes int) {
-	if l == nil {
-		return
-	}
-
 	acquired := l.capacity.TryAcquire(int64(bytes))
 	if acquired {
 		return

@@ -20,7 +20,7 @@ type replicaBatch struct {
 	ctx       context.Context // the stream's context
 	replies   *replier[wire.ReplicaReply, *wire.ReplicaReply]
 	message   *replicaMessage // holds the calls
-	reuses    bool            // see Server.releasesArguments
+	reuses    bool            // the Processor keeps neither the lists that it gets nor those that it returns
 	admission admission       // applies to all calls of the batch
 	reserved  int             // bytes that the backlog has reserved for the reply to each read
 	prompt    bool            // the store never waits for a disk, so the calls run inline and need no deadline
@@ -75,7 +75,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
 	replies := newReplier[wire.ReplicaReply](stream, open, unread, r.s.count.Batches("ReplicaService", "reply"))
 	received := r.s.count.Batches("ReplicaService", "received")
-	from := r.s.callerAddr(ctx)
+	from, authenticated := r.s.callerAddr(ctx), gate.Authenticated(ctx)
 	return r.s.serveStream(ctx, open, func() error {
 		m := newInbound(&replicaMessages)
 		if err := stream.RecvMsg(&m.Batch); err != nil {
@@ -87,7 +87,13 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 		if received != nil {
 			received(len(m.Items))
 		}
-		reuses := r.s.releasesArguments()
+		if authenticated {
+			checkBallots(ctx, m.Items)
+		}
+		p, _ := r.s.process() // each call reports the error
+		_, reuses := p.(*node.Process)
+		prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
+		prompt := ok && prompter.Prompt()
 		for calls := m.Items; len(calls) > 0; {
 			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return len(calls[i].Wants) > 0 })
 			if err != nil {
@@ -98,7 +104,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 				bytes += call.Bytes
 			}
 			admitted := open.enter(ctx, n, bytes)
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, message: m, reuses: reuses, admission: admitted, reserved: reserved}
+			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, message: m, reuses: reuses, admission: admitted, reserved: reserved, prompt: prompt}
 			b.start(calls[:n])
 			calls = calls[n:]
 		}
@@ -107,6 +113,18 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 		}
 		return nil
 	})
+}
+
+// checkBallots sets the error of each call that uses the ballot of another server than its sender.
+func checkBallots(ctx context.Context, calls []*wire.ReplicaCall) {
+	for _, call := range calls {
+		if call.Err == nil {
+			call.Err = gate.SpeaksBy(ctx, call.Terms.By)
+		}
+		for i := 0; call.Err == nil && i < len(call.Parts); i++ {
+			call.Err = gate.SpeaksBy(ctx, call.Parts[i].By)
+		}
+	}
 }
 
 // start begins the calls. Reads do not wait for the writes of the same message, except as described at fetchAll.
@@ -125,12 +143,6 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 		if b.admission == refuseCall {
 			err = node.ErrNotReady
 		}
-		if err == nil {
-			err = gate.SpeaksBy(b.ctx, call.Terms.By)
-		}
-		for i := 0; err == nil && i < len(call.Parts); i++ {
-			err = gate.SpeaksBy(b.ctx, call.Parts[i].By)
-		}
 		switch {
 		case err != nil:
 			ready = append(ready, b.failed(call, err))
@@ -142,7 +154,6 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 			fetches = append(fetches, call)
 		}
 	}
-	b.prompt = b.s.prompt()
 	for len(applies) > 0 {
 		var same []*wire.ReplicaCall
 		same, applies = splitBatch(applies, func(first, call *wire.ReplicaCall) bool {
@@ -164,13 +175,6 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	if len(fetches) > 0 {
 		b.inBackground(func() { b.fetchAll(fetches, nil) })
 	}
-}
-
-// prompt reports whether reads and writes of records never wait for a disk.
-func (s *Server) prompt() bool {
-	p, err := s.process()
-	prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
-	return err == nil && ok && prompter.Prompt()
 }
 
 // confirm answers a call that asks whether this replica still accepts the caller as the owner of some key ranges.
@@ -241,24 +245,25 @@ func failsAloneToo(ctx context.Context, err error) bool {
 func (b *replicaBatch) apply(items []*wire.ReplicaCall) (answers []replicaAnswer) {
 	defer b.recovered(items, &answers)
 	ctx, cancel := b.ctx, context.CancelFunc(func() {})
-	if !b.prompt {
+	if !b.prompt && !b.reuses { // a node.Process cannot cancel a write to its store, so a timer would be wasted
 		ctx, cancel = b.s.bounded(b.ctx, 0)
 	}
 	defer cancel()
 	stored := b.store(ctx, items)
-	return answerEach(items, func(item *wire.ReplicaCall) replicaAnswer {
-		if n := len(item.Parts); n > 0 {
-			reply, bytes := wire.ReplyToParts(item.Parts, stored[:n])
-			stored = stored[n:]
-			return b.answer(item, reply, bytes)
+	answers = replicaAnswers.Get(len(items))
+	for i, item := range items {
+		switch a := &stored[0]; {
+		case len(item.Parts) > 0:
+			reply, bytes := wire.ReplyToParts(item.Parts, stored[:len(item.Parts)])
+			answers[i] = b.answer(item, reply, bytes)
+		case a.Err != nil:
+			answers[i] = b.failed(item, a.Err)
+		default:
+			answers[i] = b.answer(item, wire.ReplicaReply{Versions: a.Versions}, len(a.Versions)*wire.VersionBytes)
 		}
-		a := stored[0]
-		stored = stored[1:]
-		if a.Err != nil {
-			return b.failed(item, a.Err)
-		}
-		return b.answer(item, wire.ReplicaReply{Versions: a.Versions}, len(a.Versions)*wire.VersionBytes)
-	})
+		stored = stored[max(len(item.Parts), 1):]
+	}
+	return answers
 }
 
 // store returns one answer for each part of the calls. A call without Parts is one part.

@@ -145,8 +145,17 @@ func (r *replier[R, P]) send() { r.finish(r.stream.SendMsg(&r.message)) }
 // finish releases a message whose write has ended with err. If more replies are queued, a new goroutine sends them,
 // because the current one may have other work to do.
 func (r *replier[R, P]) finish(err error) {
-	r.unread.hold(-r.batchBytes) // if gRPC still buffers the message, countedPool now accounts for it
-	r.leave()
+	r.unread.hold(-r.batchBytes)     // if gRPC still buffers the message, countedPool now accounts for it
+	var calls, bytes [ignoreCall]int // by admission
+	for i := range r.batch {
+		calls[r.batch[i].enter]++
+		bytes[r.batch[i].enter] += r.batch[i].held
+	}
+	for a := admitCall; a < ignoreCall; a++ {
+		if calls[a] > 0 {
+			r.open.leave(a, calls[a], bytes[a])
+		}
+	}
 	for _, reply := range r.message.Items {
 		reply.Release()
 	}
@@ -162,19 +171,5 @@ func (r *replier[R, P]) finish(err error) {
 	r.mu.Unlock()
 	if more {
 		go r.flush()
-	}
-}
-
-// leave removes the calls whose replies have been sent from the window.
-func (r *replier[R, P]) leave() {
-	var calls, bytes [ignoreCall]int // by admission
-	for i := range r.batch {
-		calls[r.batch[i].enter]++
-		bytes[r.batch[i].enter] += r.batch[i].held
-	}
-	for a := admitCall; a < ignoreCall; a++ {
-		if calls[a] > 0 {
-			r.open.leave(a, calls[a], bytes[a])
-		}
 	}
 }

@@ -52,7 +52,11 @@ func (b *backlog) available() int { return (b.all.limit-b.all.bytes)/2 - b.bytes
 // Writes reserve nothing, because their responses are small. A connection that holds nothing may always start one read,
 // so that it cannot starve.
 func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) (admitted, each int, err error) {
-	if b == nil {
+	writes := 0
+	for writes < calls && !reads(writes) {
+		writes++
+	}
+	if b == nil || writes == calls {
 		return calls, 0, nil
 	}
 	b.all.mu.Lock()

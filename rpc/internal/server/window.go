@@ -77,7 +77,9 @@ func (w *window) use(calls, bytes int) {
 // ignored, each call must leave once it has been answered. A message must not have more than maxOpenCalls calls, or it
 // would never fit beside others.
 func (w *window) enter(ctx context.Context, calls, bytes int) admission {
-	w.load.take(ctx, bytes)
+	if w.load != nil {
+		w.load.take(ctx, bytes)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.phase == admitCall && w.full(calls, bytes) {
@@ -91,7 +93,7 @@ func (w *window) enter(ctx context.Context, calls, bytes int) admission {
 	case refuseCall:
 		w.refusals += calls
 	}
-	if w.phase != admitCall {
+	if w.phase != admitCall && w.load != nil {
 		w.load.release(bytes)
 	}
 	return w.phase
@@ -105,7 +107,9 @@ func (w *window) leave(a admission, calls, bytes int) {
 		w.refusals -= calls
 	} else {
 		w.use(-calls, -bytes)
-		w.load.release(bytes)
+		if w.load != nil {
+			w.load.release(bytes)
+		}
 	}
 	w.changed.Broadcast()
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-
-	"github.com/chordkv/chord/internal/recycle"
 )
 
 // Item is a call or a reply in a Batch.
@@ -16,7 +14,6 @@ type Item[T any] interface {
 	appendTo(b []byte) []byte
 	read(message []byte) error
 	fail(err error) // records that the item is invalid
-	pool() *recycle.Slices[T]
 	// Release frees the item's lists for reuse. The bytes of keys and values stay valid.
 	Release()
 }
@@ -43,10 +40,16 @@ func (m *Batch[T, P]) Release() {
 	for i := range m.decoded {
 		P(&m.decoded[i]).Release()
 	}
-	P(nil).pool().Put(m.decoded)
+	clear(m.decoded)
 	clear(m.Items)
-	m.Items, m.decoded = m.Items[:0], nil
+	m.Items, m.decoded = m.Items[:0], m.decoded[:0]
+	if cap(m.decoded) > maxKeptItems {
+		m.decoded = nil
+	}
 }
+
+// maxKeptItems limits the memory that a Batch keeps after Release, for example in an idle stream.
+const maxKeptItems = 256
 
 // maxShared is the largest message whose items share one copy of its bytes. In a larger message, each item gets its own
 // copy, because one slow call would otherwise keep the whole message in memory.
@@ -55,7 +58,7 @@ const maxShared = 16 << 10
 // Decode implements Message. It accepts at most MaxItems items, because a decoded empty item takes hundreds of times as
 // much memory as its encoding.
 func (m *Batch[T, P]) Decode(data []byte) error {
-	n := count(data, 1)
+	n := countAll(data)[1]
 	if err := checkCount("batch", n, MaxItems); err != nil {
 		return err
 	}
@@ -63,7 +66,10 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 	if shared {
 		data = bytes.Clone(data)
 	}
-	m.decoded, m.Items = P(nil).pool().Get(n), slices.Grow(m.Items[:0], n)
+	if len(m.decoded) > 0 { // without a Release, the earlier items may still be in use
+		m.decoded = nil
+	}
+	m.decoded, m.Items = slices.Grow(m.decoded, n)[:n], slices.Grow(m.Items[:0], n)
 	f := fields{rest: data}
 	for f.next() {
 		if f.number == 1 {

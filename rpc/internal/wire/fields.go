@@ -13,11 +13,9 @@ import (
 // need an allocation for nearly every field of every record. The wire format is the same, and the .proto files describe
 // it.
 
-// appendVarint is like protowire.AppendVarint, but can be inlined. Nearly all tags and lengths have one byte.
-func appendVarint(b []byte, v uint64) []byte { return binary.AppendUvarint(b, v) }
-
+// appendTag uses binary.AppendUvarint, as do the other encoders, because protowire.AppendVarint cannot be inlined.
 func appendTag(b []byte, field protowire.Number, kind protowire.Type) []byte {
-	return appendVarint(b, protowire.EncodeTag(field, kind))
+	return binary.AppendUvarint(b, protowire.EncodeTag(field, kind))
 }
 
 // appendUint appends a varint field, which may also be a bool or an enum. It omits the field if v is 0.
@@ -25,7 +23,7 @@ func appendUint(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
-	return appendVarint(appendTag(b, field, protowire.VarintType), v)
+	return binary.AppendUvarint(appendTag(b, field, protowire.VarintType), v)
 }
 
 func appendBool(b []byte, field protowire.Number, v bool) []byte {
@@ -46,7 +44,7 @@ func appendBytes[T []byte | ~string](b []byte, field protowire.Number, v T) []by
 	if len(v) == 0 {
 		return b
 	}
-	return append(appendVarint(appendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
+	return append(binary.AppendUvarint(appendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
 }
 
 // begin starts a nested message, and reserves one byte for its length. The caller appends the contents, and then passes
@@ -64,14 +62,14 @@ func end(b []byte, at int) []byte {
 		b = append(b, make([]byte, more)...)
 		copy(b[at+more:], b[at:at+n])
 	}
-	appendVarint(b[:at-1], uint64(n))
+	binary.AppendUvarint(b[:at-1], uint64(n))
 	return b
 }
 
 // appendGenerated appends a nested message of a generated type.
 func appendGenerated(b []byte, field protowire.Number, m generated) []byte {
 	n := m.SizeVT()
-	b = appendVarint(appendTag(b, field, protowire.BytesType), uint64(n))
+	b = binary.AppendUvarint(appendTag(b, field, protowire.BytesType), uint64(n))
 	b = append(b, make([]byte, n)...)
 	_, _ = m.MarshalToSizedBufferVT(b[len(b)-n:]) // fails only if the buffer is too small
 	return b
@@ -140,16 +138,6 @@ func (f *fields) next() bool {
 
 // text returns the value of a length-delimited field without a copy. The message must never be modified.
 func (f *fields) text() string { return unsafe.String(unsafe.SliceData(f.bytes), len(f.bytes)) }
-
-// count returns the number of occurrences of a field.
-func count(message []byte, number protowire.Number) (n int) {
-	for f := (fields{rest: message}); f.next(); {
-		if f.number == number {
-			n++
-		}
-	}
-	return n
-}
 
 // countAll returns the number of occurrences of each field whose number is below 10.
 func countAll(message []byte) (n [10]int) {

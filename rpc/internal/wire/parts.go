@@ -22,9 +22,6 @@ const packedPartBytes = ballotBytes + 2
 var PartLists recycle.Slices[node.Part]
 
 func appendParts(b []byte, parts []node.Part) []byte {
-	if len(parts) == 0 {
-		return b
-	}
 	b = protowire.AppendVarint(protowire.AppendTag(b, 8, protowire.BytesType), uint64(len(parts)*packedPartBytes))
 	for i := range parts {
 		b = binary.BigEndian.AppendUint16(appendBallot(b, parts[i].By), uint16(len(parts[i].Records)))

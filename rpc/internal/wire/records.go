@@ -30,7 +30,6 @@ func appendRecord(b []byte, field protowire.Number, r *node.Record) []byte {
 // remove that key.
 func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 	f := fields{rest: message}
-	var form uint64
 	for f.next() && err == nil {
 		switch f.number {
 		case 1:
@@ -52,7 +51,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 		case 9:
 			r.Flags = f.uint
 		case 10:
-			form = f.uint
+			r.Form, err = formFromProto("record.form", uint32(min(f.uint, 1<<32-1)))
 		case 11:
 			r.Receipts = node.Receipts(f.text())
 		}
@@ -64,15 +63,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 		*r = node.Record{Key: r.Key}
 		return nil
 	}
-	if r.Form, err = formFromProto("record.form", uint32(min(form, 1<<32-1))); err != nil {
-		return err
-	}
 	r.Value = valueFromProto(r.Value, !r.Tombstone || len(r.Value) > 0)
-	return checkRecord(r)
-}
-
-// checkRecord returns an error if a received record is invalid.
-func checkRecord(r *node.Record) error {
 	switch {
 	case r.Tombstone && r.Manifest:
 		return BadField("record.manifest", "the field must not be set on a tombstone")
@@ -84,6 +75,8 @@ func checkRecord(r *node.Record) error {
 		return BadField("record.receipts", "the field has %d bytes, but the limit is %d", len(r.Receipts), node.MaxReceiptsBytes)
 	case r.Version.IsZero():
 		return BadField("record.version", "missing, although the field is required")
+	case r.History == "":
+		return nil
 	}
 	if err := r.History.Check(); err != nil {
 		return BadField("record.history", "%v", err)

@@ -81,14 +81,26 @@ func (c *ReplicaCall) appendTo(b []byte) []byte {
 	for i := range c.Ranges {
 		b = appendRange(b, 7, &c.Ranges[i])
 	}
-	return appendParts(b, c.Parts)
+	if len(c.Parts) > 0 {
+		b = appendParts(b, c.Parts)
+	}
+	return b
 }
 
 func (c *ReplicaCall) read(message []byte) error {
 	if err := c.readFields(message); err != nil {
 		return err
 	}
-	return c.check()
+	switch {
+	case len(c.Parts) > 0 && len(c.Records)+len(c.Wants)+len(c.Ranges)+len(c.Replaces) > 0:
+		return BadField("parts", "a call with parts must have no other list")
+	case len(c.Parts) > 0:
+	case min(len(c.Records), 1)+min(len(c.Wants), 1)+min(len(c.Ranges), 1) != 1:
+		return BadField("call", `exactly one of the lists "records", "wants" and "ranges" must be non-empty, but they have %d, %d and %d entries`, len(c.Records), len(c.Wants), len(c.Ranges))
+	case len(c.Replaces) > 0 && len(c.Replaces) != len(c.Records):
+		return BadField("replaces", "the list must be empty or have %d entries, but has %d", len(c.Records), len(c.Replaces))
+	}
+	return nil
 }
 
 func (c *ReplicaCall) fail(err error) { c.Err = Invalid(err) }
@@ -141,23 +153,10 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 		}
 	}
 	c.Bytes = len(message) + ItemOverhead*(1+len(c.Records)+len(c.partRecords)+len(c.Wants))
-	if err = cmp.Or(f.err, err); err != nil {
+	if err = cmp.Or(f.err, err); err != nil || len(packedParts)+len(c.partRecords) == 0 {
 		return err
 	}
 	return c.readParts(packedParts)
-}
-
-func (c *ReplicaCall) check() error {
-	switch {
-	case len(c.Parts) > 0 && len(c.Records)+len(c.Wants)+len(c.Ranges)+len(c.Replaces) > 0:
-		return BadField("parts", "a call with parts must have no other list")
-	case len(c.Parts) > 0:
-	case min(len(c.Records), 1)+min(len(c.Wants), 1)+min(len(c.Ranges), 1) != 1:
-		return BadField("call", `exactly one of the lists "records", "wants" and "ranges" must be non-empty, but they have %d, %d and %d entries`, len(c.Records), len(c.Wants), len(c.Ranges))
-	case len(c.Replaces) > 0 && len(c.Replaces) != len(c.Records):
-		return BadField("replaces", "the list must be empty or have %d entries, but has %d", len(c.Records), len(c.Replaces))
-	}
-	return nil
 }
 
 func (r *ReplicaReply) appendTo(b []byte) []byte {

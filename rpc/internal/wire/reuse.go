@@ -2,18 +2,8 @@ package wire
 
 import "github.com/chordkv/chord/internal/recycle"
 
-var (
-	// OpCallLists is the pool of the items of OpCalls.
-	OpCallLists      recycle.Slices[OpCall]
-	opReplyLists     recycle.Slices[OpReply]
-	replicaCallLists recycle.Slices[ReplicaCall]
-	replicaReplies   recycle.Slices[ReplicaReply]
-)
-
-func (*OpCall) pool() *recycle.Slices[OpCall]             { return &OpCallLists }
-func (*OpReply) pool() *recycle.Slices[OpReply]           { return &opReplyLists }
-func (*ReplicaCall) pool() *recycle.Slices[ReplicaCall]   { return &replicaCallLists }
-func (*ReplicaReply) pool() *recycle.Slices[ReplicaReply] { return &replicaReplies }
+// OpCallLists is a pool of lists of calls that are being sent.
+var OpCallLists recycle.Slices[OpCall]
 
 // Release implements Item.
 func (*OpCall) Release() {}
