@@ -35,18 +35,6 @@ type lifetime struct {
 	failed        atomic.Uint64
 }
 
-func (l *lifetime) add(o Ops, bucket int) {
-	if o.Reads > 0 {
-		l.reads[bucket].Add(uint64(o.Reads))
-	}
-	if o.Writes > 0 {
-		l.writes[bucket].Add(uint64(o.Writes))
-	}
-	if o.Failed > 0 {
-		l.failed.Add(uint64(o.Failed))
-	}
-}
-
 // Totals counts the operations of all protocols over some period.
 type Totals struct {
 	Reads, Writes, Failed uint64

@@ -90,7 +90,15 @@ func (t *Tracker) Finished(protocol Protocol, ops Ops, took time.Duration, now t
 	if t == nil || n == 0 {
 		return Batch{}
 	}
-	t.lifetime.add(ops, bucket)
+	if ops.Reads > 0 {
+		t.lifetime.reads[bucket].Add(uint64(ops.Reads))
+	}
+	if ops.Writes > 0 {
+		t.lifetime.writes[bucket].Add(uint64(ops.Writes))
+	}
+	if ops.Failed > 0 {
+		t.lifetime.failed.Add(uint64(ops.Failed))
+	}
 	number := t.secondOf(now)
 	s := &t.seconds[number%int64(len(t.seconds))]
 	if s.number.Load() != number && !s.begin(number) {

@@ -55,7 +55,7 @@ func (w *Reply) Status(s string) {
 }
 
 // OK writes +OK.
-func (w *Reply) OK() { w.Status("OK") }
+func (w *Reply) OK() { w.Out = append(w.Out, "+OK\r\n"...) }
 
 // oneLine keeps line breaks in a client's argument from ending an error reply.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")

@@ -59,6 +59,9 @@ func (v *Value) put(b []byte, o *options, e expiry) {
 }
 
 func quickSet(args [][]byte) (node.Op, Answer) {
+	if len(args) == 2 {
+		return node.Op{Kind: node.OpPut, Value: args[1]}, answerSet
+	}
 	o, e, err := parseSet(args)
 	if err != nil || o.get || o.keep || o.match != nil {
 		return node.Op{}, nil

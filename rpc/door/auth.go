@@ -67,7 +67,7 @@ func (v *Visitor) unrestricted() bool { return v.guard == nil && v.Known() }
 
 // Known reports whether the client may run commands. It returns true if the client has logged in, or if the ring
 // requires no login.
-func (v *Visitor) Known() bool { return !v.Asked() || v.visit != nil }
+func (v *Visitor) Known() bool { return v.visit != nil || (v.guard == nil && v.password == nil) }
 
 // AnyName is the user name that is assumed when a client sends only a password. A client may use this name with any
 // token.

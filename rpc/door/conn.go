@@ -153,7 +153,9 @@ func (c *conn) drop(n int) {
 	if c.in.bytes = c.in.bytes[:rest]; rest == 0 {
 		c.in.recycle()
 		c.in = nil
-		c.release(0)
+		if c.held > 0 {
+			c.release(0)
+		}
 	} else if n > 0 && c.held > 0 && rest < cap(c.in.bytes)/4 {
 		next := make([]byte, rest, max(2*rest, smallBuffer)) // what a large command has left is the next one's
 		copy(next, c.in.bytes)
@@ -242,7 +244,9 @@ func (c *conn) space() []byte {
 
 func (c *conn) took(n int) {
 	c.in.bytes = c.in.bytes[:len(c.in.bytes)+n]
-	c.server.cfg.Metrics.received(n)
+	if m := c.server.cfg.Metrics; m != nil {
+		m.in.Add(float64(n))
+	}
 	c.drop(0)
 }
 
@@ -296,7 +300,11 @@ func (c *conn) beginRun() {
 // endRun drops the input that the run has taken, and returns its replies.
 func (c *conn) endRun(taken int) (replies *buffer) {
 	run, out := &c.latest.run, c.latest.out
-	c.need, c.skip, out.bytes, c.latest.reads = run.Need, run.Skip, run.Out, run.nextReads()
+	c.need, c.skip, out.bytes = run.Need, run.Skip, run.Out
+	c.latest.reads = min(2*run.reads, maxReads)
+	if len(run.Out) >= maxRunReplies { // the values are large, so the next run reads fewer
+		c.latest.reads = max(run.reads/2, 1)
+	}
 	c.latest.run, c.latest.out = Run{}, nil
 	out.ended = c.account.Settle(cap(out.bytes))
 	c.drop(taken)

@@ -38,8 +38,19 @@ type timedRequest struct {
 //
 // If Serve continues the run, the session must call Complete before it uses the answers.
 func (c *conn) Defer(ctx context.Context, k *Keys, ops []node.Op, answers []node.Answer, blocking bool) bool {
-	if !k.batchable(ctx, ops) {
+	// The loop takes only operations that doMany would pass to the Batcher as they are.
+	if _, local := k.Ring.(*localRing); !local {
 		return false
+	}
+	for i := range ops {
+		if isLarge(&ops[i]) || (k.Guard != nil && k.allow(ctx, &ops[i]) != nil) {
+			return false
+		}
+	}
+	if len(ops) > 1 {
+		if most, _ := k.reads(); part(ops, most) < len(ops) || !client.DistinctKeys(ops) {
+			return false
+		}
 	}
 	for i := range ops {
 		k.begin(&ops[i])
@@ -52,23 +63,6 @@ func (c *conn) Defer(ctx context.Context, k *Keys, ops []node.Op, answers []node
 
 // RunBegan returns when the event loop began the current run. Only asyncSession.Start may call it.
 func (c *conn) RunBegan() time.Time { return c.latest.began }
-
-// batchable reports whether doMany would pass operations to the Batcher as they are.
-func (k *Keys) batchable(ctx context.Context, ops []node.Op) bool {
-	if _, local := k.Ring.(*localRing); !local {
-		return false
-	}
-	for i := range ops {
-		if isLarge(&ops[i]) || k.allow(ctx, &ops[i]) != nil {
-			return false
-		}
-	}
-	if len(ops) == 1 {
-		return true
-	}
-	most, _ := k.reads()
-	return part(ops, most) == len(ops) && client.DistinctKeys(ops)
-}
 
 // Complete retries the deferred operations that have failed, until their outcomes are certain or ctx ends.
 func (c *conn) Complete(ctx context.Context) {
@@ -88,16 +82,6 @@ func (c *conn) endDeferred() {
 	d.ops, d.answers, d.blocking = nil, nil, false
 }
 
-// succeeded reports whether Complete would have nothing to do.
-func (d *deferredOps) succeeded() bool {
-	for i := range d.answers {
-		if a := &d.answers[i]; a.Err != nil || a.Result.Replaced != nil {
-			return false
-		}
-	}
-	return true
-}
-
 // submitDeferred adds the deferred operations to the next batch of a loop. The caller must not use the connection
 // afterward.
 func (c *conn) submitDeferred(l *eventLoop) {
@@ -105,11 +89,19 @@ func (c *conn) submitDeferred(l *eventLoop) {
 	r := d.request.Load()
 	if r == nil || r.abandoned {
 		d.stopTimer()
-		r = c.newTimedRequest()
+		fresh := new(timedRequest)
+		fresh.done = func() { fresh.pace.flight.complete(c) }
+		r = fresh
 		d.request.Store(r)
 	}
 	batcher, blocking, began := &d.keys.Ring.(*localRing).batcher, d.blocking, c.latest.began
-	r.pace.class = classOf(d.ops)
+	r.pace.class, r.pace.timeout = readRequest, c.latest.timeout
+	for i := range d.ops {
+		if retry.Writes(&d.ops[i]) {
+			r.pace.class = writeRequest
+			break
+		}
+	}
 	r.mu.Lock()
 	r.init(c.latest.ctx, d.ops, d.answers)
 	r.blocking = blocking
@@ -121,21 +113,6 @@ func (c *conn) submitDeferred(l *eventLoop) {
 	if blocking && c.parking.interrupted() {
 		time.AfterFunc(watchDelay, c.abandonBlocking)
 	}
-}
-
-func (c *conn) newTimedRequest() *timedRequest {
-	r := new(timedRequest)
-	r.done = func() { r.pace.flight.complete(c) }
-	return r
-}
-
-func classOf(ops []node.Op) requestClass {
-	for i := range ops {
-		if retry.Writes(&ops[i]) {
-			return writeRequest
-		}
-	}
-	return readRequest
 }
 
 // watchDeadline sets the timer to the deadline of the request. The caller holds the request's lock.

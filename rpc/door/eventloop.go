@@ -133,7 +133,8 @@ func (l *eventLoop) run() {
 		for _, c := range withInput {
 			c.serveInput(l, now)
 		}
-		l.ready = emptied(l.ready)
+		clear(l.ready)
+		l.ready = l.ready[:0]
 		l.flush(false)
 	}
 }
@@ -175,13 +176,6 @@ func (l *eventLoop) send(f *flight, requests []*request) {
 			l.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a batch of operations panicked")
 		}
 	}()
-	ctx, cancel := batchContext(requests)
-	f.Context = ctx
-	l.batcher.send(f, cancel, requests)
+	l.batcher.send(f, func() {}, requests)
 	clear(requests)
-}
-
-func emptied[T any](list []T) []T {
-	clear(list)
-	return list[:0]
 }

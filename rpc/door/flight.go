@@ -87,7 +87,9 @@ func finishRuns(conns []*conn, buffers []*buffer) {
 			outputs[i].Socket = r.socket.raw // nil with TLS
 		}
 	}
-	rawio.WriteMany(outputs)
+	if len(outputs) > 1 { // sendRest writes a single reply
+		rawio.WriteMany(outputs)
+	}
 	for i, c := range conns {
 		c.replies.sendRest(buffers[i], outputs[i].Written)
 		c.replies.mu.Unlock()

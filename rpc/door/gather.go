@@ -1,6 +1,9 @@
 package door
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // A batch costs several messages between servers, however few operations it has. Busy clients send their next command
 // as soon as they have a reply, but they do so one after the other. If an event loop sent each command at once, the
@@ -41,6 +44,7 @@ type gatherer struct {
 
 // requestPace measures how long the requests of one connection take.
 type requestPace struct {
+	timeout context.Context               // ends at the deadline of the current request
 	maxWait [requestClasses]time.Duration // twice the moving average of the time from sending to the answer
 	class   requestClass                  // of the current request
 	flight  *flight
@@ -62,6 +66,7 @@ func (g *gatherer) add(r *request, pace *requestPace, now time.Time) {
 		g.deadline = deadline
 	}
 	pace.flight = g.next
+	g.next.Context = pace.timeout // the last request has the latest deadline
 	g.requests = append(g.requests, r)
 	g.ops += len(r.ops)
 }

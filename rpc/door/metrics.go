@@ -145,12 +145,6 @@ func (m *Metrics) panicked() {
 	}
 }
 
-func (m *Metrics) received(bytes int) {
-	if m != nil {
-		m.in.Add(float64(bytes))
-	}
-}
-
 func (m *Metrics) sent(bytes int) {
 	if m != nil {
 		m.out.Add(float64(bytes))

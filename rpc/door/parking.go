@@ -198,7 +198,14 @@ func (c *conn) startRun() (started bool) {
 
 // buildReplies returns the replies of a run whose operations have been answered, or nil if that would need waiting.
 func (c *conn) buildReplies() *buffer {
-	taken, finished := c.tryFinish()
+	defer c.catchPanic()
+	for i := range c.deferred.answers {
+		if a := &c.deferred.answers[i]; a.Err != nil || a.Result.Replaced != nil { // Complete has work to do
+			return nil
+		}
+	}
+	c.endDeferred()
+	taken, finished := c.parking.session.Finish(&c.latest.run)
 	if !finished {
 		return nil
 	}
@@ -222,15 +229,6 @@ func (c *conn) passOn() {
 	} else {
 		c.resume()
 	}
-}
-
-func (c *conn) tryFinish() (taken int, finished bool) {
-	defer c.catchPanic()
-	if !c.deferred.succeeded() {
-		return 0, false
-	}
-	c.endDeferred()
-	return c.parking.session.Finish(&c.latest.run)
 }
 
 // catchPanic must be deferred. It confines a panic of the session to its connection.

@@ -42,7 +42,7 @@ func (r *request) deliver(i int, result *node.Result, err error) {
 	a := &r.answers[i]
 	a.Index, a.Result, a.Err = i, *result, err
 	// The value is charged here, and dropped if refused, because the caller may not be scheduled for a long time.
-	if err == nil {
+	if err == nil && len(result.Value) > 0 {
 		a.Err = chargeValue(r.ctx, &r.ops[i], &a.Result)
 	}
 	r.pending--

@@ -77,14 +77,6 @@ func (r *Run) Enough(reads, replies int) bool {
 	return slow || reads >= cmp.Or(r.reads, maxReads) || replies >= maxRunReplies
 }
 
-// nextReads returns how many values the next run may read.
-func (r *Run) nextReads() int {
-	if len(r.Out) >= maxRunReplies {
-		return max(r.reads/2, 1)
-	}
-	return min(2*r.reads, maxReads)
-}
-
 // Expired reports whether the deadline of ctx has passed. Unlike ctx.Err, it compares the deadline directly with the
 // clock instead of waiting for the context's timer to fire. The result therefore does not depend on the order in which
 // timers fire.

@@ -72,7 +72,12 @@ func (s *session) Start(ctx context.Context, in []byte, r *door.Run) bool {
 }
 
 // hasTxns reports whether the ring certainly supports programs on several keys.
-func (d *Door) hasTxns() bool { return d.atOwner() && d.cfg.Ring.Placement() == ring.BySlot }
+func (d *Door) hasTxns() bool {
+	if !d.bySlot.Load() && d.cfg.Ring.Placement() == ring.BySlot {
+		d.bySlot.Store(true)
+	}
+	return d.bySlot.Load() && d.atOwner()
+}
 
 // supportsTxn is door.Keys.SupportsTxn. It does not block during Start, which has checked hasTxns.
 func (s *session) supportsTxn(ctx context.Context, key []byte) bool {
@@ -87,6 +92,8 @@ func (s *session) takesAsync(cmd *command, args [][]byte, last bool) bool {
 		return false
 	case s.tx.open && cmd.mode&immediate == 0: // it is only queued
 		return true
+	case cmd.oneStep:
+		return !s.door.waitQueues.mayAffect(cmd, args)
 	case cmd.Name == "multi":
 		return len(p.steps) == 0
 	case cmd.Name == "exec":
@@ -134,7 +141,9 @@ func declaresKeys(args [][]byte) bool {
 // nothing.
 func (p *pipeline) deferAll(ctx context.Context, s *session) bool {
 	d := &p.deferred
-	d.plan = p.plan(ctx, s)
+	if oneWrite := len(p.steps) == 1 && p.steps[0].answer != nil && p.watch == nil; !oneWrite {
+		d.plan = p.plan(ctx, s)
+	}
 	ops, ok := p.ops, true
 	if d.plan != nil {
 		d.dispatch.init(ctx, s, d.plan.atOwner)
@@ -220,7 +229,14 @@ func (s *session) Finish(r *door.Run) (taken int, ok bool) {
 			return 0, false
 		}
 	}
-	p.completeDeferred(s)
+	if onlyOperations := d.plan == nil && p.exec == nil && p.buffered == 0 && len(p.ops) > 0; onlyOperations {
+		// Such commands publish nothing, and their replies need no reservation.
+		p.reply(d.ctx, s, d.answers, p.began)
+		s.door.stats.add(p)
+		p.reset()
+	} else {
+		p.completeDeferred(s)
+	}
 	return s.endRun(r), true
 }
 

@@ -158,14 +158,3 @@ func (s *session) showSubscriptions() {
 		}
 	})
 }
-
-// showTransaction lets other connections see how many commands the session has queued.
-func (s *session) showTransaction() {
-	var n int32
-	if s.tx.open {
-		n = int32(len(s.tx.queued())) + 1
-	}
-	if s.client.inMulti.Load() != n {
-		s.client.inMulti.Store(n)
-	}
-}

@@ -22,6 +22,8 @@ type serveFunc = func(ctx context.Context, s *session, args [][]byte)
 type command struct {
 	spec
 	mode mode
+	// oneStep is set if the command is always one step on one key, as most commands are.
+	oneStep bool
 
 	sub   []command // subcommands, selected by the first argument
 	serve serveFunc // runs the command at once
@@ -78,6 +80,8 @@ func newCommands(tables [][]command, metrics *door.Metrics) commands {
 				cmd.sub = append(slices.Clone(cmd.sub), help(cmd))
 			}
 			cmd.metric, cmd.stats = metrics.Command(cmd.Name), new(commandStats)
+			special := cmd.ParseBlocking != nil || cmd.ParseStreamRead != nil || cmd.ParseTxn != nil || cmd.ParseQuery != nil
+			cmd.oneStep = cmd.SingleKey() && !special
 			for i := range cmd.sub {
 				cmd.sub[i].metric, cmd.sub[i].stats = metrics.Command(cmd.sub[i].Name), new(commandStats)
 			}

@@ -66,23 +66,29 @@ type Door struct {
 
 	waitQueues waitQueues
 	turns      turns
-	renames    keylock.Table   // see lockTags
 	local      *program.Runner // for scripts without keys, and for compare-and-set
 	scripts    *lua.Scripts
 	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
 	routes     [len(routeNames)]atomic.Int64
-	started    time.Time
-	runID      string
+	renames    keylock.Table // see lockTags
 
 	streamNodeEntries atomic.Int64 // set by CONFIG SET; 0 means the default
 
+	instance
 	slotCache
+}
+
+// instance describes the current run of the server, for INFO.
+type instance struct {
+	started time.Time
+	runID   string
 }
 
 // slotCache holds the latest table of cluster slots.
 type slotCache struct {
 	table   atomic.Pointer[slots]
-	tabling sync.Mutex // held while table is rebuilt
+	tabling sync.Mutex  // held while table is rebuilt
+	bySlot  atomic.Bool // the ring is known to place keys by slot, which never changes
 }
 
 // New returns a frontend with no connections.
@@ -97,10 +103,10 @@ func New(cfg Config) *Door {
 	limits.Upgrade = cfg.Upgrade
 	d := &Door{
 		cfg: cfg, keys: cfg.Keys, collections: limits, commands: newCommands(tables, cfg.Metrics),
-		waitQueues: waitQueues{keys: cfg.Keys, server: rand.Uint64()}, scripts: lua.New(), started: time.Now(),
+		waitQueues: waitQueues{keys: cfg.Keys, server: rand.Uint64()}, scripts: lua.New(),
 		cleanups: make(chan struct{}, maxCleanups),
 	}
-	d.runID = newRunID()
+	d.instance = instance{time.Now(), newRunID()}
 	d.waitQueues.popTimeouts.Timeout, d.waitQueues.popTimeouts.Slack = popTimeout, popTimeoutSlack
 	if d.activity = cfg.Keys.Activity; d.activity == nil {
 		d.activity = door.NewActivity()

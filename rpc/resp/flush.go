@@ -117,6 +117,9 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			w.Append(c.reply)
 		case p.steps[next].whole != nil:
 			p.groupReply(w, &p.steps[next])
+		case c.cmd.oneStep && p.steps[next].group == nil:
+			p.answer(ctx, s, &p.steps[next], p.ops[next].Key, &answers[next], now.UnixMilli())
+			w.Finish(from)
 		default:
 			merger := c.cmd.Merger(w, c.steps)
 			for i := next; i < next+c.steps; i++ {
@@ -142,7 +145,9 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			commands.Add(c.cmd.countsAsWrite(), isErrorReply(w.Out[from:]))
 		}
 		p.failed = 0
-		s.suppress(from)
+		if s.silent != replies {
+			s.suppress(from)
+		}
 	}
 	p.track(s, commands, took, now)
 }

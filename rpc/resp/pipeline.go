@@ -110,22 +110,33 @@ func (p *pipeline) keep(args [][]byte) [][]byte {
 func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	args = p.keep(args)
 	c := call{cmd: cmd, args: args}
-	again := cmd.Repeats(args)
-	if whole := cmd.EachKey(args, func(args [][]byte) {
-		if again[string(args[0])] > 1 {
-			again[string(args[0])]--
-		} else if c.err == nil {
-			c.err = p.step(s, cmd, args)
-			c.steps++
-		}
-	}); !whole {
-		c.err = redis.WrongArity(cmd.Name)
+	if cmd.oneStep {
+		c.steps, c.err = 1, p.step(s, cmd, args[cmd.Keys.First:])
+	} else {
+		c.steps, c.err = p.stepPerKey(s, cmd, args)
 	}
 	if c.err != nil {
 		p.steps, p.ops = p.steps[:len(p.steps)-c.steps], p.ops[:len(p.ops)-c.steps]
 		c.steps = 0
 	}
 	p.calls = append(p.calls, c)
+}
+
+// stepPerKey appends the steps of a command with several keys, and returns their number even after an error.
+func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps int, err error) {
+	again := cmd.Repeats(args)
+	whole := cmd.EachKey(args, func(args [][]byte) {
+		if again[string(args[0])] > 1 {
+			again[string(args[0])]--
+		} else if err == nil {
+			err = p.step(s, cmd, args)
+			steps++
+		}
+	})
+	if !whole {
+		return 0, redis.WrongArity(cmd.Name)
+	}
+	return steps, err
 }
 
 // step appends the step for one key of a command.
@@ -145,7 +156,20 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	if err == nil {
 		err = s.checkKey(args[0])
 	}
-	p.put(s, st, op)
+
+	// The key and the value are copied, because the ring may still use them after the reply.
+	prefix, key := s.prefix(), args[0]
+	own := make([]byte, 0, len(prefix)+len(key)+len(op.Value))
+	own = append(append(append(own, prefix...), key...), op.Value...)
+	size := len(own) - len(op.Value)
+	op.Key = own[:size:size]
+	if op.Value != nil {
+		op.Value = own[size:]
+	}
+	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
+	if st.answer == nil && !op.Bare {
+		p.reads, p.size = p.reads+1, p.size+totalLen(args[1:])
+	}
 	return err
 }
 
@@ -175,22 +199,6 @@ func totalLen(list [][]byte) (n int) {
 	return n
 }
 
-// put appends a step. It copies the key and the value, because the ring may still use them after the reply.
-func (p *pipeline) put(s *session, st step, op node.Op) {
-	prefix, key := s.prefix(), st.args[0]
-	own := make([]byte, 0, len(prefix)+len(key)+len(op.Value))
-	own = append(append(append(own, prefix...), key...), op.Value...)
-	size := len(own) - len(op.Value)
-	op.Key = own[:size:size]
-	if op.Value != nil {
-		op.Value = own[size:]
-	}
-	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
-	if st.answer == nil && !op.Bare {
-		p.reads, p.size = p.reads+1, p.size+totalLen(st.args[1:])
-	}
-}
-
 // maxKept is the largest capacity of a list that a pipeline keeps for reuse.
 const maxKept = 256
 
@@ -209,7 +217,9 @@ func (p *pipeline) reset() {
 	p.calls, p.steps, p.ops, p.args = emptied(p.calls), emptied(p.steps), emptied(p.ops), emptied(p.args)
 	p.wholes = emptied(p.wholes)
 	p.size, p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0, 0
-	p.resetPlan()
+	if len(p.planned.groups)+len(p.planned.ops) > 0 {
+		p.resetPlan()
+	}
 	p.deferred.reset()
 }
 

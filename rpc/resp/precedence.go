@@ -133,14 +133,6 @@ func (s *session) splitPipeline(ctx context.Context) {
 	f.queues, f.splits = nil, f.splits+1
 }
 
-// endFeeding must be called after the last command of a run, and before its replies are sent.
-func (s *session) endFeeding() {
-	if queues := s.pipeline.feeding.queues; len(queues) > 0 {
-		s.door.waitQueues.noteWrites(queues)
-	}
-	s.pipeline.feeding = feeding{}
-}
-
 // noteWrites records that the keys of the queues may have changed.
 func (l *waitQueues) noteWrites(queues []*waitQueue) {
 	l.mu.Lock()

@@ -135,8 +135,17 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	if p.execution.lazy {
 		s.finishLazyExec()
 	}
-	s.endFeeding()
-	s.showTransaction()
+	if queues := p.feeding.queues; len(queues) > 0 { // this must precede the replies
+		s.door.waitQueues.noteWrites(queues)
+	}
+	p.feeding = feeding{}
+	var queued int32 // for CLIENT LIST on other connections
+	if s.tx.open {
+		queued = int32(len(s.tx.queued())) + 1
+	}
+	if s.client.inMulti.Load() != queued {
+		s.client.inMulti.Store(queued)
+	}
 	p.renewed = nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
@@ -176,14 +185,14 @@ var queuedReply = []byte("+QUEUED\r\n")
 
 // do runs a command or adds it to the pipeline. cmd and err are the results of commands.resolve.
 func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error) {
-	if fromBrowser(args) {
+	if err != nil && fromBrowser(args) {
 		s.closes = true
 		return
 	}
 	if err == nil && cmd.mode&beforeAuth == 0 && !s.visitor.Known() {
 		err = errNoAuth
 	}
-	if err == nil {
+	if err == nil && s.subscriber.busy() {
 		err = s.confine(cmd)
 	}
 	if err == nil && s.cluster {
@@ -198,7 +207,7 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 	put := err == nil && s.tx.open && cmd.mode&immediate == 0
 	if put {
 		err = s.tx.add(s, cmd, args)
-	} else if err == nil && s.pipeline.exec == nil {
+	} else if err == nil && !cmd.oneStep && s.pipeline.exec == nil {
 		err = admitKeys(ctx, keyCharge(cmd, args, s.singleShard()))
 	}
 	if err == nil && !put && !s.pipeline.async { // see takesAsync
@@ -216,6 +225,9 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 		s.pipeline.addError(err)
 	case put:
 		s.pipeline.addReply(queuedReply, nil)
+	case cmd.oneStep:
+		s.client.cmd.Store(cmd)
+		s.pipeline.add(s, cmd, args)
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(ctx, cmd, args)

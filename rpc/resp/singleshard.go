@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -24,7 +25,7 @@ const (
 func (d *Door) SingleSession(c net.Conn) door.Session { return d.session(c, true) }
 
 // singleShard reports whether the selected database is a single-shard database.
-func (s *session) singleShard() bool { return door.SingleShard(s.db) }
+func (s *session) singleShard() bool { return keyspace.SingleShard(s.db) }
 
 // firstDB returns the database that the client knows as number 0.
 func (s *session) firstDB() int {

@@ -132,9 +132,9 @@ func encodeMessage(n *channels.News, v3 bool) []byte {
 	return w.Out
 }
 
-// confine returns an error if the command is not allowed because the client uses RESP2 and has subscriptions.
+// confine returns an error if a client that has subscriptions may not use the command. Only RESP2 has such a limit.
 func (s *session) confine(cmd *command) error {
-	if s.RESP3 || !s.subscriber.busy() || cmd.mode&whileSubscribed != 0 {
+	if s.RESP3 || cmd.mode&whileSubscribed != 0 {
 		return nil
 	}
 	return redis.Error("ERR Can't execute '" + cmd.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")

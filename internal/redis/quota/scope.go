@@ -28,6 +28,9 @@ func (s *Scope) Value(key any) any {
 
 // From returns the innermost scope of ctx, or nil if it has none.
 func From(ctx context.Context) *Scope {
+	if s, ok := ctx.(*Scope); ok {
+		return s
+	}
 	s, _ := ctx.Value(scopeKey{}).(*Scope)
 	return s
 }
@@ -46,7 +49,7 @@ func (s *Scope) PoolSize() int {
 // ShouldSettle reports whether the account uses so much memory that it should be settled before its next command.
 // Otherwise the commands of a long pipeline, which each fit, could together exceed the limit of one account.
 func (s *Scope) ShouldSettle() bool {
-	return s != nil && (s.Credit() > 0 || int(s.account.used.Load()) > max(s.account.pool.size/16, Allowance))
+	return s != nil && (s.account.credit.Load() > 0 || int(s.account.used.Load()) > max(s.account.pool.size/16, Allowance))
 }
 
 // Take charges bytes that the caller is about to allocate. It never blocks. It fails with [ErrTooLarge], or with an
