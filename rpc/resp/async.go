@@ -230,7 +230,7 @@ func (s *session) Finish(r *door.Run) (taken int, ok bool) {
 		}
 	}
 	if onlyOperations := d.plan == nil && p.exec == nil && p.buffered == 0 && len(p.ops) > 0; onlyOperations {
-		// Such commands publish nothing, and their replies need no reservation.
+		// Their replies need no reservation. Nothing is published either, because Start takes no PUBLISH.
 		p.reply(d.ctx, s, d.answers, p.began)
 		s.door.stats.add(p)
 		p.reset()

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/keylock"
 )
 
 // errDestinationExists ends a RENAMENX whose destination exists.
@@ -50,6 +51,9 @@ type renaming struct {
 	keys    *door.Keys
 	ifNone  bool // RENAMENX
 	atOwner bool
+
+	locks     *keylock.Table // see lockTags
+	lastStart time.Time      // no attempt starts later; zero if there is no deadline
 
 	from, to []byte
 	version  node.Version // of the source, as it was copied
@@ -114,16 +118,9 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		defer cancel()
 		lastStart = deadline.Add(-left / 2) // an attempt that runs into the deadline has an unknown outcome
 	}
-	if atOwner {
-		unlock, err := s.door.lockTags(forward, from, to)
-		if err != nil {
-			return errBusyDestination
-		}
-		defer unlock()
-	}
 	lost := false
 	for attempt := 1; ; attempt++ {
-		r := &renaming{keys: keys, ifNone: ifNone, atOwner: atOwner, from: from, to: to}
+		r := &renaming{keys: keys, ifNone: ifNone, atOwner: atOwner, from: from, to: to, locks: &s.door.renames, lastStart: lastStart}
 		var err error
 		if atOwner {
 			err = r.runAtOwner(ctx, forward, s.prefix(), attempt)

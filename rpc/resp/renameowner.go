@@ -54,13 +54,17 @@ type renameRequest struct {
 	Patience time.Duration // how long the owner waits for the queue of the destination
 }
 
-// lockTags waits until this server has no other rename between the tags of two keys, in either direction. The owners
-// would serialize those renames anyway. If all of them waited in the owners' queues, however, each rename that gave up
-// on a cycle would pass its tag to another, which would close the cycle again.
-func (d *Door) lockTags(ctx context.Context, from, to []byte) (unlock func(), err error) {
-	a, b := string(ring.Tag(from)), string(ring.Tag(to))
-	quota.From(ctx).Yield()
-	return d.renames.Lock(ctx, min(a, b)+"}"+max(a, b))
+// lockTags waits until this server has no other attempt in flight between the two tags, in either direction. If all
+// attempts waited in the owners' queues instead, each one that gave up on a cycle would pass its tag to another, which
+// would close the cycle again. The caller must not wait for memory while it holds the lock.
+func (r *renaming) lockTags(ctx context.Context) (unlock func(), err error) {
+	if !r.lastStart.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, r.lastStart)
+		defer cancel()
+	}
+	a, b := string(ring.Tag(r.from)), string(ring.Tag(r.to))
+	return r.locks.Lock(ctx, min(a, b)+"}"+max(a, b))
 }
 
 // runAtOwner makes an attempt at the owner of the source. forward ends before ctx, which leaves time to resolve a
@@ -69,6 +73,16 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 	q, err := r.prepare(forward, prefix, attempt)
 	if err != nil {
 		return err
+	}
+	quota.From(forward).Yield()
+	unlock, err := r.lockTags(forward)
+	if err != nil {
+		return errBusyDestination
+	}
+	defer unlock()
+	if deadline, ok := forward.Deadline(); ok {
+		left := time.Until(deadline)
+		q.Timeout = left - left/undoShare
 	}
 	put := newSentWrite(node.OpPut, r.to)
 	q.Request = put.request
@@ -121,10 +135,6 @@ func (r *renaming) prepare(ctx context.Context, prefix string, attempt int) (*re
 		Prefix: []byte(prefix), From: r.from, To: r.to, Seen: source.Version, If: node.IfAbsent,
 		Timeout: time.Minute, Patience: minPatience*time.Duration(attempt) + 2*time.Since(began),
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		left := time.Until(deadline)
-		q.Timeout = left - left/undoShare
-	}
 	if old.Found && exact {
 		q.If, q.Version = node.IfVersion, old.Version
 	} else if old.Found {
@@ -139,7 +149,6 @@ func (q *renameRequest) send(ctx context.Context, keys *door.Keys) error {
 	if err != nil {
 		return err
 	}
-	quota.From(ctx).Yield()
 	r, err := keys.Do(ctx, door.Program(q.From, append([]byte(renamePrefix), encoded...), true))
 	if err != nil {
 		return err

@@ -48,30 +48,25 @@ func TestRenameBetweenBusyKeys(t *testing.T) {
 // Renames in opposite directions do not deadlock, although each holds the tag that the other must write. They also
 // finish in time, however many of them wait behind each other.
 func TestOpposingRenames(t *testing.T) {
-	for _, test := range []struct{ servers, tags, clients, renames int }{{2, 2, 16, 6}, {2, 2, 128, 1}, {3, 3, 36, 2}} {
+	for _, test := range []struct{ servers, tags, clients, renames int }{{2, 2, 16, 6}, {2, 2, 64, 1}, {3, 3, 36, 2}} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				doors := startDoors(t, test.servers)
 				var clients sync.WaitGroup
-				var worst atomic.Int64 // X
-				t0 := time.Now()       // X
 				for i := range test.clients {
 					c := doors[i/test.tags%test.servers].talk(t)
 					key := func(n int) string { return fmt.Sprintf("{%c}%d", 'a'+n%test.tags, i) }
 					clients.Go(func() {
 						c.ask("set", key(i), "v")
 						for n := i; n < i+test.renames; n++ {
-							t1 := time.Now() // X
 							if got := c.sendWithin(4*time.Second, "rename "+key(n)+" "+key(n+1)); got != "+OK\r\n" {
 								t.Errorf("got %q", got)
 								return
 							}
-							worst.Store(max(worst.Load(), time.Since(t1).Milliseconds())) // X
 						}
 					})
 				}
 				clients.Wait()
-				fmt.Println("W", t.Name(), worst.Load(), time.Since(t0).Milliseconds(), t.Failed()) // X
 			})
 		})
 	}

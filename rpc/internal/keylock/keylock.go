@@ -16,15 +16,21 @@ type lock struct {
 	held  chan struct{} // contains an element while the lock is held
 }
 
-// Lock waits for the lock of a key. If ctx ends first, Lock returns the error of ctx.
+// Lock waits for the lock of a key. If ctx ends while another caller holds it, Lock returns the error of ctx.
 func (t *Table) Lock(ctx context.Context, key string) (unlock func(), err error) {
 	l := t.enter(key)
+	unlock = func() {
+		<-l.held
+		t.leave(key, l)
+	}
 	select {
 	case l.held <- struct{}{}:
-		return func() {
-			<-l.held
-			t.leave(key, l)
-		}, nil
+		return unlock, nil
+	default:
+	}
+	select {
+	case l.held <- struct{}{}:
+		return unlock, nil
 	case <-ctx.Done():
 		t.leave(key, l)
 		return nil, ctx.Err()

@@ -31,6 +31,13 @@ func TestLocksAreGrantedInOrderAndForgotten(t *testing.T) {
 		}
 		unlock()
 		synctest.Wait()
+		for range 20 {
+			unlock, err := table.Lock(brief, "k")
+			if err != nil {
+				t.Fatalf("got %v for a free lock", err)
+			}
+			unlock()
+		}
 		if !slices.Equal(order, []int{2, 0, 1, 3}) || len(table.byKey) > 0 {
 			t.Errorf("the order was %v, and %d locks remain", order, len(table.byKey))
 		}
