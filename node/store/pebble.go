@@ -184,13 +184,15 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 
 // syncLog waits until all earlier commits are synced. Calls that arrive during a sync share the next one. A failed sync
 // is fatal, unless the store is closing.
-func (p *Pebble) syncLog() error { return p.finishSync(nil) }
+func (p *Pebble) syncLog() error { return p.syncBatch(nil) }
 
-// finishSync waits for the sync that a batch has started, and releases the batch. If b is nil, it first starts a sync.
-func (p *Pebble) finishSync(b *pebble.Batch) (err error) {
+// syncBatch waits for the sync that a batch has started, and releases the batch. If b is nil, it uses an empty batch.
+func (p *Pebble) syncBatch(b *pebble.Batch) (err error) {
 	timer := p.watchDisk()
-	defer p.timers.Put(timer)
-	defer timer.Stop()
+	defer func() {
+		timer.Stop()
+		p.timers.Put(timer)
+	}()
 	if b == nil {
 		// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
 		b = p.db.NewBatch()

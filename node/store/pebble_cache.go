@@ -152,14 +152,16 @@ func (p *Pebble) writeThrough(c *change) error {
 	advanceEpochs(c.stripes)
 	defer advanceEpochs(c.stripes)
 	err := p.cacheBatch(c.batch)
-	if err == nil && p.opts.Sync == SyncAlways {
+	if err != nil {
+		p.cache.clear()
+		return err
+	}
+	if p.opts.Sync == SyncAlways {
 		p.markUnsynced(c)
 	}
-	switch {
-	case err != nil:
-	case c.syncs:
+	if c.syncs {
 		err = p.db.ApplyNoSyncWait(c.batch, pebble.Sync)
-	default:
+	} else {
 		err = p.db.Apply(c.batch, pebble.NoSync)
 		p.dirty.Store(true)
 	}

@@ -137,6 +137,5 @@
 //	receipts.go        the table of receipts, and its encoding
 //	receipts_blobs.go  replies that are too large for a receipt
 //
-// selfcheck.go reports forwarded operations to the self-check. The files state_*.go hold the data structures that need
-// a mutex.
+// The files state_*.go hold the data structures that need a mutex.
 package serve

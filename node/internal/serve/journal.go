@@ -45,7 +45,7 @@ type journalState struct {
 // maxOverlapBytes is the size of the largest journal whose keys are written together with the next journal.
 const maxOverlapBytes = 256 << 10
 
-// openJournal reads the journal's record of the turn's tag into t.journal. It first recovers a journal that an
+// openJournal reads the tag's journal record into t.journal. It first recovers a journal that an
 // earlier owner or a failed turn has left, because that journal's keys may be partly written (mutant.JournalMissed).
 func (t *turn) openJournal() error {
 	q := t.queue

@@ -82,7 +82,7 @@ func (s *Server) runTurn(q *queue, r *round, out *outbox) *turn {
 	t.run()
 	awaited := len(t.commits) + len(t.confirms) + len(t.gathers)
 	// If a turn waits only for the commit of one key, nothing refers to it once every replica has acknowledged that.
-	// In a shared turn, a late response to commitNow may be reading the field.
+	// In a shared turn, a late response to commitNow may be reading t.reusable.
 	if !t.shared && awaited == 1 && len(t.commits) == 1 {
 		t.reusable = len(t.commits[0].jobs) > 0 || (t.atomicChange != nil && t.oneKey && !t.needsEnd())
 	}

@@ -43,9 +43,7 @@ func (l *load) take(ctx context.Context, bytes int) {
 }
 
 func (l *load) release(bytes int) {
-	if l != nil {
-		l.capacity.Release(int64(bytes))
-	}
+	l.capacity.Release(int64(bytes))
 }
 
 // enter waits until there is capacity for a unary RPC. Unlike a message on a stream, a waiting RPC does not keep the

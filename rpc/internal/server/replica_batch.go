@@ -20,7 +20,7 @@ type replicaBatch struct {
 	ctx       context.Context // the stream's context
 	replies   *replier[wire.ReplicaReply, *wire.ReplicaReply]
 	message   *replicaMessage // holds the calls
-	reuses    bool            // the Processor keeps neither the lists that it gets nor those that it returns
+	reuses    bool            // the Processor is a node.Process, which keeps no list that it gets or returns
 	admission admission       // applies to all calls of the batch
 	reserved  int             // bytes that the backlog has reserved for the reply to each read
 	prompt    bool            // the store never waits for a disk, so the calls run inline and need no deadline

@@ -121,7 +121,7 @@ func readWant(message []byte, w *node.Want) (err error) {
 		case 8:
 			w.TraceFrom, err = readVersion(f.bytes)
 		case 10:
-			w.Place, err = IdFromProto("wants.place", f.bytes)
+			w.Place, err = OptionalID("wants.place", f.bytes)
 		}
 	}
 	return cmp.Or(f.err, err, checkWireKey("wants.key", w.Key))
