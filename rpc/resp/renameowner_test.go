@@ -48,7 +48,7 @@ func TestRenameBetweenBusyKeys(t *testing.T) {
 // Renames in opposite directions do not deadlock, although each holds the tag that the other must write. They also
 // finish in time, however many of them wait behind each other.
 func TestOpposingRenames(t *testing.T) {
-	for _, test := range []struct{ servers, tags, clients, renames int }{{2, 2, 16, 6}, {2, 2, 64, 1}, {3, 3, 36, 2}} {
+	for _, test := range []struct{ servers, tags, clients, renames int }{{2, 2, 16, 6}, {2, 2, 88, 1}, {3, 3, 36, 2}} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				doors := startDoors(t, test.servers)
