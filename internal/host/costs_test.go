@@ -245,6 +245,9 @@ func addProgram(c *cost, sign float64) {
 	}
 }
 
+// periodicRPCs are sent on timers, so their number depends on how long a test runs, and not on its operations.
+var periodicRPCs = []string{"RingService/Neighbors", "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell"}
+
 // addNetwork adds what the processes have received and answered so far, times sign.
 func (r *costRing) addNetwork(t *testing.T, c *cost, sign float64) {
 	families, err := r.metrics.Gather()
@@ -263,7 +266,7 @@ func (r *costRing) addNetwork(t *testing.T, c *cost, sign float64) {
 					c[messages] += sign * float64(m.GetHistogram().GetSampleCount())
 				}
 			case "chord_rpc_requests_total": // each is a message, and so is its answer
-				if !is("RingService/Neighbors") { // else it comes with time, not with operations
+				if !slices.ContainsFunc(periodicRPCs, is) {
 					c[calls] += sign * 2 * m.GetCounter().GetValue()
 					c[messages] += sign * 2 * m.GetCounter().GetValue()
 				}
