@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyindex"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -226,7 +227,7 @@ func (b *batch) discard() {
 
 // restart prepares a discarded batch for another run after a wait. Its keys may have expired meanwhile.
 func (b *batch) restart() {
-	b.entries, b.byKey, b.stopped = nil, nil, stoppedScripts{}
+	b.entries, b.byKey, b.stopped = nil, keyindex.Index{}, stoppedScripts{}
 	b.readClock()
 	b.now = b.clock
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/keyindex"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
@@ -36,13 +37,13 @@ func (c *cell) visible() kv.Record {
 // found reports whether the key had a value when the turn read it.
 func (c *cell) found() bool { return c.Exists() && !c.expired }
 
-// maxScanned is the number of cells up to which a linear search is cheaper than a map.
+// maxScanned is the number of cells up to which a linear search is cheaper than an index.
 const maxScanned = 64
 
 // cellIndex finds the cells of a turn.
 type cellIndex struct {
 	hints [maxScanned]byte // of the keys of the first cells, so that a search need not visit each cell
-	byKey map[string]*cell // nil while there are few cells
+	byKey keyindex.Index   // empty while there are few cells
 }
 
 // hintOf returns a cheap hash of a key. The keys of a hash tag usually differ in their last bytes.
@@ -56,8 +57,12 @@ func hintOf(key []byte) byte {
 
 // find returns the cell of a key, or nil if the turn has not used the key.
 func (t *turn) find(key []byte) *cell {
-	if t.byKey != nil {
-		return t.byKey[string(key)]
+	if len(t.cells) > maxScanned {
+		i, found := t.byKey.Find(key, func(i int) []byte { return t.cells[i].Key })
+		if !found {
+			return nil
+		}
+		return t.cells[i]
 	}
 	var hint byte
 	if len(t.cells) > 1 {
@@ -106,12 +111,9 @@ func (t *turn) keep(c *cell) {
 	case n == 1: // most turns have one key, which needs no hint
 	case n <= maxScanned:
 		t.hints[n-1] = hintOf(c.Key)
-	case t.byKey != nil:
-		t.byKey[string(c.Key)] = c
 	default:
-		t.byKey = make(map[string]*cell, 2*len(t.jobs))
-		for _, c := range t.cells {
-			t.byKey[string(c.Key)] = c
+		for _, c := range t.cells[t.byKey.Len():] {
+			t.byKey.Append(c.Key)
 		}
 	}
 }
