@@ -14,6 +14,8 @@ import (
 func TestCostOfABlockedWorker(t *testing.T) {
 	const jobs, most = 21, 16
 	r := startCosts(t)
+	// On a slow machine, probes, anti-entropy and the self-check would fall into most of the jobs.
+	r.ignored = append(r.ignored, "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell")
 	door := r.Ring[0].Doors()[0]
 	for _, test := range []struct{ name, create, block, add string }{
 		{"stream", "XGROUP CREATE %s g $ MKSTREAM", "XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS %s >", "XADD %s * f job"},

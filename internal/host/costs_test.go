@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -21,17 +20,16 @@ import (
 )
 
 // cost is what an operation takes of all processes of a ring and of its client together.
-type cost [5]float64
+type cost [4]float64
 
 const (
 	allocations = iota // on the heap
 	calls              // among processes and by the Go client, and the answers to them
 	messages           // which carry those, one or more
-	reads              // system calls; 0 where the system does not count them
-	writes
+	packets            // TCP segments with data, which only Linux counts
 )
 
-var costNames = [len(cost{})]string{"allocations", "calls and answers", "messages", "system calls that read", "system calls that write"}
+var costNames = [len(cost{})]string{"allocations", "calls and answers", "messages", "TCP segments"}
 
 const (
 	costRounds  = 5
@@ -47,7 +45,7 @@ const (
 
 var costValue = strings.Repeat("v", 100)
 
-// An operation costs no more than the table says. None of that is time, so slow and busy machines need no other bounds.
+// An operation costs no more than the table says. The costs are counts, so the same bounds hold on a slow machine.
 // This shows what allocates:
 //
 //	go test ./internal/host -run TestCosts/SET -v -memprofile costs.mem -memprofilerate 1
@@ -71,21 +69,21 @@ func TestCosts(t *testing.T) {
 		name  string
 		round func(t *testing.T, do func(key string) error) cost
 		do    func(key string) error
-		most  cost // allocations, calls, messages, reads, writes; 0 for any. Fractions are room for chores of the ring
+		most  cost // allocations, calls, messages, segments; 0 for any. Fractions are room for chores of the ring
 	}{
-		{"put", r.byOne, put, cost{106, 6.1, 6.1, 12.5, 6.5}},
-		{"get", r.byOne, get, cost{70, 4.1, 4.1, 8.5, 4.5}},
-		{"SET of Redis", r.byOne, say(redis, "SET %s "+costValue+"\r\n", "+OK\r\n"), cost{160, 5.4, 5.4, 15.2, 7.8}},
-		{"GET of Redis", r.byOne, say(redis, "GET %s\r\n", "$100\r\n"+costValue+"\r\n"), cost{93, 2.1, 2.1, 8.5, 4.5}},
-		{"set of memcached", r.byOne, say(memcached, "set %s 0 0 100\r\n"+costValue+"\r\n", "STORED\r\n"), cost{160, 5.4, 5.4, 15.2, 7.8}},
-		{"get of memcached", r.byOne, say(memcached, "get %s\r\n", "VALUE key-0000 0 100\r\n"+costValue+"\r\nEND\r\n"), cost{88, 2.1, 2.1, 8.5, 4.5}},
+		{"put", r.byOne, put, cost{106, 6.1, 6.1, 6.5}},
+		{"get", r.byOne, get, cost{70, 4.1, 4.1, 4.5}},
+		{"SET of Redis", r.byOne, say(redis, "SET %s "+costValue+"\r\n", "+OK\r\n"), cost{160, 5.4, 5.4, 7.8}},
+		{"GET of Redis", r.byOne, say(redis, "GET %s\r\n", "$100\r\n"+costValue+"\r\n"), cost{93, 2.1, 2.1, 4.5}},
+		{"set of memcached", r.byOne, say(memcached, "set %s 0 0 100\r\n"+costValue+"\r\n", "STORED\r\n"), cost{160, 5.4, 5.4, 7.8}},
+		{"get of memcached", r.byOne, say(memcached, "get %s\r\n", "VALUE key-0000 0 100\r\n"+costValue+"\r\nEND\r\n"), cost{88, 2.1, 2.1, 4.5}},
 		{"put by many", r.byMany, put, cost{messages: 1.5}},
 		{"get by many", r.byMany, get, cost{messages: 1}},
 		// These come last, because they replace the strings that the rows above read. A command on one key takes no more
 		// messages than SET. On two keys it takes three rounds: the journal, the keys, and the journal's deletion.
-		{"LPUSH of Redis", r.onDeletedKeys, askInteger(redis, "LPUSH %s element\r\n"), cost{270, 5.4, 5.4, 15.2, 7.8}},
-		{"EVAL on one key", r.onDeletedKeys, askInteger(redis, `EVAL "`+oneKeyScript+`" 1 %s`+"\r\n"), cost{315, 5.4, 5.4, 15.2, 7.8}},
-		{"EVAL on two keys", r.byOne, askInteger(redis, `EVAL "`+twoKeyScript+`" 2 {%[1]s}a {%[1]s}b`+"\r\n"), cost{580, 13.6, 13.6, 32, 16.4}},
+		{"LPUSH of Redis", r.onDeletedKeys, askInteger(redis, "LPUSH %s element\r\n"), cost{270, 5.4, 5.4, 7.8}},
+		{"EVAL on one key", r.onDeletedKeys, askInteger(redis, `EVAL "`+oneKeyScript+`" 1 %s`+"\r\n"), cost{315, 5.4, 5.4, 7.8}},
+		{"EVAL on two keys", r.byOne, askInteger(redis, `EVAL "`+twoKeyScript+`" 2 {%[1]s}a {%[1]s}b`+"\r\n"), cost{580, 13.6, 13.6, 16.4}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// Whatever else goes on in the program only adds to a round, and the first one warms up.
@@ -97,6 +95,9 @@ func TestCosts(t *testing.T) {
 			}
 			if least[messages] == 0 {
 				t.Error("the metrics of the processes count no messages")
+			}
+			if runtime.GOOS == "linux" && least[packets] == 0 {
+				t.Error("the sockets count no segments")
 			}
 			for i, n := range least {
 				t.Logf("%.2f %s", n, costNames[i])
@@ -115,11 +116,12 @@ type costRing struct {
 	metrics *prometheus.Registry
 	keys    []string
 	owned   []string // of the keys, one for each process, which owns it
+	ignored []string // RPCs that are not counted, because timers send them
 }
 
 // startCosts starts a ring that has nothing to do but what the test asks for.
 func startCosts(t *testing.T) *costRing {
-	r := &costRing{metrics: prometheus.NewRegistry()}
+	r := &costRing{metrics: prometheus.NewRegistry(), ignored: []string{"RingService/Neighbors"}}
 	cfgs := make([]Config, 3)
 	for i := range cfgs {
 		cfgs[i] = inMemory()
@@ -218,9 +220,12 @@ func (r *costRing) byMany(t *testing.T, do func(key string) error) cost {
 // count returns what each of n operations costs.
 func (r *costRing) count(t *testing.T, n float64, operate func()) (c cost) {
 	r.addNetwork(t, &c, -1) // which allocates, so it comes first and last
-	addProgram(&c, -1)
+	sent, allocated := sentSegments(t), mallocs()
 	operate()
-	addProgram(&c, 1)
+	c[allocations] = float64(mallocs() - allocated)
+	for socket, n := range sentSegments(t) {
+		c[packets] += float64(n - sent[socket])
+	}
 	r.addNetwork(t, &c, 1)
 	for i := range c {
 		c[i] /= n
@@ -228,25 +233,12 @@ func (r *costRing) count(t *testing.T, n float64, operate func()) (c cost) {
 	return c
 }
 
-// addProgram adds what this program has used so far, times sign.
-func addProgram(c *cost, sign float64) {
+// mallocs returns the number of heap allocations so far.
+func mallocs() uint64 {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	c[allocations] += sign * float64(memory.Mallocs)
-	io, _ := os.ReadFile("/proc/self/io") // of Linux alone
-	for line := range strings.Lines(string(io)) {
-		var n float64
-		if _, err := fmt.Sscanf(line, "syscr: %g", &n); err == nil {
-			c[reads] += sign * n
-		}
-		if _, err := fmt.Sscanf(line, "syscw: %g", &n); err == nil {
-			c[writes] += sign * n
-		}
-	}
+	return memory.Mallocs
 }
-
-// periodicRPCs are sent on timers, so their number depends on how long a test runs, and not on its operations.
-var periodicRPCs = []string{"RingService/Neighbors", "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell"}
 
 // addNetwork adds what the processes have received and answered so far, times sign.
 func (r *costRing) addNetwork(t *testing.T, c *cost, sign float64) {
@@ -266,7 +258,7 @@ func (r *costRing) addNetwork(t *testing.T, c *cost, sign float64) {
 					c[messages] += sign * float64(m.GetHistogram().GetSampleCount())
 				}
 			case "chord_rpc_requests_total": // each is a message, and so is its answer
-				if !slices.ContainsFunc(periodicRPCs, is) {
+				if !slices.ContainsFunc(r.ignored, is) {
 					c[calls] += sign * 2 * m.GetCounter().GetValue()
 					c[messages] += sign * 2 * m.GetCounter().GetValue()
 				}
