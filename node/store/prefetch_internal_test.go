@@ -55,7 +55,7 @@ func TestMemoryPrefetchesAnyKeys(t *testing.T) {
 		must(m.Apply([]kv.Record{{Place: c.Place, Key: c.Key, Version: kv.Version{Time: 1}, Tombstone: true}}))
 		keys = append(keys, c, cursorOf(fmt.Sprint(i)))
 	}
-	if allocations := testing.AllocsPerRun(1, func() { m.Prefetch(keys) }); allocations != 0 || !m.Prefetch(keys) {
+	if allocations := testing.AllocsPerRun(100, func() { m.Prefetch(keys) }); allocations != 0 || !m.Prefetch(keys) {
 		t.Errorf("Prefetch allocates %v times, or reports that a read may block", allocations)
 	}
 }

@@ -6,8 +6,8 @@ import "sync/atomic"
 // need one round trip less than the forwarded ones, so they have time to wait for writes from other servers, and to
 // share their round. That saves messages and syncs.
 //
-// The loop holds local writes only if others have usually arrived in time during the last few batches. It
-// releases them at the first response to a forwarded write or, if an owner hangs, at the next tick.
+// The loop holds local writes only if writes from other servers have usually arrived in time during the last few
+// batches. It releases them at the first response to a forwarded operation or, if an owner hangs, at the next tick.
 
 const (
 	// minDivided is the number of operations from which a batch's local writes may be held.

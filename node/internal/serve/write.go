@@ -216,8 +216,9 @@ func refuseAll(out *outbox, jobs []*job, err error) {
 	}
 }
 
-// evaluate builds the record that replaces latest, and the write's outcome. If the request has already taken effect,
-// the outcome is the original one, and committing the record ensures that a quorum has synced that effect.
+// evaluate builds the record that replaces latest, and the outcome, for a conditional write or a key with a History. If
+// the request has already taken effect, the outcome is the original one, and committing the record ensures that a
+// quorum has synced that effect.
 func (w *write) evaluate(latest *kv.Record) (err error) {
 	s := w.server
 	if mutant.HistoryForgotten.On() && latest.Version.Origin != s.replica.Clock.Origin {
