@@ -243,3 +243,21 @@ func TestToolsDoNotUseKeys(t *testing.T) {
 		c.want(":1", "EXISTS", i)
 	}
 }
+
+// A transaction that does not fit is rejected before it has taken any space from other writes.
+func TestTransactionLargerThanFreeMemory(t *testing.T) {
+	t.Parallel()
+	s := startLimited(t, 1, 8<<20, "")[0]
+	const script = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, ARGV[2]) end return 1"
+	value := strings.Repeat("v", 50_000)
+	eventually(t, func() error { // until the ring uses a data format with large transactions
+		if got := s.client.do("EVAL", script, 1, "{t}", 200, value); !strings.HasPrefix(got, "-OOM") {
+			return fmt.Errorf("got %.200s, want OOM", got)
+		}
+		return nil
+	})
+	if n := s.data.records.Stats().Tombstones; n > 0 {
+		t.Errorf("the rejected transaction has left %d tombstones", n)
+	}
+	s.client.want(":1", "EVAL", script, 1, "{t}", 100, value)
+}

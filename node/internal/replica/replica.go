@@ -34,6 +34,8 @@ type Replica struct {
 	Founder  atomic.Bool // the server founded its ring with an empty store, and has run ever since
 	Refounds atomic.Bool // the server is restoring a ring, and lets the other founders read its records
 	Overseer overseer    // the server's owner.Owner
+
+	OnStoreFull func() // called when a write or a copy finds the store full; it must not block
 }
 
 // overseer is the replica's view of the same server's proposer. It is an interface because package owner imports this

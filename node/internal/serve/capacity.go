@@ -42,7 +42,7 @@ func (s *Server) space(keyRange *owner.Range, level kv.Level) *space {
 	var reserveFull error
 	if full != nil {
 		s.replica.ExpireSome()
-		s.OnStoreFull()
+		s.replica.OnStoreFull()
 		full = s.replica.Store.Writable()
 		reserveFull = s.replica.Store.Deletable()
 	}
@@ -125,6 +125,17 @@ func (sp *space) checkJournal(put *kv.Op, t *turn) error {
 		return sp.reserveFull
 	}
 	return sp.check(put, &t.journal.Record)
+}
+
+// checkStaged returns an error if a journal of several commits would fill an in-memory store before its last commit.
+// Such a journal would make other writes fail, and would then fail itself, possibly on only some replicas.
+func (t *turn) checkStaged(journalBytes int) error {
+	stats := t.server.replica.Store.Stats()
+	free := stats.MemoryLimit - stats.MemoryBytes
+	if stats.MemoryLimit == 0 || int64(journalBytes) <= max(free, maxStepBytes) || t.shrinks() || t.overtaken {
+		return nil
+	}
+	return fmt.Errorf("%w: the transaction needs %d MiB of memory, but only %d MiB are free", kv.ErrStoreFull, journalBytes>>20, max(free, 0)>>20)
 }
 
 // addsNothing reports whether the turn changes only existing keys, and makes no value longer. An in-memory store

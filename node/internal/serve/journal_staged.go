@@ -40,6 +40,9 @@ func (t *turn) segmentKey(i int) []byte {
 // commitStaged commits the turn through a staged journal, and answers its jobs. It returns an error only if the jobs
 // have had no effect and have not been answered.
 func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
+	if err := t.checkStaged(len(journal)); err != nil {
+		return err
+	}
 	t.yield()
 	if t.previous != nil {
 		if err := t.writePrevious(); err != nil {
