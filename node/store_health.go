@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 // majority of the replicas has healthy stores, the server therefore transfers its key ranges to other owners (see
 // ownership_transfer.go). It remains a replica, so no data moves, and one full disk does not fill the next. When its
 // store has recovered, the server takes its ring positions back.
+//
+// A full server also steps aside if it has no space to copy a key range that the ring assigns to it, even if the other
+// stores are full too. Only that server would run elections for the range, so the range could not fail over.
 
 // healthState tracks the health of the server's store, and whether the server has stepped aside because of the store.
 type healthState struct {
@@ -56,8 +60,8 @@ func (p *Process) checkStore(ctx context.Context) {
 			_ = p.takeBack(ctx) // stabilization will link the remaining nodes later
 		}
 	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load():
-		othersHealthy := p.othersAreHealthy(ctx)
-		if !othersHealthy {
+		replaceable := p.othersCanTakeOver(ctx)
+		if !replaceable {
 			break
 		}
 		health.well = time.Time{}
@@ -78,9 +82,10 @@ func (p *Process) reportHealth(why error) {
 	}
 }
 
-// othersAreHealthy reports whether each key range that the server owns has a majority of replicas that respond and have
-// healthy stores.
-func (p *Process) othersAreHealthy(ctx context.Context) bool {
+// othersCanTakeOver reports whether each key range that the server owns has a majority of replicas that respond and
+// have healthy stores. If the server blocks an election, one other replica is enough, and its store may be unhealthy.
+func (p *Process) othersCanTakeOver(ctx context.Context) bool {
+	blocking := p.owner.LacksSpaceToWin()
 	var members []Member
 	for _, e := range p.owner.Ranges.All() {
 		for _, m := range e.Group[1:] {
@@ -92,7 +97,7 @@ func (p *Process) othersAreHealthy(ctx context.Context) bool {
 	well := make([]Member, 0, len(members))
 	p.env.Runtime.Gather(len(members), func(i int) error {
 		g, err := p.replica.CallGrant(ctx, members[i], Ballot{}, nil)
-		if err == nil && (g.Strained || g.Joining || g.Leaving) { // such a server cannot take over a range
+		if err == nil && (g.Strained && !blocking || g.Joining || g.Leaving) { // such a server cannot take over a range
 			err = ErrStoreFull
 		}
 		return err
@@ -102,10 +107,12 @@ func (p *Process) othersAreHealthy(ctx context.Context) bool {
 		}
 		return false
 	})
+	isWell := func(m Member) bool { return kv.Has(well, m) }
 	for _, e := range p.owner.Ranges.All() {
-		if !kv.Most(e.Group, func(m Member) bool { return kv.Has(well, m) }) {
+		enough := kv.Most(e.Group, isWell) || blocking && slices.ContainsFunc(e.Group, isWell)
+		if !enough {
 			return false
 		}
 	}
-	return len(well) > 0
+	return len(well) > 0 || blocking
 }

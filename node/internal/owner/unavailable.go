@@ -104,5 +104,13 @@ func (n *Node) servedBy(owners []kv.Promise) {
 	n.attempt.Store(&current)
 }
 
+// LacksSpaceToWin reports whether the last election of a virtual node failed because the local store is full.
+func (o *Owner) LacksSpaceToWin() bool {
+	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {
+		last := n.attempt.Load()
+		return last != nil && errors.Is(last.err, kv.ErrStoreFull) && len(closedIn(last.err)) == 0
+	})
+}
+
 // ClosedArcs returns an error for each part of the node's key range that is unavailable for lack of a quorum.
 func (n *Node) ClosedArcs() []*kv.ClosedError { return closedIn(n.closed()) }
