@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 )
@@ -99,14 +100,41 @@ func TestFullCandidateDoesNotBlockFailover(t *testing.T) {
 		c.joinWithCapacity(procs[0], node.Identity{Process: [16]byte{9}, VNodes: 8}, "10.0.0.9:7400", limit/64)
 		time.Sleep(time.Minute)
 		c.kill(procs[2])
-		for _, key := range keys {
-			c.eventually(5*time.Second, func() error {
-				r, err := procs[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte(key)})
-				if err == nil && !r.Found {
-					c.t.Errorf("%s is lost", key)
-				}
-				return err
-			})
-		}
+		c.wantReadable(procs[0], keys)
 	})
+}
+
+// Several servers are too small for their shares, and step aside. Every key must still survive the failure of a server.
+func TestSeveralFullCandidates(t *testing.T) {
+	testtier.FullOnly(t)
+	const limit = 1 << 20
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
+				procs := c.withCapacities(limit, limit, limit)
+				keys := c.fillUp(procs[0], 100)
+				for i := range 3 {
+					id := node.Identity{Process: [16]byte{byte(7 + i), byte(seed)}, VNodes: 8}
+					c.joinWithCapacity(procs[0], id, fmt.Sprintf("10.0.0.%d:7400", 7+i), limit/8)
+					time.Sleep(5 * time.Second)
+				}
+				time.Sleep(30 * time.Second)
+				c.kill(procs[2])
+				c.wantReadable(procs[0], keys)
+			})
+		})
+	}
+}
+
+// wantReadable checks that each key can be read within a few seconds.
+func (c *cluster) wantReadable(p *process, keys []string) {
+	for _, key := range keys {
+		c.eventually(5*time.Second, func() error {
+			r, err := p.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte(key)})
+			if err == nil && !r.Found {
+				c.t.Errorf("%s is lost", key)
+			}
+			return err
+		})
+	}
 }

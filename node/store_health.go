@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // Every write must reach the owner's own store, so a full or slow store degrades all keys that the server owns. If a
@@ -24,11 +25,16 @@ type healthState struct {
 	busy   atomic.Bool // a task is running checkStore
 	active atomic.Bool // the server has stepped aside because of its store
 	well   time.Time   // since when the store has been healthy
+
+	blocking bool          // the server has stepped aside because it blocked an election
+	returned time.Time     // when the server last took its positions back
+	wait     time.Duration // how long the store must be healthy this time
 }
 
 // healthyFor is how long the store must stay healthy before the server takes its positions back. The delay prevents
-// ownership from flapping.
-const healthyFor = 10 * time.Second
+// ownership from flapping. A server whose share of the data never fits copies records after each return, so its delay
+// doubles up to maxHealthyFor.
+const healthyFor, maxHealthyFor = 10 * time.Second, 80 * time.Second
 
 // checkStoreAfter schedules a check of the store in about d, unless an earlier check is scheduled. A store that is not
 // a Strainer is checked only after it has rejected a write.
@@ -50,19 +56,27 @@ func (p *Process) checkStore(ctx context.Context) {
 		}
 		// A server that is left alone in the ring resumes even with an unhealthy store, because other servers may be
 		// waiting to join through it.
-		recovered := strain == nil && now.Sub(health.well) >= healthyFor
-		if !recovered && !p.ring.Solitary() {
+		recovered := strain == nil && now.Sub(health.well) >= health.wait
+		needed := p.ring.Solitary() || health.blocking && !p.othersAreCandidates(ctx)
+		if !recovered && !needed {
 			break
 		}
+		health.returned = now
 		wasActive := health.active.CompareAndSwap(true, false) // StepAside may have cleared it
 		if wasActive {
 			p.reportHealth(nil)
 			_ = p.takeBack(ctx) // stabilization will link the remaining nodes later
 		}
 	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load():
-		replaceable := p.othersCanTakeOver(ctx)
+		health.blocking = p.owner.LacksSpaceToWin() && p.othersAreCandidates(ctx)
+		replaceable := health.blocking || p.othersAreHealthy(ctx)
 		if !replaceable {
 			break
+		}
+		if health.blocking && !health.returned.IsZero() && now.Sub(health.returned) < maxHealthyFor {
+			health.wait = min(2*health.wait, maxHealthyFor)
+		} else {
+			health.wait = healthyFor
 		}
 		health.well = time.Time{}
 		health.active.Store(true)
@@ -82,37 +96,64 @@ func (p *Process) reportHealth(why error) {
 	}
 }
 
-// othersCanTakeOver reports whether each key range that the server owns has a majority of replicas that respond and
-// have healthy stores. If the server blocks an election, one other replica is enough, and its store may be unhealthy.
-func (p *Process) othersCanTakeOver(ctx context.Context) bool {
-	blocking := p.owner.LacksSpaceToWin()
+// othersAreHealthy reports whether each key range that the server owns has a majority of replicas that respond and have
+// healthy stores.
+func (p *Process) othersAreHealthy(ctx context.Context) bool {
 	var members []Member
 	for _, e := range p.owner.Ranges.All() {
-		for _, m := range e.Group[1:] {
-			if !kv.Has(members, m) {
-				members = append(members, m)
-			}
-		}
+		members = append(members, e.Group[1:]...)
 	}
-	well := make([]Member, 0, len(members))
-	p.env.Runtime.Gather(len(members), func(i int) error {
-		g, err := p.replica.CallGrant(ctx, members[i], Ballot{}, nil)
-		if err == nil && (g.Strained && !blocking || g.Joining || g.Leaving) { // such a server cannot take over a range
-			err = ErrStoreFull
-		}
-		return err
-	}, nil, func(i int, err error) (enough bool) {
-		if err == nil {
-			well = append(well, members[i])
-		}
-		return false
-	})
-	isWell := func(m Member) bool { return kv.Has(well, m) }
+	_, healthy := p.askReplicas(ctx, members)
 	for _, e := range p.owner.Ranges.All() {
-		enough := kv.Most(e.Group, isWell) || blocking && slices.ContainsFunc(e.Group, isWell)
-		if !enough {
+		if !kv.Most(e.Group, func(m Member) bool { return kv.Has(healthy, m) }) {
 			return false
 		}
 	}
-	return len(well) > 0 || blocking
+	return len(healthy) > 0
+}
+
+// othersAreCandidates reports whether other servers can win the elections for the key ranges that this server stores.
+// A healthy server can copy a range. In a full ring, only a replica can win, so the last one must not stand aside.
+func (p *Process) othersAreCandidates(ctx context.Context) bool {
+	var groups [][]Member
+	for _, promise := range p.replica.Promises.Within(ring.FullArc()) {
+		if kv.Has(promise.Group, p.replica.Self()) {
+			groups = append(groups, promise.Group)
+		}
+	}
+	candidates, healthy := p.askReplicas(ctx, slices.Concat(groups...))
+	if len(healthy) > 0 {
+		return true
+	}
+	for _, group := range groups {
+		if !slices.ContainsFunc(group, func(m Member) bool { return kv.Has(candidates, m) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// askReplicas returns the other servers in a list that respond and can run elections, and those among them whose stores
+// are healthy.
+func (p *Process) askReplicas(ctx context.Context, members []Member) (candidates, healthy []Member) {
+	var others []Member
+	for _, m := range members {
+		if !kv.Has(others, m) && !m.Is(p.replica.Self()) {
+			others = append(others, m)
+		}
+	}
+	responses := make([]kv.Granted, len(others))
+	p.env.Runtime.Gather(len(others), func(i int) (err error) {
+		responses[i], err = p.replica.CallGrant(ctx, others[i], Ballot{}, nil)
+		return err
+	}, nil, func(i int, err error) (enough bool) {
+		if g := &responses[i]; err == nil && !g.Joining && !g.Leaving {
+			candidates = append(candidates, others[i])
+			if !g.Strained {
+				healthy = append(healthy, others[i])
+			}
+		}
+		return false
+	})
+	return candidates, healthy
 }

@@ -38,8 +38,8 @@ func isNeutral(records []kv.Record, replaces []kv.Version) bool {
 // MemoryReserve is the divisor of an in-memory store's limit that gives the size of its reserve.
 const MemoryReserve = 4
 
-// copyReserve is like MemoryReserve, for the part of the reserve that a new replica may use.
-const copyReserve = 16
+// CopyReserve is like MemoryReserve, for the part of the reserve that replicated writes and new replicas may use.
+const CopyReserve = 16
 
 // hasReserve reports whether Store.Replace may add data. A store on disk protects the end of its reserve itself.
 func (r *Replica) hasReserve() bool {
@@ -97,9 +97,8 @@ func (r *Replica) replaceOlder(records []kv.Record) ([]kv.Version, error) {
 }
 
 // checkFillCapacity returns an error if the store has no space for the records with which an owner brings this replica
-// in sync. A current replica may use the reserve because it lacks only a few records. A new replica may not, because it
-// needs all of them. In memory, it may exceed the limit by as much as replicated writes may, because the replicas of a
-// full ring do so too.
+// in sync. A current replica may use the reserve because it lacks only a few records. A new replica needs all of them,
+// so it may use only CopyReserve, and only in memory. The other replicas of a full ring use that much too.
 func (r *Replica) checkFillCapacity(records []kv.Record) error {
 	full := r.Store.Writable()
 	if full == nil {
@@ -111,14 +110,14 @@ func (r *Replica) checkFillCapacity(records []kv.Record) error {
 		for i := range records {
 			excess += int64(records[i].Size())
 		}
-		if excess < stats.MemoryLimit/copyReserve {
+		if excess < stats.MemoryLimit/CopyReserve {
 			return nil
 		}
 	}
 	for i := range records {
 		hasValue := !records[i].Tombstone && !records[i].Version.IsZero()
 		if hasValue && !kv.Has(r.Promises.At(records[i].Place).Group, r.Self()) {
-			// The copies so far get no deletes. Only the sweep can free them, after the server has stepped aside.
+			// Deletes are not replicated to a partial copy. The sweep frees it once the server has stepped aside.
 			r.OnStoreFull()
 			return full
 		}

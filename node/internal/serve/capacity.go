@@ -127,15 +127,16 @@ func (sp *space) checkJournal(put *kv.Op, t *turn) error {
 	return sp.check(put, &t.journal.Record)
 }
 
-// checkStaged returns an error if a journal of several commits would fill an in-memory store before its last commit.
-// Such a journal would make other writes fail, and would then fail itself, possibly on only some replicas.
+// checkStaged returns an error if an in-memory store would reject the later commits of a staged journal. That journal
+// would make other writes fail, and would then fail itself, possibly on only some replicas.
 func (t *turn) checkStaged(journalBytes int) error {
 	stats := t.server.replica.Store.Stats()
-	free := stats.MemoryLimit - stats.MemoryBytes
-	if stats.MemoryLimit == 0 || int64(journalBytes) <= max(free, maxStepBytes) || t.shrinks() || t.overtaken {
+	stats.MemoryBytes += int64(journalBytes + journalBytes/16) // as the store counts it
+	fits := journalBytes <= maxStepBytes || withinReserve(&stats, replica.CopyReserve)
+	if fits || t.shrinks() || t.server.evicts(t.jobs[0].Key, nil) {
 		return nil
 	}
-	return fmt.Errorf("%w: the transaction needs %d MiB of memory, but only %d MiB are free", kv.ErrStoreFull, journalBytes>>20, max(free, 0)>>20)
+	return fmt.Errorf("%w: the transaction's %d MiB do not fit in the free memory", kv.ErrStoreFull, journalBytes>>20)
 }
 
 // addsNothing reports whether the turn changes only existing keys, and makes no value longer. An in-memory store
