@@ -243,6 +243,7 @@ func (s *session) beginExec(ctx context.Context) bool {
 	s.silent = replies // CLIENT REPLY must not suppress parts of the array
 	s.Array(len(x.tx.queued()))
 	p.atomic, p.watch, p.exec = true, x.tx.watch, &x.outcome
+	p.grow(len(x.tx.queued()))
 	for _, args := range x.tx.queued() {
 		cmd, err := s.door.commands.resolve(args)
 		s.do(ctx, cmd, args, err)

@@ -106,6 +106,12 @@ func (p *pipeline) keep(args [][]byte) [][]byte {
 	return p.args[from:]
 }
 
+// grow makes room for more commands. Growing the lists bit by bit would copy those of a large transaction many times.
+func (p *pipeline) grow(commands int) {
+	p.calls, p.steps, p.ops = slices.Grow(p.calls, commands), slices.Grow(p.steps, commands), slices.Grow(p.ops, commands)
+	p.args = slices.Grow(p.args, 2*commands)
+}
+
 // add appends a command that treats each of its keys separately.
 func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	args = p.keep(args)

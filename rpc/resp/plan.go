@@ -37,6 +37,11 @@ type group struct {
 	err    error
 }
 
+// grow makes room for more steps.
+func (g *group) grow(steps int) {
+	g.steps, g.keys, g.program.Steps = slices.Grow(g.steps, steps), slices.Grow(g.keys, steps), slices.Grow(g.program.Steps, steps)
+}
+
 // add appends a step, whose first key in the ring is key.
 func (g *group) add(s *session, st *step, key []byte) {
 	st.group, st.index = g, len(g.steps)
@@ -115,6 +120,9 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 			u.group = p.newGroup()
 		}
 		return u.group
+	}
+	if len(uses) == 1 && uses[0].inProgram {
+		groupOf(&uses[0]).grow(len(p.steps))
 	}
 	for _, w := range p.watch { // EXEC has checked that all keys have one hash tag
 		w.group = groupOf(&uses[0])

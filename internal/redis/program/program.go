@@ -3,6 +3,7 @@ package program
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/stream"
@@ -142,6 +143,9 @@ func (p *Program) size() int {
 	return n
 }
 
+// minStepBytes is the length of the shortest encoding of a step.
+const minStepBytes = 6
+
 // decode is the inverse of Encode. The program aliases b, and its lists of keys and arguments are appended to lists.
 func (p *Program) decode(b []byte, lists *[][]byte) error {
 	d := decoder{rest: b}
@@ -158,13 +162,18 @@ func (p *Program) decode(b []byte, lists *[][]byte) error {
 		w.Version = node.Version{Time: d.number(), Origin: d.number()}
 		p.Watch = append(p.Watch, w)
 	}
-	for n := d.count(); n > 0 && !d.failed; n-- {
+	steps := d.count()
+	p.Steps = slices.Grow(p.Steps, min(steps, len(d.rest)/minStepBytes))
+	for ; steps > 0 && !d.failed; steps-- {
 		first := d.byte()
 		p.Yields = first&flagYields != 0
 		s := Step{Kind: Kind(first & kindMask), RESP3: first&flagRESP3 != 0, ReadOnly: first&flagReadOnly != 0}
 		if len(p.Steps) < cap(p.Steps) { // the step of an earlier program usually has the same strings
 			earlier := &p.Steps[:len(p.Steps)+1][len(p.Steps)]
 			s.Prefix, s.Name = earlier.Prefix, earlier.Name
+		}
+		if n := len(p.Steps); n > 0 && s.Name == "" { // otherwise the previous step probably has
+			s.Prefix, s.Name = p.Steps[n-1].Prefix, p.Steps[n-1].Name
 		}
 		s.Prefix, s.Name, s.Keys, s.Args = d.text(s.Prefix), d.text(s.Name), d.list(lists), d.list(lists)
 		if s.Kind == Script {
