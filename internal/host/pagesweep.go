@@ -1,11 +1,14 @@
 package host
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -30,13 +33,15 @@ const (
 )
 
 // pageSweeper deletes the obsolete pages of large collections in the key ranges that this server owns. Writers normally
-// delete such pages themselves. The sweeper finishes the work of writers that crashed or ran an older version.
+// delete such pages themselves. The sweeper finishes the work of writers that crashed or ran an older version. It also
+// completes the large transactions that a failure has interrupted; see finishTransactions.
 type pageSweeper struct {
 	*process
 	clean map[string]cleanSet // by PageSet.Prefix: what the latest sweep found nothing to do for
 	work  time.Duration       // of the current sweep
 
-	unfinished bool // the current sweep has failed, or has found pages that may be obsolete
+	journals   [][]byte // the keys of the journals whose segments the current sweep has listed
+	unfinished bool     // the current sweep has failed, or has found pages that may be obsolete
 }
 
 // cleanSet describes the pages of a collection when none of them was obsolete. They need no examination until the pages
@@ -99,7 +104,34 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 			}
 		}
 	}
+	return cmp.Or(err, s.finishTransactions(ctx))
+}
+
+// finishTransactions reads the journals that have segments, which makes their owner complete or discard them. If no
+// client uses such a hash tag again, its segments would otherwise keep their space, and prefix watches would never
+// report the rest of an acknowledged transaction.
+func (s *pageSweeper) finishTransactions(ctx context.Context) (err error) {
+	var gets []node.Op
+	for _, key := range slices.CompactFunc(s.journals, bytes.Equal) {
+		gets = append(gets, node.Op{Kind: node.OpGet, Key: key, Bare: true})
+	}
+	s.journals = nil
+	for _, a := range s.do(ctx, gets) {
+		err = cmp.Or(err, a.Err)
+	}
 	return err
+}
+
+// journalOfSegment returns the key of the journal that a key is a segment of, or nil if the key is not a segment. A
+// journal's key ends with its hash tag in braces, and the key of a segment continues with a number.
+func journalOfSegment(key []byte) []byte {
+	if !node.IsJournal(key) {
+		return nil
+	}
+	if n := len(keyspace.JournalPrefix) + len(ring.Tag(key)) + len("{}"); n < len(key) {
+		return key[:n]
+	}
+	return nil
 }
 
 // list returns the pages in the local store after a cursor, and a hash of each set. If it stops at maxSweptPages, it
@@ -113,6 +145,9 @@ func (s *pageSweeper) list(ctx context.Context, arc ring.Arc, from node.Cursor) 
 			if set := sets.Add(e.Key); set != nil {
 				hashes[set] += e.Hash
 				pages++
+			}
+			if journal := journalOfSegment(e.Key); journal != nil && !e.Tombstone {
+				s.journals = append(s.journals, journal)
 			}
 		}
 		took := time.Since(began)

@@ -1,11 +1,15 @@
 package host
 
 import (
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -92,5 +96,41 @@ func TestSweepPages(t *testing.T) {
 	key := []byte("trimmed")
 	if whole, err := collection.Whole(do, key, must(node.Op{Kind: node.OpGet, Key: key})); err != nil || !slices.Equal(whole.Value, collection.Append(nil, elements[:10])) {
 		t.Errorf("got %d bytes, %v, want 10 elements", len(whole.Value), err)
+	}
+}
+
+// The sweep completes a transaction that its owner has committed but not applied, although no client uses its hash tag.
+func TestSweepFinishesTransactions(t *testing.T) {
+	t.Parallel()
+	p := startDoors(t, 1)[0]
+	key := []byte("{idle}key")
+	journal := []byte(keyspace.JournalPrefix + "{idle}")
+	version := node.Version{Time: uint64(time.Now().UnixMilli()) << 16}
+	// An inline journal with one record: its bits, its key without a shared prefix, its time, and its value.
+	segment := append(append([]byte{1, 2, 0, byte(len(key))}, key...), append(binary.AppendUvarint(nil, version.Time), 1, 'v')...)
+	left := []node.Record{
+		{Key: journal, Value: []byte{2, 1}}, // staged in one segment
+		{Key: append(slices.Clip(journal), 0, 0, 0, 0), Value: segment},
+	}
+	for i := range left {
+		left[i].Place, left[i].Version, left[i].Flags = ring.BySlot.Of(left[i].Key), version, redo.JournalFlags
+	}
+	if _, err := p.data.records.Apply(left); err != nil {
+		t.Fatal(err)
+	}
+	sweeper := pageSweeper{process: p}
+	eventually(t, func() error {
+		if err := sweeper.sweep(t.Context()); err != nil {
+			return err
+		}
+		if r, _, err := p.data.records.GetAt(ring.BySlot.Of(key), key); err != nil || string(r.Value) != "v" {
+			return fmt.Errorf("the store has %q, %v; want v", r.Value, err)
+		}
+		return nil
+	})
+	for _, was := range left {
+		if r, _, err := p.data.records.GetAt(was.Place, was.Key); err != nil || r.Exists() {
+			t.Errorf("%q is still in the store: %v", was.Key, err)
+		}
 	}
 }

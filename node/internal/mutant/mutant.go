@@ -197,4 +197,10 @@ const (
 	LogShown
 	// PurgeUnfenced: an owner purges the tombstones of a cache early although it wrote them under its current ballot.
 	PurgeUnfenced
+	// ReplyBeforeCreated: an owner acknowledges a large transaction before the stores have the keys that it creates.
+	ReplyBeforeCreated
+	// ReplyBeforeAnnounced: an owner acknowledges a large transaction early although a replica lacks its journal.
+	ReplyBeforeAnnounced
+	// NearBehindJournal: a replica votes for a record that it has read before a journal was applied and deleted.
+	NearBehindJournal
 )

@@ -32,7 +32,7 @@ var names = []string{
 	"near-self-twice",
 	"witnesses-unasked",
 	"turns-overlap", "unstored-kept", "overlap-reads-store", "overlap-forgets", "journal-bypassed", "staged-uncommitted",
-	"log-shown", "purge-unfenced",
+	"log-shown", "purge-unfenced", "reply-before-created", "reply-before-announced", "near-behind-journal",
 }
 
 // activeMutant is the enabled Mutant, or 0 if there is none.

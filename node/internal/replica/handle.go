@@ -78,17 +78,6 @@ func (r *Replica) rememberOverwritten(h kv.History) {
 	}
 }
 
-// Journaled reports whether the store has a transaction journal for key's tag. If so, the tag's keys may show a partial
-// transaction.
-func (r *Replica) Journaled(key []byte) bool {
-	journal := kv.JournalOf(key)
-	if journal == nil || r.Placement() != ring.BySlot {
-		return false
-	}
-	found, _, err := r.Store.GetAt(ring.BySlot.Of(journal), journal)
-	return err != nil || found.Exists()
-}
-
 var placeLists recycle.Slices[ring.ID]
 
 // Fetch implements Process.Fetch. It reads the wanted keys in order, and stops when the response has reached
@@ -142,11 +131,15 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			f.Young = r.Younger(at, wants[i].Issued, wants[i].Age)
 			f.Trace = r.trace(&wants[i])
 		}
+		var guard txnGuard
+		if !f.Title.IsZero() {
+			guard = r.guardRead(wants[i].Key)
+		}
 		rec, ok, err := r.lookUp(by, at, &wants[i])
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the record at %v: %w", at, err)
 		}
-		if !f.Title.IsZero() && r.midTxn(wants[i].Key) {
+		if r.midTxn(guard) {
 			f.Title = kv.Ballot{}
 		}
 		if ok {

@@ -25,9 +25,10 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (promise *kv.Prom
 	if len(promise.Group) < 2 || !mayVote(promise) { // the only replica is the owner, which reads the record itself
 		return promise, false
 	}
+	guard := r.guardRead(key)
 	var err error
 	*rec, _, err = r.Store.GetAt(at, key)
-	return promise, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(key)
+	return promise, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(guard)
 }
 
 // mayVote reports whether a replica with the given promise may vote in a near read. It may not in two cases:
@@ -43,10 +44,28 @@ func mayVote(promise *kv.Promise) bool {
 	return inSync && stableSet
 }
 
+// txnGuard detects a transaction that overlaps the read of a record. The replica must look for the tag's journal twice:
+//
+//   - Before the read, because a large transaction can be acknowledged before its keys are written. Its journal could
+//     be gone by the time of a later check, although the read has found the old value (mutant NearBehindJournal).
+//   - After the read, because a transaction stores its journal before its keys. An earlier check could miss the journal
+//     of the version that the read then finds.
+type txnGuard struct {
+	journal kv.Cursor
+	before  bool // the journal existed before the read
+}
+
+// guardRead must be called before a record is read for a vote. The caller passes the result to midTxn afterward.
+func (r *Replica) guardRead(key []byte) txnGuard {
+	journal := r.journalOf(key)
+	return txnGuard{journal, !mutant.NearBehindJournal.On() && r.hasJournal(journal)}
+}
+
 // midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant
-// NearHalfway). Call midTxn after reading the record. A transaction stores its journal before its keys, so a check made
-// before the read could miss the journal of the version that the read then finds.
-func (r *Replica) midTxn(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
+// NearHalfway).
+func (r *Replica) midTxn(guard txnGuard) bool {
+	return (guard.before || r.hasJournal(guard.journal)) && !mutant.NearHalfway.On()
+}
 
 // unexpired reports whether a record's TTL allows a near read to return it. Only the owner may declare a record
 // expired, and it advances the clocks of a quorum when it does. A replica whose clock has passed the expiry time must

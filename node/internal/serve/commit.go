@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
@@ -50,6 +51,8 @@ type tally struct {
 	failures    []error // the errors of all replicas that have not acknowledged them
 	early       bool    // the turn has stopped waiting, because a majority has the records; see batch.count
 	decided     bool    // the fields above no longer change
+
+	lateAcks atomic.Int32 // replicas that have reported only after the decision that they have stored the records
 }
 
 // goneKey is a key whose deletion or expiry must be reported through Events.Gone.
@@ -103,6 +106,11 @@ func (c *commit) begin() {
 // miss them (mutant.AckEarly). The local store must be one of them, because turns and confirmed reads look only there
 // (mutant.AckOwnLate).
 func (c *commit) succeeded() bool { return c.acks >= c.need && c.ownerStored }
+
+// reachedAll reports whether every replica has stored the records of a commit that has succeeded.
+func (c *commit) reachedAll() bool {
+	return c.acks+int(c.lateAcks.Load()) == len(c.turn.keyRange.Group)
+}
 
 // end passes the outcome on. err is nil if the commit has succeeded, and the result of failure otherwise.
 func (c *commit) end(out *outbox, err error) {

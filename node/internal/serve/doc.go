@@ -23,7 +23,8 @@
 //  1. Each new write gets a version that is newer than the one in the owner's store, and a replica keeps only the
 //     newest version that the owner has sent it. The versions therefore order the writes of a key.
 //  2. A write is acknowledged only when its record, or a newer one, is committed and is in the owner's own store
-//     (commit.succeeded). If that store lacks a record that another may have, the owner resigns (commit.resign).
+//     (commit.succeeded). If that store lacks a record that another may have, the owner resigns (commit.resign). For a
+//     large transaction, that record may be its journal (journal_reply.go).
 //  3. A response reveals only committed records. This applies to gets, and also to failed conditions
 //     (turn.checkRefusal) and to the replies of programs (turn.commitCell).
 //  4. A request takes effect at most once, however often it is retried and whichever owners its attempts reach. If the
@@ -123,6 +124,7 @@
 //	journal.go           committing several keys atomically
 //	journal_encoding.go  the format of a journal
 //	journal_staged.go    journals that are too large for one record
+//	journal_reply.go     answering a large transaction before all of its keys are written
 //	journal_recover.go   completing a journal after a failure
 //	journal_format7.go   journals in a ring with servers that know only data format 7
 //

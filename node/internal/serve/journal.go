@@ -17,8 +17,8 @@ import (
 // time, so only a single record can be atomic. A transaction therefore takes these steps, each in a turn of its own:
 //
 //  1. The owner commits the journal, a record with the same tag that holds the new records of all keys.
-//  2. It commits the keys, and then answers the clients. Every acknowledged write is therefore in the stores under its
-//     own key, where scans, watches and backups find it.
+//  2. It commits the keys, and then answers the clients. An acknowledged write is therefore in the stores under its own
+//     key, where scans, watches and backups find it. journal_reply.go makes an exception for large transactions.
 //  3. It deletes the journal.
 //
 // The transaction takes effect when a quorum has the journal (mutant.Unjournaled). If the owner fails after that, the
@@ -353,16 +353,25 @@ func (t *turn) nextJournal(value []byte, receipts kv.Receipts) (next kv.Record, 
 // setJournal commits the result of nextJournal, and waits for the outcome. The record may use the reserve of a full
 // store, because the tag is blocked until it has committed.
 func (t *turn) setJournal(value []byte, receipts kv.Receipts) error {
+	_, err := t.replaceJournal(value, receipts)
+	return err
+}
+
+// replaceJournal is like setJournal, and also returns the commit if that has succeeded.
+func (t *turn) replaceJournal(value []byte, receipts kv.Receipts) (*commit, error) {
 	next, err := t.nextJournal(value, receipts)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	var sent *commit
 	err = t.commitNow(func(c *commit) {
+		sent = c
 		c.records = append(c.records, next)
 		c.reserve, c.neutral = true, t.atomicChange != nil && t.neutral
 	})
-	if err == nil {
-		t.journal = &cell{Record: next, committed: true}
+	if err != nil {
+		return nil, err
 	}
-	return err
+	t.journal = &cell{Record: next, committed: true}
+	return sent, nil
 }

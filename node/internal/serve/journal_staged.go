@@ -19,7 +19,7 @@ import (
 //  1. The journal's record says that the segments are to be discarded. Any owner can then clean up after a failure.
 //  2. The segments.
 //  3. The journal's record says that the segments are to be applied. This commits the transaction.
-//  4. The keys. The clients are then answered.
+//  4. The keys. journal_reply.go decides how many of them must commit before the clients are answered.
 //  5. The journal's record says again that the segments are to be discarded.
 //  6. The tombstones of the segments, and then that of the journal.
 //
@@ -52,7 +52,7 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 	t.queue.finished = kv.Version{}
 	before := t.journal.Receipts
 	segments := slices.Collect(slices.Chunk(journal, min(maxSegmentBytes, t.server.Config.MaxValueBytes)))
-	err := t.stage(segments, before)
+	announcement, err := t.stage(segments, before)
 	if err == nil && t.server.overdue(t.deadline()) {
 		err = kv.ErrOverdue
 	}
@@ -66,16 +66,19 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 			return nil
 		}
 	}
-	err = t.commitKeys(t, false)
+	urgent, rest := t.divideKeys()
+	err = t.commitKeys(t, urgent, false)
 	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
 		aborted := t.discard(len(segments), before)
 		if aborted == nil {
 			return err
 		}
 	}
-	t.keysWritten(t.out, err)
-	t.out.flush()
-	if err == nil {
+	if err != nil {
+		t.keysWritten(t.out, err)
+		return nil
+	}
+	if err := t.replyAndCommit(rest, announcement); err == nil {
 		_ = t.discard(len(segments), receipts) // otherwise the next operation on the tag does it
 	}
 	return nil
@@ -85,22 +88,22 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 func (t *turn) writePrevious() error {
 	p := t.previous
 	t.previous = nil
-	err := t.commitKeys(p, true)
+	err := t.commitKeys(p, p.changedCells(), true)
 	p.keysWritten(t.out, err)
 	t.out.flush()
 	return withoutEffect(err)
 }
 
-// stage commits the segments of a journal, which takes steps 1 and 2.
-func (t *turn) stage(segments [][]byte, receipts kv.Receipts) error {
-	if err := t.setJournal(encodeSegments(journalDiscarded, len(segments)), receipts); err != nil {
-		return err
+// stage commits the segments of a journal, which takes steps 1 and 2. It returns the commit of step 1.
+func (t *turn) stage(segments [][]byte, receipts kv.Receipts) (announcement *commit, err error) {
+	if announcement, err = t.replaceJournal(encodeSegments(journalDiscarded, len(segments)), receipts); err != nil {
+		return nil, err
 	}
 	ops := make([]kv.Op, len(segments))
 	for i, segment := range segments {
 		ops[i] = kv.Op{Kind: kv.OpPut, Key: t.segmentKey(i), Value: segment, Flags: redo.JournalFlags}
 	}
-	return t.writeSegments(ops, t.shrinks() || t.overtaken)
+	return announcement, t.writeSegments(ops, t.shrinks() || t.overtaken)
 }
 
 // discardAfterFailure is like discard, but does nothing if the store has another journal than the turn knows of.
@@ -163,26 +166,32 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 	return journal, nil
 }
 
-// commitKeys commits the keys of the turn p, whose journal has committed. Unless final is true, a full store can make
-// it fail without ErrUnknown, and no key has then changed.
-func (t *turn) commitKeys(p *turn, final bool) error {
-	cells := p.sorted
-	if cells == nil {
-		cells = slices.DeleteFunc(slices.Clone(p.cells), func(c *cell) bool { return c.next == nil })
+// changedCells returns the cells of the keys in the turn's journal.
+func (t *turn) changedCells() []*cell {
+	if t.sorted != nil {
+		return t.sorted
 	}
-	for len(cells) > 0 {
-		n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
-		err := t.commitNow(func(c *commit) {
-			p.addKeys(c, cells[:n])
-			c.uncertain = final
-			c.reserve = final || p.shrinks()
-		})
-		if err != nil {
-			return err
-		}
-		cells, final = cells[n:], true
+	return slices.DeleteFunc(slices.Clone(t.cells), func(c *cell) bool { return c.next == nil })
+}
+
+// commitKeys commits changed keys of the turn p, whose journal has committed. Unless final is true, a full store can
+// make it fail without ErrUnknown, and no key has then changed.
+func (t *turn) commitKeys(p *turn, cells []*cell, final bool) (err error) {
+	for len(cells) > 0 && err == nil {
+		cells, err = t.commitSomeKeys(p, cells, final)
+		final = true
 	}
-	return nil
+	return err
+}
+
+// commitSomeKeys is like commitKeys, but takes only as many keys as fit in one commit, and returns the others.
+func (t *turn) commitSomeKeys(p *turn, cells []*cell, final bool) (rest []*cell, err error) {
+	n := stepLength(len(cells), func(i int) int { return cells[i].next.Size() })
+	return cells[n:], t.commitNow(func(c *commit) {
+		p.addKeys(c, cells[:n])
+		c.uncertain = final
+		c.reserve = final || p.shrinks()
+	})
 }
 
 // sortCells sorts indexes of the cells of one hash tag by ring position, and returns those cells. The order serves only

@@ -28,6 +28,9 @@ func (m *model) ownerSteps(s state, next func(state)) {
 		if s.carries { // the client of the previous operation gets its reply
 			s.allowed = s.results[s.op-1].bit() | s.results[s.op].bit()
 		}
+		if staged { // the earliest time at which journal_reply.go can answer the client
+			s.allowed = s.results[s.op].bit()
+		}
 		next(m.send(s, writingKeys))
 		if !staged && m.follows(&s, writingJournal) {
 			next(m.overlap(s))

@@ -37,6 +37,8 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 	for i, sp := range spans {
 		for _, c := range sp.commits {
 			switch err := answers[i].Err; {
+			case c.decided && err == nil:
+				c.lateAcks.Add(1)
 			case c.decided:
 			case err == nil:
 				c.acks++

@@ -146,6 +146,20 @@ func (j *job) joins(first *job) bool {
 	return j.kind == first.kind && j.Level == first.Level && j.kind != transaction && j.kind != checkpointing
 }
 
+// takeRetries removes and returns the waiting retries of the given requests.
+func (q *queue) takeRetries(requests map[kv.RequestID]kv.Result) (retries []*job) {
+	q.shard.mu.Lock()
+	defer q.shard.mu.Unlock()
+	q.waiting = slices.DeleteFunc(q.waiting, func(j *job) bool {
+		_, found := requests[j.Request]
+		if found && j.Retry {
+			retries = append(retries, j)
+		}
+		return found && j.Retry
+	})
+	return retries
+}
+
 // putBack puts jobs back at the front of the queue.
 func (q *queue) putBack(jobs []*job) {
 	if len(jobs) > 0 {

@@ -1,0 +1,92 @@
+package serve
+
+import (
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// Writing the keys of a staged journal can take longer than a client waits. The transaction has already committed by
+// then, so the owner answers as soon as no reader can miss it. A read at the owner waits for the journal anyway. The
+// readers that bypass the owner need the following:
+//
+//   - A scan lists the keys in the stores, and then reads each of them. It is harmless if a list has a key that the
+//     transaction has deleted or changed, but the list must not lack a key. The keys that the transaction creates, or
+//     keeps from expiring, therefore commit before the reply (mutant.ReplyBeforeCreated).
+//   - A replica does not vote in a near read while it has a journal of the key's tag. The reply waits until every
+//     replica has stored the journal's record, so every later vote comes after the keys have committed. A quorum would
+//     not be enough: a replica that lags could vote for the old value, and agree with one that votes after the
+//     journal's deletion and has missed the key's record (mutant.ReplyBeforeAnnounced).
+//   - A backup contains the journal and its segments, so the restored ring completes the transaction.
+//   - A prefix watch reports each key when it is written. If the owner fails before that, the next operation on the tag
+//     completes the transaction. The background sweep of package host sends such an operation if no client does.
+
+// divideKeys returns the changed cells that must commit before the reply, and the others. There is at least one of the
+// former, because the owner can abort a transaction that a full store rejects only while no client knows of it.
+func (t *turn) divideKeys() (urgent, rest []*cell) {
+	for _, c := range t.changedCells() {
+		if c.mayBeUnlisted() && !mutant.ReplyBeforeCreated.On() {
+			urgent = append(urgent, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	if len(urgent) == 0 && len(rest) > 0 {
+		return rest[:1], rest[1:]
+	}
+	return urgent, rest
+}
+
+// mayBeUnlisted reports whether the stored record of a key can look deleted at a time when its next record exists.
+func (c *cell) mayBeUnlisted() bool {
+	livesLonger := c.Expires != 0 && (c.next.Expires == 0 || c.next.Expires > c.Expires)
+	return c.next.Exists() && (!c.found() || livesLonger)
+}
+
+// replyAndCommit commits the keys that divideKeys has not found urgent, and answers the turn's jobs as early as it may.
+// announcement is the commit of the journal's first record.
+func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
+	mayReply := func() bool { return announcement.reachedAll() || mutant.ReplyBeforeAnnounced.On() }
+	for len(keys) > 0 && !mayReply() {
+		if keys, err = t.commitSomeKeys(t, keys, true); err != nil {
+			t.keysWritten(t.out, err)
+			return err
+		}
+	}
+	results := t.resultsForRetries()
+	t.reply(t.out, nil)
+	t.answerRetries(results)
+	for len(keys) > 0 && err == nil {
+		keys, err = t.commitSomeKeys(t, keys, true)
+		t.answerRetries(results)
+	}
+	if err == nil {
+		t.server.noteLogs(t.records)
+	}
+	return err
+}
+
+// resultsForRetries returns the results that a later turn would give to retries of the turn's jobs.
+func (t *turn) resultsForRetries() map[kv.RequestID]kv.Result {
+	s := t.server
+	acks := s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.keyRange.Group))
+	results := make(map[kv.RequestID]kv.Result)
+	for i, j := range t.jobs {
+		switch {
+		case j.Request == (kv.RequestID{}):
+		case j.kind == transaction:
+			results[j.Request] = kv.Result{Acks: acks}
+		case t.needsReceipt(i):
+			results[j.Request] = kv.Result{Value: t.batch.Replies[i].Value, Acks: acks}
+		}
+	}
+	return results
+}
+
+// answerRetries answers the retries that wait for the turn to end. A large transaction usually outlasts the timeout of
+// its first attempt, so its sender is waiting for one of those.
+func (t *turn) answerRetries(results map[kv.RequestID]kv.Result) {
+	for _, j := range t.queue.takeRetries(results) {
+		t.out.succeed(j, results[j.Request])
+	}
+	t.out.flush()
+}
