@@ -18,8 +18,8 @@ const (
 // batchStream is the caller's side of a Batch method. Each message carries several calls or several replies. One
 // goroutine at a time sends, and another receives.
 type batchStream[C, R any] interface {
-	reaches(node ring.ID) bool // whether calls for a node may be sent
-	framesConn() *countedConn  // nil for a gRPC stream
+	server() *Hosted          // nil unless a certificate identifies the server
+	framesConn() *countedConn // nil for a gRPC stream
 	send(calls []C) error
 	trySend(calls []C) bool // like send, but reports false instead of blocking
 	recv() ([]R, error)

@@ -39,6 +39,7 @@ const (
 // if that does not block, and the batcher's sender goroutine sends all others.
 type outlet[C, R any] struct {
 	stream batchStream[C, R]
+	server *Hosted     // see batchStream
 	hold   *time.Timer // runs while queued calls are not due; the sender goroutine waits for it
 	held   bool        // the timer is running
 	lazy   bool        // it runs for lazyHold
@@ -172,7 +173,7 @@ func (b *batcher[C, R]) take(o *outlet[C, R]) {
 		if w.state == abandoned {
 			continue
 		}
-		if !o.stream.reaches(w.call.For()) {
+		if o.server != nil && !o.server.accepts(w.call.For()) {
 			w.state, w.err = answered, misdirectedError(b.addr)
 			go w.wake()
 			continue

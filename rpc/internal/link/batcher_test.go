@@ -14,7 +14,6 @@ import (
 
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -53,7 +52,7 @@ func seqsOf(calls []*wire.OpCall) []uint64 {
 	return seqs
 }
 
-func (s *fakeStream) reaches(ring.ID) bool { return true }
+func (s *fakeStream) server() *Hosted { return nil }
 
 func (s *fakeStream) framesConn() *countedConn { return nil }
 

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -155,17 +154,5 @@ func misdirectedError(addr string) error {
 	return fmt.Errorf("%s: %w: %w: %w", addr, wire.ErrNotSent, node.ErrNoNode, errElsewhere)
 }
 
-// streamTo identifies the server at the other end of a stream, which cannot change while the stream is open. The server
-// is nil if the connection does not identify it.
-type streamTo struct{ server *Hosted }
-
-func newStreamTo(ctx context.Context) streamTo {
-	if p, ok := peer.FromContext(ctx); ok {
-		server, _ := p.AuthInfo.(*Hosted)
-		return streamTo{server}
-	}
-	return streamTo{}
-}
-
-// reaches reports whether calls for a virtual node may be sent on the stream. The zero ID matches any server.
-func (s streamTo) reaches(id ring.ID) bool { return s.server == nil || id.IsZero() || s.server.Has(id) }
+// accepts reports whether a call for a virtual node may be sent to the server. The zero ID matches any server.
+func (h *Hosted) accepts(id ring.ID) bool { return id.IsZero() || h.Has(id) }

@@ -65,7 +65,7 @@ func batcherFor[C, R any, CP interface {
 		if err != nil {
 			return nil, err
 		}
-		return &messages[C, R, CP, RP]{streamTo: newStreamTo(stream.Context()), ClientStream: stream, observe: observe}, nil
+		return &messages[C, R, CP, RP]{ClientStream: stream, observe: observe}, nil
 	})
 	b.emptyCall = func() CP { return new(C) }
 	b.detach = func(reply RP) RP {

@@ -2,13 +2,13 @@ package link
 
 import (
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // messages is a batchStream over a Batch method.
 type messages[C, R any, CP wire.Item[C], RP wire.Item[R]] struct {
-	streamTo
 	grpc.ClientStream
 	observe func(calls int)
 	out     wire.Batch[C, CP] // reused, which is safe because SendMsg encodes the message before it returns
@@ -40,6 +40,13 @@ func (s *messages[C, R, CP, RP]) recv() ([]RP, error) {
 	s.in.Release()
 	err := s.RecvMsg(&s.in)
 	return s.in.Items, err
+}
+
+func (s *messages[C, R, CP, RP]) server() (h *Hosted) {
+	if p, ok := peer.FromContext(s.Context()); ok {
+		h, _ = p.AuthInfo.(*Hosted)
+	}
+	return h
 }
 
 func (s *messages[C, R, CP, RP]) framesConn() *countedConn {
