@@ -48,7 +48,7 @@ func TestTrySendToFullSocket(t *testing.T) {
 
 	message := func(seq, size int) *wire.OpCalls {
 		op := node.Op{Kind: node.OpPut, Key: []byte("k"), Value: bytes.Repeat([]byte{byte(seq)}, size)}
-		return &wire.OpCalls{Items: []*wire.OpCall{{Seq: uint64(seq), Op: op}}}
+		return &wire.OpCalls{Items: []*wire.OpCall{{Header: wire.Header{Seq: uint64(seq)}, Op: op}}}
 	}
 	const small, large = 100 << 10, 2 << 20
 	if sender.TrySendMsg(message(0, large)) {

@@ -27,13 +27,12 @@ type batchStream[C, R any] interface {
 
 // batchCall is a call in a batch.
 type batchCall interface {
-	GetSeq() uint64
-	SetSeq(seq uint64)
+	Head() *wire.Header
 	For() ring.ID // the virtual node that the call is addressed to
 }
 
 // batchReply is a reply in a batch.
-type batchReply interface{ GetSeq() uint64 }
+type batchReply interface{ Head() *wire.Header }
 
 // batcher combines concurrent calls to one peer into the messages of one stream. A message costs much more than a call
 // in it, so a busy stream carries few, large messages; see Pace. The first call opens the stream. If the stream breaks,

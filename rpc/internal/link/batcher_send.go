@@ -181,7 +181,7 @@ func (b *batcher[C, R]) take(o *outlet[C, R]) {
 		bytes += w.bytes
 		b.lastSeq++
 		w.seq, w.state = b.lastSeq, sent
-		w.call.SetSeq(w.seq)
+		w.call.Head().Seq = w.seq
 		b.sent[w.seq] = w
 		o.calls = append(o.calls, w.call)
 		if w.pace == Gathered && b.awaited <= before {

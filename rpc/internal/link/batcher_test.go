@@ -47,7 +47,7 @@ func (s *fakeStream) trySend(calls []*wire.OpCall) bool {
 func seqsOf(calls []*wire.OpCall) []uint64 {
 	seqs := make([]uint64, len(calls))
 	for i, c := range calls {
-		seqs[i] = c.GetSeq()
+		seqs[i] = c.Seq
 	}
 	return seqs
 }
@@ -70,7 +70,7 @@ func (s *fakeStream) recv() ([]*wire.OpReply, error) {
 func (s *fakeStream) answer(seqs ...uint64) {
 	replies := make([]*wire.OpReply, len(seqs))
 	for i, seq := range seqs {
-		replies[i] = &wire.OpReply{Seq: seq}
+		replies[i] = &wire.OpReply{Header: wire.Header{Seq: seq}}
 	}
 	select {
 	case s.in <- replies:
@@ -284,8 +284,8 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 					switch {
 					case err != nil && (!errors.Is(err, node.ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded)):
 						t.Errorf("late: got %v", err)
-					case err == nil && reply.GetSeq() != call.GetSeq():
-						t.Errorf("got the reply to call %d, want %d", reply.GetSeq(), call.GetSeq())
+					case err == nil && reply.Seq != call.Seq:
+						t.Errorf("got the reply to call %d, want %d", reply.Seq, call.Seq)
 					}
 					results <- err
 				}()
@@ -464,8 +464,8 @@ func TestGatherUnderStress(t *testing.T) {
 					reply, err := g.Call(ctx, call, 10)
 					cancel()
 					if err == nil {
-						if reply.GetSeq() != call.GetSeq() {
-							t.Errorf("got the reply to call %d, want %d", reply.GetSeq(), call.GetSeq())
+						if reply.Seq != call.Seq {
+							t.Errorf("got the reply to call %d, want %d", reply.Seq, call.Seq)
 						}
 						mu.Lock()
 						answered++

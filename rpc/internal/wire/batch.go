@@ -9,14 +9,29 @@ import (
 // Item is a call or a reply in a Batch.
 type Item[T any] interface {
 	*T
-	GetSeq() uint64
-	SetSeq(seq uint64)
+	Head() *Header
 	appendTo(b []byte) []byte
 	read(message []byte) error
 	fail(err error) // records that the item is invalid
 	// Release frees the item's lists for reuse. The bytes of keys and values stay valid.
 	Release()
 }
+
+// Header holds the fields that all items have.
+type Header struct {
+	Seq uint64 // pairs a reply with its call
+
+	// The decoder sets the remaining fields.
+	Err    error // why the item is invalid
+	Bytes  int   // the approximate memory that a call uses
+	IsRead bool  // the call reads values, so its reply may be large
+}
+
+// Head implements Item.
+func (h *Header) Head() *Header { return h }
+
+// Release implements Item for the items that have no lists.
+func (*Header) Release() {}
 
 // Batch is a message that consists of calls or of replies, such as a chordv1.OpBatch.
 type Batch[T any, P Item[T]] struct {

@@ -208,15 +208,15 @@ func TestConvertRoundTrip(t *testing.T) {
 		check("ids", gotIDs, ids, err)
 
 		records := []node.Record{g.record(), g.record(), g.record()}
-		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 1, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.ballot()}, Records: records})
+		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Header: Header{Seq: 1}, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.ballot()}, Records: records})
 		check("records", stores.Records, records, stores.Err)
 
 		wants := []node.Want{{Key: g.bytes(3), Place: g.id(), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7, TraceFrom: g.version()}}
-		reads := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 2, Wants: wants})
+		reads := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Header: Header{Seq: 2}, Wants: wants})
 		check("wants", reads.Wants, wants, reads.Err)
 
 		found := []node.Found{{}, {Version: g.version(), Title: g.ballot(), Members: 3, Young: true, Busy: true, Trace: node.History("").With(kv.Outcome{Number: 1})}, {Version: records[0].Version, Record: records[0]}}
-		answers := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Seq: 1, Found: found})
+		answers := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Header: Header{Seq: 1}, Found: found})
 		check("found", answers.Found, found, answers.Err)
 
 		entries := []node.Entry{{Key: g.bytes(4), Version: g.version()}}
@@ -232,11 +232,11 @@ func TestConvertRoundTrip(t *testing.T) {
 		check("summaries", gotSummaries, summaries, nil)
 
 		versions := []node.Version{{}, g.version()}
-		keeps := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Seq: 1, Versions: versions})
+		keeps := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Header: Header{Seq: 1}, Versions: versions})
 		check("versions", keeps.Versions, versions, keeps.Err)
 
 		op, direct := g.op(), seed%3 == 0
-		call := crossed(t, new(chordv1.OpBatch), &OpCall{Seq: 3, Timeout: 7, Op: op, Direct: direct, WantServed: !direct, LargeValueKey: op.Key})
+		call := crossed(t, new(chordv1.OpBatch), &OpCall{Header: Header{Seq: 3}, Timeout: 7, Op: op, Direct: direct, WantServed: !direct, LargeValueKey: op.Key})
 		check("large value key", call.LargeValueKey, op.Key, nil)
 		check("op", call.Op, op, call.Err)
 		check("the rest of the call", []any{call.Seq, call.Timeout, call.Direct, call.WantServed}, []any{uint64(3), uint32(7), direct, !direct}, nil)
@@ -377,7 +377,7 @@ func servedError(m *chordv1.Served) (ring.Ref, error) {
 // round trip.
 func FuzzMessages(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
-	f.Add((&ReplicaCalls{Items: []*ReplicaCall{{Seq: 1, Records: []node.Record{g.record(), g.record()}}}}).AppendTo(nil))
+	f.Add((&ReplicaCalls{Items: []*ReplicaCall{{Header: Header{Seq: 1}, Records: []node.Record{g.record(), g.record()}}}}).AppendTo(nil))
 	f.Add((&OpCalls{Items: []*OpCall{{Op: g.op(), Direct: true, Timeout: 5}, {Op: g.op()}}}).AppendTo(nil))
 	f.Add((&OpCalls{Items: []*OpCall{{Op: sampleProgram, Direct: true}}}).AppendTo(nil))
 	f.Add((&OpReplies{Items: []*OpReply{{Result: node.Result{Value: []byte("reply")}, Ticket: 9, field: fieldChangeResult}}}).AppendTo(nil))

@@ -14,28 +14,25 @@ import (
 // ReplicaCall is a chordv1.ReplicaCall. It does exactly one of four things: it stores Records, stores Parts, reads
 // Wants, or confirms Ranges.
 type ReplicaCall struct {
-	Seq      uint64
+	Header
 	Terms    Terms
 	Records  []node.Record
 	Replaces []node.Version
 	Wants    []node.Want
 	Ranges   []node.OwnedRange // key ranges whose ownership the caller wants confirmed
 	Parts    []node.Part       // records under several ballots; see parts.go
-	Err      error             // set by the decoder if the call is invalid
-	Bytes    int               // set by the decoder: the approximate memory that the call uses
 
 	partRecords []node.Record // backs the decoded Parts
 }
 
 // ReplicaReply is a chordv1.ReplicaReply: the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
-	Seq        uint64
+	Header
 	Versions   []node.Version
 	Found      []node.Found
 	Refused    []bool               // for each of the call's Ranges or Parts, whether it was refused; nil if none was
 	PartErrors []*chordv1.ItemError // one for each refused part
 	Error      *chordv1.ItemError
-	Err        error // set by the decoder if the reply is invalid
 
 	// Owned is a list that nothing needs once the reply has been used. It is not encoded. The decoder sets it to Found.
 	Owned []node.Found
@@ -51,20 +48,8 @@ type (
 // minRecord is the minimum encoded size of a record, which has at least a key and a version.
 const minRecord = 16
 
-// GetSeq implements Item.
-func (c *ReplicaCall) GetSeq() uint64 { return c.Seq }
-
-// SetSeq implements Item.
-func (c *ReplicaCall) SetSeq(seq uint64) { c.Seq = seq }
-
 // For returns the virtual node to which the call is addressed.
 func (c *ReplicaCall) For() ring.ID { return c.Terms.To.Process }
-
-// GetSeq implements Item.
-func (r *ReplicaReply) GetSeq() uint64 { return r.Seq }
-
-// SetSeq implements Item.
-func (r *ReplicaReply) SetSeq(seq uint64) { r.Seq = seq }
 
 func (c *ReplicaCall) appendTo(b []byte) []byte {
 	b = appendUint(b, 1, c.Seq)
@@ -153,6 +138,7 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 		}
 	}
 	c.Bytes = len(message) + ItemOverhead*(1+len(c.Records)+len(c.partRecords)+len(c.Wants))
+	c.IsRead = len(c.Wants) > 0
 	if err = cmp.Or(f.err, err); err != nil || len(packedParts)+len(c.partRecords) == 0 {
 		return err
 	}

@@ -5,12 +5,6 @@ import "github.com/chordkv/chord/internal/recycle"
 // OpCallLists is a pool of lists of calls that are being sent.
 var OpCallLists recycle.Slices[OpCall]
 
-// Release implements Item.
-func (*OpCall) Release() {}
-
-// Release implements Item.
-func (*OpReply) Release() {}
-
 // Release implements Item. The call must come from the decoder.
 func (c *ReplicaCall) Release() {
 	recycle.Records.Put(c.Records)

@@ -30,7 +30,7 @@ func parts[T, U any](list []T, limit int, send func(part []T) ([]U, int, error))
 
 // roundTripItem round-trips a batched call or reply as a batch of one.
 func roundTripItem[T any, P Item[T]](item P) (P, int, error) {
-	item.SetSeq(1)
+	item.Head().Seq = 1
 	sent, arrived := Batch[T, P]{Items: []P{item}}, Batch[T, P]{}
 	data := sent.AppendTo(nil)
 	if err := arrived.Decode(data); err != nil {

@@ -105,7 +105,7 @@ func TestWireOfRing(t *testing.T) {
 // alone compares the size with that of a batch of one item.
 func alone[T any, P Item[T]](c checker, what string, size int, err error, item P) {
 	c.t.Helper()
-	item.SetSeq(1)
+	item.Head().Seq = 1
 	if want := len((&Batch[T, P]{Items: []P{item}}).AppendTo(nil)); err != nil || size != want {
 		c.t.Fatalf("seed %d: %s: got %d bytes (%v), want %d", c.seed, what, size, err, want)
 	}
