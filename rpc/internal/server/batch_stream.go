@@ -8,40 +8,107 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// serveStream runs a batch stream. It calls receive in a loop, which reads one message and starts its calls in the
-// window open. serveStream returns when the caller has closed the stream and all replies have been sent, when the
-// stream breaks, or when the server stops.
+// callStream reads the calls of a Batch method, and passes them to the service as fast as the limits allow.
+type callStream[C any, P wire.Item[C]] struct {
+	grpc.ServerStream
+	s        *Server
+	open     *window
+	unread   *backlog
+	observe  func(calls int) // may be nil
+	messages *recycle.Values[inbound[C, P]]
+
+	// start begins some calls of a message, and must eventually reply to each. It must retain the message if it uses the
+	// calls after it has returned.
+	start func(m *inbound[C, P], calls []P, entered entry)
+}
+
+// entry is how a group of calls has entered the window and the backlog.
+type entry struct {
+	admission admission // never ignoreCall
+	reserved  int       // bytes that the backlog has reserved for the reply to each read
+}
+
+// heldBy returns what one of the calls holds.
+func (e entry) heldBy(call *wire.Header) held {
+	h := held{admission: e.admission, callBytes: call.Bytes}
+	if call.IsRead {
+		h.reserved = e.reserved
+	}
+	return h
+}
+
+// serve returns when the caller has closed the stream and all replies have been sent, when the stream breaks, or when
+// the server stops.
 //
 // When the server stops, every call that has started gets its reply before the stream ends with ErrNotReady. The caller
 // therefore knows that the calls without a reply were not applied.
-func (s *Server) serveStream(ctx context.Context, open *window, receive func() error) error {
+func (c *callStream[C, P]) serve() error {
+	ctx := c.Context()
 	ended := make(chan error, 1)
-	go func() {
-		for {
-			if err := receive(); err != nil {
-				ended <- err
-				return
-			}
-		}
-	}()
+	go func() { ended <- c.receive(ctx) }()
+	defer c.open.close()
 	select {
 	case err := <-ended:
-		open.close()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		return err
-	case <-s.stopping:
-		open.close()
+	case <-c.s.stopping:
 		return node.ErrNotReady
 	case <-ctx.Done():
-		open.close()
 		return context.Cause(ctx)
+	}
+}
+
+// receive reads messages and starts their calls, until the stream ends or is refused.
+func (c *callStream[C, P]) receive(ctx context.Context) error {
+	from := c.s.callerAddr(ctx)
+	conn, client := gate.ClientConnOf(ctx), gate.IsClient(c.s.gate.Caller(ctx))
+	for {
+		m := c.messages.Get()
+		m.pool = c.messages
+		m.users.Store(1)
+		if err := c.RecvMsg(&m.Batch); err != nil {
+			return err
+		}
+		if err := c.s.admit(ctx, from); err != nil {
+			return err
+		}
+		if client { // a server's connection is never evicted for being idle
+			conn.Touch()
+		}
+		if c.observe != nil {
+			c.observe(len(m.Items))
+		}
+		for calls := m.Items; len(calls) > 0; {
+			n, reserved, err := c.unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Head().IsRead })
+			if err != nil {
+				return err
+			}
+			bytes, reads := 0, 0
+			for _, call := range calls[:n] {
+				head := call.Head()
+				bytes += head.Bytes
+				if head.IsRead {
+					reads++
+				}
+			}
+			if admission := c.open.enter(ctx, n, bytes); admission == ignoreCall {
+				c.unread.hold(-reads * reserved)
+			} else {
+				c.start(m, calls[:n], entry{admission, reserved})
+			}
+			calls = calls[n:]
+		}
+		m.release()
 	}
 }
 
@@ -61,14 +128,6 @@ var (
 	opMessages      recycle.Values[opMessage]
 	replicaMessages recycle.Values[replicaMessage]
 )
-
-// newInbound returns an empty message whose only user is the caller.
-func newInbound[T any, P wire.Item[T]](pool *recycle.Values[inbound[T, P]]) *inbound[T, P] {
-	m := pool.Get()
-	m.pool = pool
-	m.users.Store(1)
-	return m
-}
 
 // retain adds a user. One that never releases the message leaves it to the garbage collector.
 func (m *inbound[T, P]) retain() { m.users.Add(1) }

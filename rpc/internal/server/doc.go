@@ -18,7 +18,7 @@
 //   - Each service has a file named *_service.go. AdminService continues in admin_status.go and admin_repair.go, and
 //     target.go checks that its RPCs have reached the intended server.
 //   - kv_batch.go, replica_batch.go and replica_fetch.go have the Batch methods, which carry most of the traffic.
-//     batch_stream.go runs their streams, replies.go batches their replies, and framed.go serves them without HTTP/2.
+//     batch_stream.go reads their calls, replies.go batches their replies, and framed.go serves them without HTTP/2.
 //   - intercept.go wraps every RPC, and reachability.go refuses servers that cannot be called back.
 //     format_service.go also refuses servers that cannot read the ring's data format.
 //   - window.go limits the calls in flight per stream, account.go per client, and load.go for all clients. unread.go

@@ -13,17 +13,22 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// replicaBatch executes the calls of one ReplicaService.Batch message together. It stores all records in one step, and
-// makes one Fetch per ballot.
+// replicaStream executes the calls of one ReplicaService.Batch stream.
+type replicaStream struct {
+	s             *Server
+	ctx           context.Context
+	authenticated bool // a certificate identifies the caller
+	replies       *replier[wire.ReplicaReply, *wire.ReplicaReply]
+}
+
+// replicaBatch executes the calls of one message together. It stores all records in one step, and makes one Fetch per
+// ballot.
 type replicaBatch struct {
-	s         *Server
-	ctx       context.Context // the stream's context
-	replies   *replier[wire.ReplicaReply, *wire.ReplicaReply]
-	message   *replicaMessage // holds the calls
-	reuses    bool            // the Processor is a node.Process, which keeps no list that it gets or returns
-	admission admission       // applies to all calls of the batch
-	reserved  int             // bytes that the backlog has reserved for the reply to each read
-	prompt    bool            // the store never waits for a disk, so the calls run inline and need no deadline
+	*replicaStream
+	message *replicaMessage // holds the calls
+	entered entry
+	reuses  bool // the Processor is a node.Process, which keeps no list that it gets or returns
+	prompt  bool // the store never waits for a disk, so the calls run inline and need no deadline
 }
 
 // splitBatch splits off the items that can be executed together with the first. It overwrites items.
@@ -74,45 +79,12 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	open := newWindow(newBudget(nil))
 	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
 	replies := newReplier[wire.ReplicaReply](stream, open, unread, r.s.count.Batches("ReplicaService", "reply"))
-	received := r.s.count.Batches("ReplicaService", "received")
-	from, authenticated := r.s.callerAddr(ctx), gate.Authenticated(ctx)
-	return r.s.serveStream(ctx, open, func() error {
-		m := newInbound(&replicaMessages)
-		if err := stream.RecvMsg(&m.Batch); err != nil {
-			return err
-		}
-		if err := r.s.admit(ctx, from); err != nil {
-			return err
-		}
-		if received != nil {
-			received(len(m.Items))
-		}
-		if authenticated {
-			checkBallots(ctx, m.Items)
-		}
-		p, _ := r.s.process() // each call reports the error
-		_, reuses := p.(*node.Process)
-		prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
-		prompt := ok && prompter.Prompt()
-		for calls := m.Items; len(calls) > 0; {
-			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return len(calls[i].Wants) > 0 })
-			if err != nil {
-				return err
-			}
-			bytes := 0
-			for _, call := range calls[:n] {
-				bytes += call.Bytes
-			}
-			admitted := open.enter(ctx, n, bytes)
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, message: m, reuses: reuses, admission: admitted, reserved: reserved, prompt: prompt}
-			b.start(calls[:n])
-			calls = calls[n:]
-		}
-		if reuses {
-			m.release()
-		}
-		return nil
-	})
+	replicas := &replicaStream{s: r.s, ctx: ctx, authenticated: gate.Authenticated(ctx), replies: replies}
+	calls := &callStream[wire.ReplicaCall, *wire.ReplicaCall]{
+		ServerStream: stream, s: r.s, open: open, unread: unread,
+		observe: r.s.count.Batches("ReplicaService", "received"), messages: &replicaMessages, start: replicas.start,
+	}
+	return calls.serve()
 }
 
 // checkBallots sets the error of each call that uses the ballot of another server than its sender.
@@ -128,19 +100,24 @@ func checkBallots(ctx context.Context, calls []*wire.ReplicaCall) {
 }
 
 // start begins the calls. Reads do not wait for the writes of the same message, except as described at fetchAll.
-func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
-	if b.admission == ignoreCall {
-		for _, call := range calls {
-			b.replies.unread.hold(-b.reservedFor(call))
-		}
-		return
+func (r *replicaStream) start(m *replicaMessage, calls []*wire.ReplicaCall, entered entry) {
+	if r.authenticated {
+		checkBallots(r.ctx, calls)
 	}
+	p, _ := r.s.process() // each call reports the error
+	_, reuses := p.(*node.Process)
+	if !reuses {
+		m.retain() // for good, because the Processor may keep the lists of the calls
+	}
+	prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
+	b := &replicaBatch{replicaStream: r, message: m, entered: entered, reuses: reuses, prompt: ok && prompter.Prompt()}
+
 	applies := calls[:0]
 	var fetches []*wire.ReplicaCall
 	var ready []replicaAnswer // these replies share a message
 	for _, call := range calls {
 		err := call.Err
-		if b.admission == refuseCall {
+		if entered.admission == refuseCall {
 			err = node.ErrNotReady
 		}
 		switch {
@@ -201,16 +178,9 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
-func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
-	if len(call.Wants) > 0 {
-		return b.reserved
-	}
-	return 0
-}
-
 func (b *replicaBatch) answer(to *wire.ReplicaCall, reply wire.ReplicaReply, bytes int) replicaAnswer {
 	reply.Seq = to.Seq
-	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.admission, to.Bytes, b.reservedFor(to)}
+	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.entered.heldBy(&to.Header)}
 }
 
 func (b *replicaBatch) failed(to *wire.ReplicaCall, err error) replicaAnswer {

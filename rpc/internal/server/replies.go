@@ -34,11 +34,16 @@ type replier[R any, P wire.Item[R]] struct {
 
 // pendingReply is a reply, with the resources to release once it has been sent.
 type pendingReply[R any] struct {
-	reply    R
-	bytes    int // approximate encoded size
-	enter    admission
-	held     int // the call's bytes in the window, released when the reply has been sent or dropped
-	reserved int // bytes reserved in the backlog, which the reply's actual size replaces
+	reply R
+	bytes int // approximate encoded size
+	held
+}
+
+// held is the resources that a call holds until its reply has been sent or dropped.
+type held struct {
+	admission admission
+	callBytes int // in the window
+	reserved  int // bytes reserved in the backlog, which the reply's actual size replaces
 }
 
 func newReplier[R any, P wire.Item[R]](
@@ -148,8 +153,8 @@ func (r *replier[R, P]) finish(err error) {
 	r.unread.hold(-r.batchBytes)     // if gRPC still buffers the message, countedPool now accounts for it
 	var calls, bytes [ignoreCall]int // by admission
 	for i := range r.batch {
-		calls[r.batch[i].enter]++
-		bytes[r.batch[i].enter] += r.batch[i].held
+		calls[r.batch[i].admission]++
+		bytes[r.batch[i].admission] += r.batch[i].callBytes
 	}
 	for a := admitCall; a < ignoreCall; a++ {
 		if calls[a] > 0 {
