@@ -4,20 +4,21 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/internal/keyspace"
 )
 
 // NewActivity returns a tracker for the operations of all clients of one server.
 func NewActivity() *activity.Tracker {
-	var prefixBytes [AllDatabases]int
+	var prefixBytes [keyspace.AllDatabases]int
 	for db := range prefixBytes {
-		prefixBytes[db] = len(DatabasePrefix(db))
+		prefixBytes[db] = len(keyspace.DatabasePrefix(db))
 	}
 	return activity.New(time.Now(), func(stored []byte) activity.Key {
-		db := DatabaseOf(stored)
+		db := keyspace.DatabaseOf(stored)
 		if db < 0 {
 			return activity.Key{Database: db}
 		}
-		return activity.Key{Database: db, Name: stored[prefixBytes[db]:], SingleShard: SingleShard(db)}
+		return activity.Key{Database: db, Name: stored[prefixBytes[db]:], SingleShard: keyspace.SingleShard(db)}
 	})
 }
 

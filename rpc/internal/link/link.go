@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -46,26 +47,26 @@ func Dial(addr string, within time.Duration, ask func(ctx context.Context) error
 // replaced by an older release since then, it rejects such a call.
 func (l *Link) TakesParts() bool { return l.takesParts.Load() }
 
-// Ops returns a batcher of client operations. If observe is not nil, it receives the number of calls in each message.
-func (l *Link) Ops(observe func(calls int)) *KVBatcher {
-	return batcherFor[wire.OpCall, wire.OpReply](l, chordv1.KVService_Batch_FullMethodName, observe)
+// Ops returns a batcher of client operations. If sizes is not nil, it receives the number of calls in each message.
+func (l *Link) Ops(sizes prometheus.Observer) *KVBatcher {
+	return batcherFor[wire.OpCall, wire.OpReply](l, chordv1.KVService_Batch_FullMethodName, sizes)
 }
 
-// Records returns a batcher of record reads and writes. observe is as for Ops.
-func (l *Link) Records(observe func(calls int)) *ReplicaBatcher {
-	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, chordv1.ReplicaService_Batch_FullMethodName, observe)
+// Records returns a batcher of record reads and writes. sizes is as for Ops.
+func (l *Link) Records(sizes prometheus.Observer) *ReplicaBatcher {
+	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, chordv1.ReplicaService_Batch_FullMethodName, sizes)
 }
 
 func batcherFor[C, R any, CP interface {
 	wire.Item[C]
 	batchCall
-}, RP wire.Item[R]](l *Link, method string, observe func(calls int)) *batcher[CP, RP] {
+}, RP wire.Item[R]](l *Link, method string, sizes prometheus.Observer) *batcher[CP, RP] {
 	b := newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
 		stream, err := l.stream(ctx, method)
 		if err != nil {
 			return nil, err
 		}
-		return &messages[C, R, CP, RP]{ClientStream: stream, observe: observe}, nil
+		return &messages[C, R, CP, RP]{ClientStream: stream, sizes: sizes}, nil
 	})
 	b.emptyCall = func() CP { return new(C) }
 	b.detach = func(reply RP) RP {

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 
@@ -10,14 +11,14 @@ import (
 // messages is a batchStream over a Batch method.
 type messages[C, R any, CP wire.Item[C], RP wire.Item[R]] struct {
 	grpc.ClientStream
-	observe func(calls int)
-	out     wire.Batch[C, CP] // reused, which is safe because SendMsg encodes the message before it returns
-	in      wire.Batch[R, RP] // reused; see batcher.detach
+	sizes prometheus.Observer // may be nil
+	out   wire.Batch[C, CP]   // reused, which is safe because SendMsg encodes the message before it returns
+	in    wire.Batch[R, RP]   // reused; see batcher.detach
 }
 
 func (s *messages[C, R, CP, RP]) send(calls []CP) error {
-	if s.observe != nil {
-		s.observe(len(calls))
+	if s.sizes != nil {
+		s.sizes.Observe(float64(len(calls)))
 	}
 	s.out.Items = calls
 	return s.SendMsg(&s.out)
@@ -30,8 +31,8 @@ func (s *messages[C, R, CP, RP]) trySend(calls []CP) bool {
 	}
 	s.out.Items = calls
 	sent := stream.TrySendMsg(&s.out)
-	if sent && s.observe != nil {
-		s.observe(len(calls))
+	if sent && s.sizes != nil {
+		s.sizes.Observe(float64(len(calls)))
 	}
 	return sent
 }

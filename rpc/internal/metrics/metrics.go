@@ -167,13 +167,12 @@ func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error
 	}
 }
 
-// Batches returns a function that records the number of calls in a message, or nil if metrics are disabled.
-func (c Counter) Batches(service, direction string) func(calls int) {
+// Batches returns the histogram of the number of calls in a message, or nil if metrics are disabled.
+func (c Counter) Batches(service, direction string) prometheus.Observer {
 	if c.m == nil {
 		return nil
 	}
-	o := c.m.buffers.Of(c.m.batch.WithLabelValues(service, direction))
-	return func(calls int) { o.Observe(float64(calls)) }
+	return c.m.buffers.Of(c.m.batch.WithLabelValues(service, direction))
 }
 
 // Panicked counts an RPC that panicked.

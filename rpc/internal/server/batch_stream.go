@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/recycle"
@@ -22,7 +23,7 @@ type callStream[C any, P wire.Item[C]] struct {
 	s        *Server
 	open     *window
 	unread   *backlog
-	observe  func(calls int) // may be nil
+	sizes    prometheus.Observer // of the messages, in calls; may be nil
 	messages *recycle.Values[inbound[C, P]]
 
 	// start begins some calls of a message, and must eventually reply to each. It must retain the message if it uses the
@@ -85,8 +86,8 @@ func (c *callStream[C, P]) receive(ctx context.Context) error {
 		if client { // a server's connection is never evicted for being idle
 			conn.Touch()
 		}
-		if c.observe != nil {
-			c.observe(len(m.Items))
+		if c.sizes != nil {
+			c.sizes.Observe(float64(len(m.Items)))
 		}
 		for calls := m.Items; len(calls) > 0; {
 			n, reserved, err := c.unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Head().IsRead })

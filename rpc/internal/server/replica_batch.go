@@ -82,7 +82,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	replicas := &replicaStream{s: r.s, ctx: ctx, authenticated: gate.Authenticated(ctx), replies: replies}
 	calls := &callStream[wire.ReplicaCall, *wire.ReplicaCall]{
 		ServerStream: stream, s: r.s, open: open, unread: unread,
-		observe: r.s.count.Batches("ReplicaService", "received"), messages: &replicaMessages, start: replicas.start,
+		sizes: r.s.count.Batches("ReplicaService", "received"), messages: &replicaMessages, start: replicas.start,
 	}
 	return calls.serve()
 }

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/rpc/internal/frames"
@@ -13,11 +14,11 @@ import (
 // replier batches the replies of a stream. Each message carries the replies that were queued while the previous message
 // was being sent. An idle replier has no goroutine: the first goroutine to queue a reply becomes the sender.
 type replier[R any, P wire.Item[R]] struct {
-	stream  grpc.ServerStream
-	frames  *frames.Stream // nil for a gRPC stream, on which every write may block
-	open    *window        // a call leaves this window when its reply has been sent
-	unread  *backlog
-	observe func(replies int)
+	stream grpc.ServerStream
+	frames *frames.Stream // nil for a gRPC stream, on which every write may block
+	open   *window        // a call leaves this window when its reply has been sent
+	unread *backlog
+	sizes  prometheus.Observer // of the messages, in replies; may be nil
 
 	mu      sync.Mutex
 	changed sync.Cond // the queue became shorter, or the stream broke
@@ -47,9 +48,9 @@ type held struct {
 }
 
 func newReplier[R any, P wire.Item[R]](
-	stream grpc.ServerStream, open *window, unread *backlog, observe func(int),
+	stream grpc.ServerStream, open *window, unread *backlog, sizes prometheus.Observer,
 ) *replier[R, P] {
-	r := &replier[R, P]{stream: stream, frames: frames.StreamOf(stream.Context()), open: open, unread: unread, observe: observe}
+	r := &replier[R, P]{stream: stream, frames: frames.StreamOf(stream.Context()), open: open, unread: unread, sizes: sizes}
 	r.changed.L = &r.mu
 	return r
 }
@@ -139,8 +140,8 @@ func (r *replier[R, P]) take() {
 	for i := range r.batch {
 		r.message.Items = append(r.message.Items, &r.batch[i].reply)
 	}
-	if r.observe != nil {
-		r.observe(n)
+	if r.sizes != nil {
+		r.sizes.Observe(float64(n))
 	}
 }
 
