@@ -15,13 +15,17 @@ import (
 // joinWithCapacity starts an empty in-memory server, which joins the ring in the background.
 func (c *cluster) joinWithCapacity(via *process, id node.Identity, addr string, bytes int64) *process {
 	p := c.restart(id, addr, store.NewMemoryIn(store.NewCapacity(bytes)))
+	c.joinInBackground(p, via)
+	return p
+}
+
+func (c *cluster) joinInBackground(p, via *process) {
 	p.rt.Go(func() {
 		err := p.Join(c.t.Context(), []string{via.addr})
 		if err != nil && !errors.Is(err, context.Canceled) {
 			c.t.Errorf("join: %v", err)
 		}
 	})
-	return p
 }
 
 // overfill adds about the given number of bytes to a full ring, and returns the keys.

@@ -53,7 +53,7 @@ func (n *Node) withReopenTime(noQuorum *kv.ClosedError) error {
 		return noQuorum
 	}
 	with := *noQuorum
-	with.Opens = max(n.owner.Config.ForgetDead-n.owner.Steady().Sub(last.closed), time.Second)
+	with.Opens = max(n.owner.Config.ForgetDead-n.owner.Steady().Sub(last.noQuorumSince()), time.Second)
 	return &with
 }
 
@@ -108,8 +108,20 @@ func (n *Node) servedBy(owners []kv.Promise) {
 func (o *Owner) LacksSpaceToWin() bool {
 	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {
 		last := n.attempt.Load()
-		return last != nil && errors.Is(last.err, kv.ErrStoreFull) && len(closedIn(last.err)) == 0
+		return last != nil && lacksSpace(last.err)
 	})
+}
+
+// lacksSpace reports whether an election's error says that the local store is full. It ignores ClosedErrors, because
+// they contain the errors of other servers.
+func lacksSpace(err error) bool {
+	if _, ok := err.(*kv.ClosedError); ok {
+		return false
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return slices.ContainsFunc(joined.Unwrap(), lacksSpace)
+	}
+	return errors.Is(err, kv.ErrStoreFull)
 }
 
 // ClosedArcs returns an error for each part of the node's key range that is unavailable for lack of a quorum.
