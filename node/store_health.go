@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,10 @@ type healthState struct {
 // ownership from flapping. A server whose share of the data never fits copies records after each return, so its delay
 // doubles up to maxHealthyFor.
 const healthyFor, maxHealthyFor = 10 * time.Second, 80 * time.Second
+
+// backoffWindow is how soon after a return the store must be full again for the delay to double. The window includes
+// the time to copy records until the store is full, which can take minutes.
+const backoffWindow = 10 * time.Minute
 
 // checkStoreAfter schedules a check of the store in about d, unless an earlier check is scheduled. A store that is not
 // a Strainer is checked only after it has rejected a write.
@@ -73,7 +78,9 @@ func (p *Process) checkStore(ctx context.Context) {
 		if !replaceable {
 			break
 		}
-		if health.blocking && !health.returned.IsZero() && now.Sub(health.returned) < maxHealthyFor {
+		// The copies that fill the store may also be for other owners, in which case the server blocks no election.
+		fullAgain := errors.Is(strain, ErrStoreFull) && !health.returned.IsZero() && now.Sub(health.returned) < backoffWindow
+		if fullAgain {
 			health.wait = min(2*health.wait, maxHealthyFor)
 		} else {
 			health.wait = healthyFor
