@@ -172,6 +172,25 @@ func TestLastCandidateReturns(t *testing.T) {
 	}
 }
 
+// A full server that has stepped aside for healthy servers also returns when it becomes the last candidate.
+func TestRelievedLastCandidateReturns(t *testing.T) {
+	inCluster(t, 42, node.DefaultConfig(), func(c *cluster) {
+		r := c.smallRing()
+		small := r.procs[2]
+		r.stores[2].tooLarge.Store(nil)
+		c.converge(time.Minute)
+		r.stores[2].full.Store(true)
+		op := node.Op{Kind: node.OpPut, Key: []byte(r.keys[2]), Value: []byte("a longer value")}
+		_, _ = small.Do(c.t.Context(), op) // the server checks its store when a write finds it full
+		c.awaitAside(small, true, 5*time.Second)
+		time.Sleep(5 * time.Second)
+		r.fill()
+		c.standAside(r.procs[1])
+		c.kill(r.procs[0])
+		c.wantReadable(r.procs[4], r.keys)
+	})
+}
+
 // Elections that fail for lack of space do not count toward ForgetDead, which starts when the quorum is lost.
 func TestFullCandidateWaitsForForgetDead(t *testing.T) {
 	cfg := node.DefaultConfig()

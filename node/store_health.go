@@ -27,7 +27,7 @@ type healthState struct {
 	active atomic.Bool // the server has stepped aside because of its store
 	well   time.Time   // since when the store has been healthy
 
-	blocking bool          // the server has stepped aside because it blocked an election
+	full     bool          // the server has stepped aside because its store was full, not because it was slow
 	returned time.Time     // when the server last took its positions back
 	wait     time.Duration // how long the store must be healthy this time
 }
@@ -60,10 +60,10 @@ func (p *Process) checkStore(ctx context.Context) {
 			health.well = now
 		}
 		// A server that is left alone in the ring resumes even with an unhealthy store, because other servers may be
-		// waiting to join through it.
+		// waiting to join through it. A server that was full also resumes if it is the last candidate of a key range.
 		recovered := strain == nil && now.Sub(health.well) >= health.wait
-		needed := p.ring.Solitary() || health.blocking && !p.othersAreCandidates(ctx)
-		if !recovered && !needed {
+		resume := recovered || p.ring.Solitary() || health.full && !p.othersAreCandidates(ctx)
+		if !resume {
 			break
 		}
 		health.returned = now
@@ -73,13 +73,14 @@ func (p *Process) checkStore(ctx context.Context) {
 			_ = p.takeBack(ctx) // stabilization will link the remaining nodes later
 		}
 	case strain != nil && p.env.Ready() && !p.ring.Nodes[0].Aside.Load():
-		health.blocking = p.owner.LacksSpaceToWin() && p.othersAreCandidates(ctx)
-		replaceable := health.blocking || p.othersAreHealthy(ctx)
+		blocking := p.owner.LacksSpaceToWin() && p.othersAreCandidates(ctx)
+		replaceable := blocking || p.othersAreHealthy(ctx)
 		if !replaceable {
 			break
 		}
+		health.full = blocking || errors.Is(strain, ErrStoreFull)
 		// The copies that fill the store may also be for other owners, in which case the server blocks no election.
-		fullAgain := errors.Is(strain, ErrStoreFull) && !health.returned.IsZero() && now.Sub(health.returned) < backoffWindow
+		fullAgain := health.full && !health.returned.IsZero() && now.Sub(health.returned) < backoffWindow
 		if fullAgain {
 			health.wait = min(2*health.wait, maxHealthyFor)
 		} else {
