@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,6 +51,37 @@ func (r *loopRing) waited(owner *process, op node.Op) bool {
 	return time.Since(began) >= slowWrite
 }
 
+// largeTxn returns a transaction with the given parts. It adds changes of other keys, which make its journal staged.
+// One of those enlarges its key by more than any test's own part does.
+func (r *loopRing) largeTxn(owner *process, parts ...node.Op) node.Op {
+	r.t.Helper()
+	long := strings.Repeat("x", loopValueBytes*3/4)
+	others := []string{"{t}other-0", "{t}other-1", "{t}other-2"}
+	r.putAll(owner, others, long, 0)
+	r.putAll(owner, []string{"{t}grows"}, "x", 0)
+	for _, key := range others {
+		parts = append(parts, node.Op{Kind: node.OpTouch, Key: []byte(key), TTL: time.Hour})
+	}
+	txn, err := node.Txn(append(parts, putOp("{t}grows", long)))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return txn
+}
+
+// wantStored waits until every store has a value, without sending any operation.
+func (r *loopRing) wantStored(key, value string) {
+	r.t.Helper()
+	r.eventually(time.Minute, func() error {
+		for _, p := range r.all() {
+			if got, _, err := p.disk().Get([]byte(key)); err != nil || string(got.Value) != value {
+				return fmt.Errorf("%s has %.20q, %v; want %.20q", p.addr, got.Value, err, value)
+			}
+		}
+		return nil
+	})
+}
+
 // A large transaction that changes existing keys is answered before they are all written, and so is its retry. Every
 // server shows the new values at once.
 func TestLargeTransactionRepliesBeforeItsKeys(t *testing.T) {
@@ -89,7 +121,6 @@ func TestLargeTransactionRepliesBeforeItsKeys(t *testing.T) {
 
 // A scan skips the keys that the stores list as absent or expired, so the reply must wait for those.
 func TestLargeTransactionWaitsForKeysThatScansCouldMiss(t *testing.T) {
-	long := strings.Repeat("x", loopValueBytes*3/4)
 	touch := func(ttl time.Duration) node.Op { return node.Op{Kind: node.OpTouch, TTL: ttl} }
 	for _, c := range []struct {
 		name   string
@@ -109,21 +140,11 @@ func TestLargeTransactionWaitsForKeysThatScansCouldMiss(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			inLoopRing(t, func(r *loopRing) {
 				owner, _ := r.roles("{t}0")
-				var parts []node.Op
-				for i := range 4 { // these make the journal large
-					part := touch(time.Hour)
-					part.Key = fmt.Appendf(nil, "{t}other-%d", i)
-					parts = append(parts, part)
-					r.putAll(owner, []string{string(part.Key)}, long, 0)
-				}
 				if c.exists {
 					r.putAll(owner, []string{"{t}2"}, "old", c.ttl)
 				}
 				c.change.Key = []byte("{t}2")
-				txn, err := node.Txn(append(parts, c.change))
-				if err != nil {
-					t.Fatal(err)
-				}
+				txn := r.largeTxn(owner, c.change)
 				r.filter.Store(new(slowLastKey))
 				if got := r.waited(owner, txn); got != c.waits {
 					t.Errorf("the reply has waited for the key: got %v, want %v", got, c.waits)
@@ -171,5 +192,74 @@ func TestOwnerDiesAfterAnEarlyReply(t *testing.T) {
 			t.Errorf("the keys have %v words, want %v", got, want)
 		}
 		r.wantNoJournal()
+	})
+}
+
+// A full store must reject a large transaction before the reply, even if it would accept some of the keys. Afterward,
+// the journal could no longer be aborted, and would block its hash tag.
+func TestFullStoreAbortsALargeTransaction(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.putAll(owner, largeKeys, "old", 0)
+		txn := r.largeTxn(owner, node.Op{Kind: node.OpDelete, Key: []byte("{t}0")})
+		r.reject.Store(new(func(_ string, record *node.Record) error {
+			if string(record.Key) == "{t}grows" {
+				return node.ErrStoreFull
+			}
+			return nil
+		}))
+		_, err := owner.Serve(r.t.Context(), txn)
+		if !errors.Is(err, node.ErrStoreFull) || errors.Is(err, node.ErrUnknown) {
+			t.Errorf("got %v, want a definite ErrStoreFull", err)
+		}
+		r.wantValue(owner, "{t}0", "old")
+		r.wantNoJournal()
+	})
+}
+
+// If a key cannot be written after the reply, the owner tries again by itself.
+func TestOwnerFinishesAnAcknowledgedTransaction(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.putAll(owner, largeKeys, "old", 0)
+		txn := r.largeTxn(owner, putOp("{t}2", "new"))
+		r.reject.Store(new(func(_ string, record *node.Record) error {
+			if string(record.Key) == "{t}2" {
+				return node.ErrStore
+			}
+			return nil
+		}))
+		r.do(owner, txn)
+		time.Sleep(2 * time.Second)
+		r.reject.Store(nil)
+		r.wantStored("{t}2", "new")
+		r.wantNoJournal()
+	})
+}
+
+// The caller may reuse the memory of its operation after the reply, although some keys have not been sent yet.
+func TestOperationIsNotUsedAfterAnEarlyReply(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.putAll(owner, largeKeys, "old", 0)
+		txn := r.largeTxn(owner, putOp("{t}2", "new"))
+		r.filter.Store(new(slowLastKey))
+		r.do(owner, txn)
+		clear(txn.Value)
+		r.wantStored("{t}2", "new")
+	})
+}
+
+// With a read quorum of one, a read does not look for the journal, so the reply must wait for all keys.
+func TestLargeTransactionWaitsIfReadsAskOneReplica(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.ReadQuorum, cfg.WriteQuorum = 1, 3
+	inLoopRingWith(t, cfg, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.putAll(owner, largeKeys, "old", 0)
+		r.filter.Store(new(slowLastKey))
+		if !r.waited(owner, r.begin(largeProgram("{t}"))) {
+			t.Error("the reply has not waited for the last key")
+		}
 	})
 }

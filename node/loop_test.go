@@ -31,7 +31,11 @@ const loopValueBytes = 1000
 
 func inLoopRing(t *testing.T, f func(r *loopRing)) {
 	t.Helper()
-	cfg := node.DefaultConfig()
+	inLoopRingWith(t, node.DefaultConfig(), f)
+}
+
+func inLoopRingWith(t *testing.T, cfg node.Config, f func(r *loopRing)) {
+	t.Helper()
 	cfg.MaxValueBytes, cfg.TombstoneGrace, cfg.FixedTombstoneGrace = loopValueBytes, time.Minute, true
 	inCluster(t, 61, cfg, func(c *cluster) {
 		r := &loopRing{programRing: &programRing{cluster: c, sender: node.NewSender(1)}}

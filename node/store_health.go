@@ -27,7 +27,7 @@ type healthState struct {
 	active atomic.Bool // the server has stepped aside because of its store
 	well   time.Time   // since when the store has been healthy
 
-	full     bool          // the server has stepped aside because its store was full, not because it was slow
+	full     bool          // the store has been full since the server stepped aside, and not only slow
 	returned time.Time     // when the server last took its positions back
 	wait     time.Duration // how long the store must be healthy this time
 }
@@ -59,6 +59,7 @@ func (p *Process) checkStore(ctx context.Context) {
 		if strain != nil || health.well.IsZero() {
 			health.well = now
 		}
+		health.full = health.full || errors.Is(strain, ErrStoreFull) // a slow store may fill up later
 		// A server that is left alone in the ring resumes even with an unhealthy store, because other servers may be
 		// waiting to join through it. A server that was full also resumes if it is the last candidate of a key range.
 		recovered := strain == nil && now.Sub(health.well) >= health.wait

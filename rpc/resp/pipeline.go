@@ -106,7 +106,7 @@ func (p *pipeline) keep(args [][]byte) [][]byte {
 	return p.args[from:]
 }
 
-// grow makes room for more commands. Growing the lists bit by bit would copy those of a large transaction many times.
+// grow makes room for more commands. Without it, the lists of a large transaction would be copied many times.
 func (p *pipeline) grow(commands int) {
 	p.calls, p.steps, p.ops = slices.Grow(p.calls, commands), slices.Grow(p.steps, commands), slices.Grow(p.ops, commands)
 	p.args = slices.Grow(p.args, 2*commands)

@@ -172,7 +172,7 @@ func (p *Program) decode(b []byte, lists *[][]byte) error {
 			earlier := &p.Steps[:len(p.Steps)+1][len(p.Steps)]
 			s.Prefix, s.Name = earlier.Prefix, earlier.Name
 		}
-		if n := len(p.Steps); n > 0 && s.Name == "" { // otherwise the previous step probably has
+		if n := len(p.Steps); n > 0 && s.Name == "" { // consecutive steps usually have the same strings too
 			s.Prefix, s.Name = p.Steps[n-1].Prefix, p.Steps[n-1].Name
 		}
 		s.Prefix, s.Name, s.Keys, s.Args = d.text(s.Prefix), d.text(s.Name), d.list(lists), d.list(lists)

@@ -1,13 +1,19 @@
 package serve
 
 import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
 
 // Writing the keys of a staged journal can take longer than a client waits. The transaction has already committed by
-// then, so the owner answers as soon as no reader can miss it. A read at the owner waits for the journal anyway. The
-// readers that bypass the owner need the following:
+// then, so the owner answers as soon as no linearizable read can miss it. A read at the owner waits for the journal
+// anyway. The readers that bypass the owner need the following:
 //
 //   - A scan lists the keys in the stores, and then reads each of them. It is harmless if a list has a key that the
 //     transaction has deleted or changed, but the list must not lack a key. The keys that the transaction creates, or
@@ -16,24 +22,45 @@ import (
 //     replica has stored the journal's record, so every later vote comes after the keys have committed. A quorum would
 //     not be enough: a replica that lags could vote for the old value, and agree with one that votes after the
 //     journal's deletion and has missed the key's record (mutant.ReplyBeforeAnnounced).
+//   - A read from a single replica does not look for journals. Level one allows stale values. But if the read quorum
+//     is one, clients rely on each replica having every acknowledged write, so the reply waits for all keys.
 //   - A backup contains the journal and its segments, so the restored ring completes the transaction.
-//   - A prefix watch reports each key when it is written. If the owner fails before that, the next operation on the tag
-//     completes the transaction. The background sweep of package host sends such an operation if no client does.
+//   - A prefix watch reports each key when it is written. After a failure, the next operation on the tag completes
+//     the transaction. If no client sends one, finishLater does, or the background sweep of package host at the next
+//     owner.
 
-// divideKeys returns the changed cells that must commit before the reply, and the others. There is at least one of the
-// former, because the owner can abort a transaction that a full store rejects only while no client knows of it.
+// divideKeys returns the changed cells that must commit before the reply, and the others. The owner can abort a
+// transaction that a full store rejects only while no client knows of it. The first urgent key is therefore the one
+// that a full store is most likely to reject.
 func (t *turn) divideKeys() (urgent, rest []*cell) {
-	for _, c := range t.changedCells() {
-		if c.mayBeUnlisted() && !mutant.ReplyBeforeCreated.On() {
+	cells := t.changedCells()
+	if len(cells) == 0 {
+		return nil, nil
+	}
+	largest := slices.MaxFunc(cells, func(a, b *cell) int { return cmp.Compare(a.growth(), b.growth()) })
+	urgent = []*cell{largest}
+	for _, c := range cells {
+		switch {
+		case c == largest:
+		case c.mayBeUnlisted() && !mutant.ReplyBeforeCreated.On():
 			urgent = append(urgent, c)
-		} else {
+		default:
 			rest = append(rest, c)
 		}
 	}
-	if len(urgent) == 0 && len(rest) > 0 {
-		return rest[:1], rest[1:]
-	}
 	return urgent, rest
+}
+
+// growth returns by how many bytes the turn enlarges a key. A delete counts as less than any other change, because even
+// a full disk accepts it.
+func (c *cell) growth() int {
+	if c.next.Tombstone {
+		return math.MinInt
+	}
+	if !c.Exists() {
+		return c.next.Size()
+	}
+	return len(c.next.Value) - len(c.Value)
 }
 
 // mayBeUnlisted reports whether the stored record of a key can look deleted at a time when its next record exists.
@@ -45,11 +72,18 @@ func (c *cell) mayBeUnlisted() bool {
 // replyAndCommit commits the keys that divideKeys has not found urgent, and answers the turn's jobs as early as it may.
 // announcement is the commit of the journal's first record.
 func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
-	mayReply := func() bool { return announcement.reachedAll() || mutant.ReplyBeforeAnnounced.On() }
+	s, replicas := t.server, len(t.keyRange.Group)
+	readsOne := replicas > 1 && s.Need(kv.LevelQuorum, s.Config.ReadQuorum, replicas) == 1
+	mayReply := func() bool { return !readsOne && (announcement.reachedAll() || mutant.ReplyBeforeAnnounced.On()) }
 	for len(keys) > 0 && !mayReply() {
 		if keys, err = t.commitSomeKeys(t, keys, true); err != nil {
 			t.keysWritten(t.out, err)
 			return err
+		}
+	}
+	for _, c := range keys {
+		if c.write.Kind != kv.OpTouch { // the value may be part of the operation, which its caller can reuse after the reply
+			c.next.Value = bytes.Clone(c.next.Value)
 		}
 	}
 	results := t.resultsForRetries()
@@ -60,7 +94,7 @@ func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
 		t.answerRetries(results)
 	}
 	if err == nil {
-		t.server.noteLogs(t.records)
+		s.noteLogs(t.records)
 	}
 	return err
 }
@@ -89,4 +123,23 @@ func (t *turn) answerRetries(results map[kv.RequestID]kv.Result) {
 		t.out.succeed(j, results[j.Request])
 	}
 	t.out.flush()
+}
+
+// finishLater reads a journal whose keys could not be written, until a read succeeds. That makes the owner of the tag,
+// which may be another server by then, complete the transaction.
+func (s *Server) finishLater(journal []byte) {
+	s.Runtime.Go(func() {
+		// Bound: Config.MaxAttempts.
+		for attempt := range s.Config.MaxAttempts {
+			if err := s.Runtime.Sleep(s.Context, time.Second<<min(attempt, 6)); err != nil {
+				return
+			}
+			ctx, cancel := s.Runtime.WithTimeout(s.Context, time.Minute)
+			_, err := s.do(ctx, kv.Op{Kind: kv.OpGet, Key: journal, Bare: true}, false)
+			cancel()
+			if err == nil {
+				return
+			}
+		}
+	})
 }

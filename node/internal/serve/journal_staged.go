@@ -78,9 +78,11 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 		t.keysWritten(t.out, err)
 		return nil
 	}
-	if err := t.replyAndCommit(rest, announcement); err == nil {
-		_ = t.discard(len(segments), receipts) // otherwise the next operation on the tag does it
+	if err := t.replyAndCommit(rest, announcement); err != nil {
+		t.server.finishLater(t.queue.key)
+		return nil
 	}
+	_ = t.discard(len(segments), receipts) // otherwise the next operation on the tag does it
 	return nil
 }
 

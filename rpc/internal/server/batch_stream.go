@@ -31,7 +31,7 @@ type callStream[C any, P wire.Item[C]] struct {
 	start func(m *inbound[C, P], calls []P, entered entry)
 }
 
-// entry is how a group of calls has entered the window and the backlog.
+// entry records how a group of calls has entered the window and the backlog.
 type entry struct {
 	admission admission // never ignoreCall
 	reserved  int       // bytes that the backlog has reserved for the reply to each read

@@ -107,7 +107,7 @@ func (r *replicaStream) start(m *replicaMessage, calls []*wire.ReplicaCall, ente
 	p, _ := r.s.process() // each call reports the error
 	_, reuses := p.(*node.Process)
 	if !reuses {
-		m.retain() // for good, because the Processor may keep the lists of the calls
+		m.retain() // never released, because the Processor may keep the lists of the calls
 	}
 	prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
 	b := &replicaBatch{replicaStream: r, message: m, entered: entered, reuses: reuses, prompt: ok && prompter.Prompt()}

@@ -40,7 +40,7 @@ type pendingReply[R any] struct {
 	held
 }
 
-// held is the resources that a call holds until its reply has been sent or dropped.
+// held lists the resources that a call holds until its reply has been sent or dropped.
 type held struct {
 	admission admission
 	callBytes int // in the window
