@@ -23,7 +23,7 @@ const (
 // retry, because they would resend the whole pipeline, including the commands that succeeded.
 var failures = [...]redis.Error{
 	door.Unknown:     redis.ErrUnknown,
-	door.Unavailable: "UNAVAILABLE timed out because the ring is changing or the command is too large; nothing was applied",
+	door.Unavailable: "UNAVAILABLE timed out because the ring is changing, or because this or an earlier command is very large; nothing was applied",
 	door.Busy:        "UNAVAILABLE too many concurrent writes to the key; nothing was applied",
 	door.Minority:    "UNAVAILABLE the key's owner cannot reach a majority of the servers; nothing was applied",
 	door.TooFew:      "UNAVAILABLE too few replicas responded; nothing was applied",

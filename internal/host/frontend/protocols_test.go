@@ -92,7 +92,7 @@ func (h *hangingKey) Scan(ctx context.Context, _ ring.Arc, _ node.Cursor, _ rpc.
 // After a command has timed out, the client may have sent its pipeline again, so the rest of it must not start.
 func TestCommandsBehindTimeout(t *testing.T) {
 	for _, tt := range []struct{ protocol, pipeline, failure string }{
-		{Resp, "GET hangs\r\nSET k 1\r\nFLUSHALL\r\nSET k 2\r\n", "-UNAVAILABLE timed out because the ring is changing or the command is too large; nothing was applied\r\n"},
+		{Resp, "GET hangs\r\nSET k 1\r\nFLUSHALL\r\nSET k 2\r\n", "-UNAVAILABLE timed out because the ring is changing, or because this or an earlier command is very large; nothing was applied\r\n"},
 		{Memcached, "get hangs\r\ndelete k\r\nflush_all\r\ndelete k\r\n", "SERVER_ERROR try again, nothing applied\r\n"},
 	} {
 		raced.Bubble(t, func(t *testing.T) {
