@@ -115,7 +115,7 @@ func encode(buf *[]byte, flags byte, m any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cap(frame) <= wire.MaxBatchBytes {
+	if len(frame) <= maxPooled {
 		*buf = frame
 	}
 	binary.BigEndian.PutUint32(frame[1:], uint32(len(frame)-headBytes))

@@ -28,9 +28,11 @@ const (
 )
 
 const (
-	readBufferBytes = 16 << 10    // a larger message is collected in a buffer of its own
-	maxPooledRead   = 256 << 10   // up to this size, that buffer is reused
-	lingerTime      = time.Second // how long End waits for the other end to close the connection
+	readBufferBytes = 16 << 10 // a larger message is collected in a buffer of its own
+	// maxPooled is the size of the largest message whose buffer is reused. A full batch fits, and so does a value of the
+	// default maximum size.
+	maxPooled  = wire.MaxBatchBytes + 64<<10
+	lingerTime = time.Second // how long End waits for the other end to close the connection
 )
 
 // Stream is one end of a frames stream. One goroutine may send while another receives.
@@ -119,7 +121,7 @@ func (s *Stream) decode(size int, m any) error {
 	from := largeMessage{io.LimitReader(s.in, int64(size)), s}
 	var b []byte
 	var err error
-	if size <= maxPooledRead {
+	if size <= maxPooled {
 		pooled := buffers.Get().(*[]byte)
 		defer buffers.Put(pooled)
 		buf := bytes.NewBuffer((*pooled)[:0])
