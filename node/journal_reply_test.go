@@ -254,7 +254,7 @@ func TestOperationIsNotUsedAfterAnEarlyReply(t *testing.T) {
 func TestLargeTransactionWaitsIfReadsAskOneReplica(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.ReadQuorum, cfg.WriteQuorum = 1, 3
-	inLoopRingWith(t, cfg, func(r *loopRing) {
+	inLoopRingWith(t, cfg, nil, func(r *loopRing) {
 		owner, _ := r.roles("{t}0")
 		r.putAll(owner, largeKeys, "old", 0)
 		r.filter.Store(new(slowLastKey))
@@ -262,4 +262,24 @@ func TestLargeTransactionWaitsIfReadsAskOneReplica(t *testing.T) {
 			t.Error("the reply has not waited for the last key")
 		}
 	})
+}
+
+// boundedCache is a node.Cache in which every key belongs to a bounded database.
+type boundedCache struct{ prefixCache }
+
+func (boundedCache) Bounded([]byte) bool { return true }
+
+// A bounded database reserves space for a write only until its reply, so the keys that grow must be stored by then.
+func TestLargeTransactionWaitsForGrowthInABoundedDatabase(t *testing.T) {
+	for value, want := range map[string]bool{"longer": true, "new": false} {
+		inLoopRingWith(t, node.DefaultConfig(), boundedCache{}, func(r *loopRing) {
+			owner, _ := r.roles("{t}0")
+			r.putAll(owner, largeKeys, "old", 0)
+			txn := r.largeTxn(owner, putOp("{t}2", value))
+			r.filter.Store(new(slowLastKey))
+			if got := r.waited(owner, txn); got != want {
+				t.Errorf("%q: the reply has waited for the key: got %v, want %v", value, got, want)
+			}
+		})
+	}
 }

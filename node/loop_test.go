@@ -31,14 +31,15 @@ const loopValueBytes = 1000
 
 func inLoopRing(t *testing.T, f func(r *loopRing)) {
 	t.Helper()
-	inLoopRingWith(t, node.DefaultConfig(), f)
+	inLoopRingWith(t, node.DefaultConfig(), nil, f)
 }
 
-func inLoopRingWith(t *testing.T, cfg node.Config, f func(r *loopRing)) {
+func inLoopRingWith(t *testing.T, cfg node.Config, cache node.Cache, f func(r *loopRing)) {
 	t.Helper()
 	cfg.MaxValueBytes, cfg.TombstoneGrace, cfg.FixedTombstoneGrace = loopValueBytes, time.Minute, true
 	inCluster(t, 61, cfg, func(c *cluster) {
 		r := &loopRing{programRing: &programRing{cluster: c, sender: node.NewSender(1)}}
+		c.cache = cache
 		c.peers = func(w *wire) node.Peers { return filtered{w, r} }
 		var procs []*process
 		for i := range 3 {

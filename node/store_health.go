@@ -27,7 +27,7 @@ type healthState struct {
 	active atomic.Bool // the server has stepped aside because of its store
 	well   time.Time   // since when the store has been healthy
 
-	full     bool          // the store has been full since the server stepped aside, and not only slow
+	full     bool          // the store has been full, and not only slow, at some time since the server stepped aside
 	returned time.Time     // when the server last took its positions back
 	wait     time.Duration // how long the store must be healthy this time
 }

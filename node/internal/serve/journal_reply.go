@@ -22,12 +22,12 @@ import (
 //     replica has stored the journal's record, so every later vote comes after the keys have committed. A quorum would
 //     not be enough: a replica that lags could vote for the old value, and agree with one that votes after the
 //     journal's deletion and has missed the key's record (mutant.ReplyBeforeAnnounced).
-//   - A read from a single replica does not look for journals. Level one allows stale values. But if the read quorum
-//     is one, clients rely on each replica having every acknowledged write, so the reply waits for all keys.
+//   - A read from a single replica does not look for journals. Level one allows stale values. But a read quorum
+//     below a majority makes every read such a read, and a large write quorum may have been chosen to keep those reads
+//     current. The reply then waits for all keys.
 //   - A backup contains the journal and its segments, so the restored ring completes the transaction.
 //   - A prefix watch reports each key when it is written. After a failure, the next operation on the tag completes
-//     the transaction. If no client sends one, finishLater does, or the background sweep of package host at the next
-//     owner.
+//     the transaction. If no client sends one, finishLater or the background sweep of package host does.
 
 // divideKeys returns the changed cells that must commit before the reply, and the others. The owner can abort a
 // transaction that a full store rejects only while no client knows of it. The first urgent key is therefore the one
@@ -43,6 +43,8 @@ func (t *turn) divideKeys() (urgent, rest []*cell) {
 		switch {
 		case c == largest:
 		case c.mayBeUnlisted() && !mutant.ReplyBeforeCreated.On():
+			urgent = append(urgent, c)
+		case c.growth() > 0 && t.server.evictable(c.Key): // a bounded database reserves the space only until the reply
 			urgent = append(urgent, c)
 		default:
 			rest = append(rest, c)
@@ -86,15 +88,13 @@ func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
 			c.next.Value = bytes.Clone(c.next.Value)
 		}
 	}
+	s.noteLogs(t.records)
 	results := t.resultsForRetries()
 	t.reply(t.out, nil)
 	t.answerRetries(results)
 	for len(keys) > 0 && err == nil {
 		keys, err = t.commitSomeKeys(t, keys, true)
 		t.answerRetries(results)
-	}
-	if err == nil {
-		s.noteLogs(t.records)
 	}
 	return err
 }
@@ -125,8 +125,8 @@ func (t *turn) answerRetries(results map[kv.RequestID]kv.Result) {
 	t.out.flush()
 }
 
-// finishLater reads a journal whose keys could not be written, until a read succeeds. That makes the owner of the tag,
-// which may be another server by then, complete the transaction.
+// finishLater reads a journal whose keys could not be written, and retries for a few minutes. The read makes the owner
+// of the tag, which may be another server by then, complete the transaction.
 func (s *Server) finishLater(journal []byte) {
 	s.Runtime.Go(func() {
 		// Bound: Config.MaxAttempts.
