@@ -81,7 +81,7 @@ func TestLinksNameWhatIsThere(t *testing.T) {
 			links++
 			declaration := `(?m)^func ` + m[2] + `\(`
 			if m[1] != "" {
-				declaration = `(?m)^func \(\w+ \*?` + m[1] + `\) ` + m[2] + `\(`
+				declaration = `(?m)^func \(\w+ \*?` + m[1] + `(\[[\w, ]+\])?\) ` + m[2] + `\(`
 			}
 			code := readText(t, filepath.Join(filepath.Dir(file), m[3]))
 			if !regexp.MustCompile(declaration).MatchString(code) {
