@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/node"
 )
 
 // startRing starts n processes and waits until all are ready.
@@ -19,13 +21,20 @@ func startRing(t *testing.T, n int, args ...string) []*chordd {
 	return ring
 }
 
-// startAll starts processes as one ring, which the first founds, and waits until all are ready.
+// startAll starts the servers as one ring, which the first one creates, and waits until all are ready.
+//
+// If the ring has more servers than replicas, they join one by one. Servers with few virtual nodes that join at the
+// same moment choose almost the same positions. One of them may then store no key of a test, and a fault on that
+// server tests nothing.
 func startAll(t *testing.T, ring []*chordd) {
 	t.Helper()
 	ring[0].start()
 	waitReady(t, ring[0])
 	for _, d := range ring[1:] {
 		d.start("--join", ring[0].listen)
+		if len(ring) > node.DefaultConfig().Replicas {
+			waitReady(t, d)
+		}
 	}
 	waitReady(t, ring...)
 }
