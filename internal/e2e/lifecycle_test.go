@@ -23,9 +23,9 @@ func startRing(t *testing.T, n int, args ...string) []*chordd {
 
 // startAll starts the servers as one ring, which the first one creates, and waits until all are ready.
 //
-// If the ring has more servers than replicas, they join one by one. Servers with few virtual nodes that join at the
-// same moment choose almost the same positions. One of them may then store no key of a test, and a fault on that
-// server tests nothing.
+// If the ring has more servers than the default number of replicas, they join one by one. Servers with few virtual
+// nodes that join at the same moment choose almost the same positions. One of them may then store no key of a test, and
+// a fault on that server tests nothing.
 func startAll(t *testing.T, ring []*chordd) {
 	t.Helper()
 	ring[0].start()

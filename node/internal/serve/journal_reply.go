@@ -25,7 +25,7 @@ import (
 //   - A read from a single replica does not look for journals. Level one allows stale values. But a read quorum
 //     below a majority makes every read such a read, and a large write quorum may have been chosen to keep those reads
 //     current. The reply then waits for all keys.
-//   - A backup contains the journal and its segments, so the restored ring completes the transaction.
+//   - The owner's backup contains the journal and its segments, so the restored ring completes the transaction.
 //   - A prefix watch reports each key when it is written. After a failure, the next operation on the tag completes
 //     the transaction. If no client sends one, finishLater or the background sweep of package host does.
 
