@@ -23,7 +23,7 @@ var ours = []struct {
 	{"node/internal/replica", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "internal/errlike", "internal/redo", "internal/recycle", "internal/prefetch"}},
 	{"node/internal/reconcile", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/replica", "internal/errlike"}},
 	{"node/internal/owner", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/overlay", "node/internal/replica", "node/internal/reconcile", "internal/errlike"}},
-	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike", "internal/redo", "internal/keyspace", "internal/recycle", "internal/burst", "internal/keyindex"}},
+	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike", "internal/redo", "internal/keyspace", "internal/recycle", "internal/burst", "internal/keyindex", "internal/live"}},
 	{"internal/dataformat", []string{"node/kv", "internal/redo"}},
 	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike", "internal/redo", "internal/dataformat", "internal/recycle", "internal/prefetch"}},
 	{"node", []string{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/live"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -30,6 +31,8 @@ import (
 const (
 	// roundSize is the largest number of turns in a round.
 	roundSize = 128
+	// smallRound is the number of turns below which a round gains from more turns; see loop.expectsMore.
+	smallRound = 32
 	// tickInterval is the time between two checks for slow rounds. A round is slow once two checks have seen it.
 	tickInterval = 3 * time.Millisecond
 )
@@ -134,6 +137,10 @@ func (s *Server) relieve(r *round) {
 
 // runRound executes the turns of one round, and then starts their commits.
 func (s *Server) runRound() {
+	if s.loop.expectsMore.Load() {
+		// Go runs the task that was woken last before all others, including those that are about to enqueue writes.
+		live.YieldProcessor()
+	}
 	r, next := s.loop.begin()
 	s.proceed(next)
 	// CatchUp fails only if the server has stopped, and the turns then find that it owns no key.

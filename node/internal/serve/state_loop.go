@@ -3,6 +3,7 @@ package serve
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/chordkv/chord/node/kv"
 )
@@ -16,6 +17,10 @@ type loop struct {
 	starting bool     // a task is about to call begin
 	ticking  bool     // a timer is about to call tick
 	hold
+
+	// expectsMore is true if the last round was small but had several turns. More writes are then likely to be on their
+	// way, and it pays to let them join the next round.
+	expectsMore atomic.Bool
 }
 
 // loopAction is what the caller of a method of loop must do.
@@ -44,6 +49,7 @@ func (l *loop) begin() (*round, loopAction) {
 	l.waiting = slices.Delete(l.waiting, 0, n)
 	l.rounds = append(l.rounds, r)
 	l.starting, l.held = false, 0
+	l.expectsMore.Store(r.several && n < smallRound)
 	return r, l.decide(r.several)
 }
 
