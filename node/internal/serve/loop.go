@@ -24,7 +24,8 @@ import (
 //   - If a round takes long, because of a script, a disk or a replica, the loop stops waiting for it, and takes back
 //     the turns that have not begun.
 //
-// state_hold.go describes the one case in which an idle loop does not start a round at once.
+// state_hold.go describes the one case in which an idle loop does not start a round at once. A small round may also
+// yield the processor first; see runRound.
 //
 // See docs/decisions/0037-the-owners-loop.md.
 

@@ -18,8 +18,8 @@ type loop struct {
 	ticking  bool     // a timer is about to call tick
 	hold
 
-	// expectsMore is true if the last round was small but had several turns. More writes are then likely to be on their
-	// way, and it pays to let them join the next round.
+	// expectsMore is true if the last round was small but had several turns, unless many queues are already waiting.
+	// More writes are then likely to arrive soon, so the next round yields first.
 	expectsMore atomic.Bool
 }
 
@@ -74,6 +74,9 @@ func (l *loop) decide(watch bool) (next loopAction) {
 	next.start = waiting && (due || len(l.waiting) >= roundSize)
 	delayed := waiting && !next.start
 	next.tick = !l.ticking && (watch || delayed)
+	if next.start && len(l.waiting) >= smallRound {
+		l.expectsMore.Store(false)
+	}
 	l.starting = l.starting || next.start
 	l.ticking = l.ticking || next.tick
 	return next

@@ -10,6 +10,9 @@ func TestOnlySmallRoundsExpectMore(t *testing.T) {
 		want  bool
 	}{{1, false}, {2, true}, {1, false}, {smallRound - 1, true}, {smallRound, false}} {
 		l.add(make([]*queue, c.turns), nil)
+		if c.turns >= smallRound && l.expectsMore.Load() {
+			t.Errorf("a round of %d turns would yield", c.turns)
+		}
 		r, _ := l.begin()
 		l.add(nil, r)
 		if got := l.expectsMore.Load(); got != c.want {
