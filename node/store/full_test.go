@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -134,31 +136,43 @@ func TestReserveIsKept(t *testing.T) {
 	disk := smallDisk(t, "48m")
 	opts := diskOptions()
 	opts.MemTableBytes = 1 << 20
+	// The disk may be full only because of a running compaction. The store then accepts writes again when that ends.
+	var resumed atomic.Bool
+	opts.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+		if strings.HasPrefix(message, "disk space is available again") {
+			resumed.Store(true)
+		}
+	}))
 	s := openPebble(t, filepath.Join(disk, "records"), opts)
 	rng := rand.NewChaCha8([32]byte{})
 	var keys []kv.Entry
-	for i := 0; ; i++ {
-		value := make([]byte, 64<<10)
-		_, _ = rng.Read(value) // never fails
-		key := fmt.Sprint("key-", i)
-		_, err := s.Apply([]kv.Record{put(key, string(value), 1)})
-		if errors.Is(err, kv.ErrStoreFull) {
-			break
+	fillStore := func() {
+		for {
+			resumed.Store(false)
+			wasFull := errors.Is(s.Writable(), kv.ErrStoreFull)
+			value := make([]byte, 64<<10)
+			_, _ = rng.Read(value) // never fails
+			key := fmt.Sprint("key-", len(keys))
+			_, err := s.Apply([]kv.Record{put(key, string(value), 1)})
+			switch {
+			case errors.Is(err, kv.ErrStoreFull):
+				return
+			case err != nil:
+				t.Fatal(err)
+			case wasFull && !resumed.Load():
+				t.Fatal("a new record was stored in the reserve")
+			}
+			keys = append(keys, entry(key, 1))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys = append(keys, entry(key, 1))
 	}
-	if err := s.Writable(); !errors.Is(err, kv.ErrStoreFull) {
-		t.Errorf("got %v, want a kv.ErrStoreFull", err)
-	}
+	var moved string
 	waitFor(t, func() bool { // records that elections and reads copy to this store
-		if _, err := s.Apply([]kv.Record{put("new", strings.Repeat("v", 64<<10), 1)}); err == nil {
-			t.Fatal("a new record was stored in the reserve")
-		}
-		done, err := s.Replace([]kv.Record{put("moved", strings.Repeat("v", 64<<10), 1)}, []kv.Version{{}})
-		return err == nil && done[0]
+		fillStore()
+		resumed.Store(false)
+		full := errors.Is(s.Writable(), kv.ErrStoreFull)
+		moved = fmt.Sprint("moved-", rng.Uint64())
+		done, err := s.Replace([]kv.Record{put(moved, strings.Repeat("v", 64<<10), 1)}, []kv.Version{{}})
+		return err == nil && done[0] && full && !resumed.Load()
 	})
 	dropped := 0
 	waitFor(t, func() bool {
@@ -170,7 +184,7 @@ func TestReserveIsKept(t *testing.T) {
 		t.Errorf("dropped %d of %d", dropped, len(keys))
 	}
 	waitFor(t, func() bool { return s.Writable() == nil && s.Metrics().BallastBytes == opts.BallastBytes })
-	if _, ok := get(t, s, "moved"); !ok {
+	if _, ok := get(t, s, moved); !ok {
 		t.Error("a record that was moved is gone")
 	}
 }
