@@ -54,9 +54,11 @@ func (g *group) add(s *session, st *step, key []byte) {
 	g.program.Steps, g.keys = append(g.program.Steps, part), append(g.keys, key)
 }
 
-// onlyCaches reports whether the program may write, but only through [redis.Command.Cache].
+// onlyCaches reports whether the program may write, but only through [redis.Command.Cache]. The group of a blocking
+// command has a program but no steps, and its writes are real.
 func (g *group) onlyCaches() bool {
-	return g.mayWrite && !slices.ContainsFunc(g.steps, func(st *step) bool { return !st.readOnly() && st.cmd.Cache == nil })
+	writes := func(st *step) bool { return !st.readOnly() && st.cmd.Cache == nil }
+	return g.mayWrite && len(g.steps) > 0 && !slices.ContainsFunc(g.steps, writes)
 }
 
 // forbidWrites makes the program read-only.
