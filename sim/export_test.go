@@ -10,3 +10,9 @@ func (h *Host) Runtime() node.Runtime { return hostRuntime{h} }
 
 // IgnoredSettings are the fields of node.Config that have no effect.
 var IgnoredSettings = ignoredSettings
+
+// Callbacks returns the callback form of the host's RPCs.
+func (h *Host) Callbacks() callbacks { return callbacks{hostPeers{h}} }
+
+// CallbackCounts returns how often the servers have taken each path of the callback form.
+func (w *World) CallbackCounts() callbackCounts { return w.callbacks }

@@ -23,6 +23,8 @@ type Host struct {
 	rand    Rand
 	id      [16]byte // of the process
 
+	sendQueues map[lane]*sendQueue // of the process
+
 	number      int32
 	incarnation uint32 // how often a process was started, whoever it was
 	generation  uint32 // how often Replace gave it another identity

@@ -167,6 +167,7 @@ func TestMutants(t *testing.T) {
 				passed[control] = true
 			}
 			m.take(t)
+			pinned := m.seed
 			err := m.run(t)
 			// A seed finds what it finds until the code behaves differently. Bound: each mutant is caught within 1,000 seeds.
 			// With some seeds, another check notices the mutant first.
@@ -177,6 +178,8 @@ func TestMutants(t *testing.T) {
 			var v *sim.Violation
 			if !errors.As(err, &v) || v.Check != m.check {
 				t.Errorf("got %v, want a violation of %s", err, m.check)
+			} else if m.seed != pinned {
+				t.Logf("stale seed: change %d to %d for %s in %q", pinned, m.seed, m.name(), m.scenario)
 			}
 		})
 	}

@@ -171,8 +171,14 @@ func (p hostPeers) hello(ctx context.Context, addr string) (node.Hello, error) {
 	return answer, err
 }
 
-// data makes a call about records.
+// data makes a blocking call about records.
 func (p hostPeers) data(ctx context.Context, method Method, to ring.Ref, q dataRequest) (dataAnswer, error) {
+	p.h.sendHeld(method, to.Addr)
+	return p.roundTrip(ctx, method, to, q)
+}
+
+// roundTrip sends a request about records, and waits for the response.
+func (p hostPeers) roundTrip(ctx context.Context, method Method, to ring.Ref, q dataRequest) (dataAnswer, error) {
 	c, err := p.h.open(ctx, method, to)
 	if err != nil {
 		return dataAnswer{}, err

@@ -21,6 +21,11 @@ var (
 
 // Exchange implements node.Exchanger.
 func (p hostPeers) Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer {
+	p.h.sendHeld(MethodApply, to.Addr)
+	return p.exchange(ctx, to, parts)
+}
+
+func (p hostPeers) exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer {
 	method := MethodApply
 	if len(parts[0].Wants) > 0 {
 		method = MethodFetch
@@ -29,7 +34,7 @@ func (p hostPeers) Exchange(ctx context.Context, to node.Member, parts []node.Pa
 	for i, part := range parts {
 		sent[i] = node.Part{By: part.By, Records: slices.Clone(part.Records), Wants: slices.Clone(part.Wants)}
 	}
-	a, err := p.data(ctx, method, refOf(to), dataRequest{member: to, parts: sent})
+	a, err := p.roundTrip(ctx, method, refOf(to), dataRequest{member: to, parts: sent})
 	if err != nil {
 		return slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts))
 	}
@@ -69,12 +74,18 @@ type opBatch struct {
 
 // DoAll implements node.Gatherer.
 func (p hostPeers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
+	p.h.sendHeld(MethodDo, to.Addr)
+	p.doAll(ctx, to, slices.Clone(ops), answer)
+}
+
+// doAll sends operations to their owner, and waits for all outcomes. It keeps ops.
+func (p hostPeers) doAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
 	b := &opBatch{
-		ops: slices.Clone(ops), sent: make([]bool, len(ops)), rememberedBy: make([]*node.Process, len(ops)),
+		ops: ops, sent: make([]bool, len(ops)), rememberedBy: make([]*node.Process, len(ops)),
 		timeout:     deadlineOf(ctx, p.h.w) - p.h.w.now,
 		incarnation: p.h.incarnation, answer: answer, answered: make([]bool, len(ops)), left: len(ops),
 	}
-	last, err := p.data(ctx, MethodDo, to, dataRequest{batch: b})
+	last, err := p.roundTrip(ctx, MethodDo, to, dataRequest{batch: b})
 	if err == nil {
 		b.receive(b.stalled)
 	}

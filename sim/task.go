@@ -82,6 +82,8 @@ type task struct {
 	inform bool  // it leaves its stack when it is unwound
 	lookup bool  // it performs a lookup of the workload
 	stack  []byte
+
+	inCallback bool // it runs the callback of an RPC, and so must not block
 }
 
 // unwound is what a task that ends in the middle panics with.
@@ -182,6 +184,9 @@ func (w *World) park(what string) {
 	t := w.current
 	if t == nil {
 		panic(fmt.Sprintf("sim: %s blocks outside a task, but ring handlers must never block (design rule 8)", what))
+	}
+	if t.inCallback && what != yielding {
+		panic(fmt.Sprintf("sim: the callback of an RPC blocks in %s, which would delay all responses on its connection", what))
 	}
 	if t.killed || !t.strand.suspend() || t.killed {
 		if t.inform {

@@ -37,6 +37,7 @@ type World struct {
 
 	sum        checksum
 	stats      Stats
+	callbacks  callbackCounts
 	heldEvents int // of paused processes
 	running    int // processes
 	busy       bool

@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// callbacks has forms of the most frequent RPCs that need no task. Where kv.Peers does not offer them, as in the
-// simulator, a caller runs the blocking form in a new task instead.
+// callbacks has forms of the most frequent RPCs that need no task. Where kv.Peers does not offer them, a caller
+// runs the blocking form in a new task instead.
 //
 // A method never blocks. It calls its callback once per outcome, later or on another task, and the callback must not
 // block either. A call may take a few tens of milliseconds to notice that ctx has ended. The caller must not modify the
