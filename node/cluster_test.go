@@ -48,7 +48,8 @@ type cluster struct {
 	orphaned func(key string, pages uint64)    // called when an owner reports that a key's pages are unused; may be nil
 	retain   func(place ring.ID) time.Duration // Events.Retain of the servers; may be nil
 
-	outdated atomic.Int64 // calls of Events.Outdated
+	outdated  atomic.Int64 // calls of Events.Outdated
+	callbacks atomic.Int64 // RPCs in the callback form
 }
 
 type process struct {
@@ -140,9 +141,9 @@ func (c *cluster) start(vnodes int) *process {
 func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process {
 	c.t.Helper()
 	p := &process{id: id, addr: addr, store: st, rt: node.NewLive()}
-	var peers node.Peers = &wire{c: c, from: addr}
+	var peers node.Peers = &wire{c: c, from: addr, rt: p.rt}
 	if c.peers != nil {
-		peers = c.peers(&wire{c: c, from: addr})
+		peers = c.peers(&wire{c: c, from: addr, rt: p.rt})
 	}
 	// Every run gets its own random stream, or a restarted server would repeat its request IDs and its birth.
 	c.mu.Lock()
@@ -376,6 +377,7 @@ func (c *cluster) wantValue(p *process, key, want string) {
 type wire struct {
 	c    *cluster
 	from string
+	rt   *node.Live // of that server
 }
 
 var _ node.Peers = (*wire)(nil)
