@@ -38,6 +38,9 @@ var failures = [...]redis.Error{
 
 // failureOf returns the reply for an error.
 func failureOf(err error) redis.Error {
+	if errors.Is(err, node.ErrUnknown) { // first, because the reply for its cause would say that nothing was applied
+		return redis.ErrUnknown
+	}
 	if own := redis.Error(""); errors.As(err, &own) {
 		return own
 	}
@@ -48,7 +51,7 @@ func failureOf(err error) redis.Error {
 		return redis.MemoryError(err)
 	}
 	is := door.FailureOf(err)
-	if is != door.Unknown && errors.Is(err, node.ErrApart) {
+	if errors.Is(err, node.ErrApart) {
 		return errNoTxn
 	}
 	if is == door.Denied {
@@ -75,7 +78,7 @@ func failureOf(err error) redis.Error {
 			return redis.Error("OOM " + reason)
 		}
 	}
-	if is != door.Unknown && errors.Is(err, collection.ErrStale) {
+	if errors.Is(err, collection.ErrStale) {
 		return errChanging
 	}
 	if int(is) < len(failures) && failures[is] != "" {

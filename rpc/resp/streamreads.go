@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	for from := 0; from < len(names); from += width {
 		reply, err := s.firstRead(c, names[from], from, from+width)
 		switch failed := err != nil || isErrorReply(reply); {
-		case failed && (len(found) == 0 || !r.Grouped):
+		case failed && (len(found) == 0 || !r.Grouped), errors.Is(err, node.ErrUnknown): // see addOtherStreams
 			return reply, err
 		case !failed && hasEntries(reply):
 			found = append(found, reply)
@@ -77,12 +78,13 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	if err != nil || len(names) == 1 || !hasEntries(reply) {
 		return reply, err
 	}
-	return s.addOtherStreams(c, names, width, reply), nil
+	return s.addOtherStreams(c, names, width, reply)
 }
 
 // addOtherStreams completes the reply of the stream that has woken a client with the new entries of its other streams.
 // One program can read width streams. A stream that cannot be read is left out, because the reply must not be lost.
-func (s *session) addOtherStreams(c *blockedCommand, names []string, width int, reply []byte) []byte {
+// An unknown outcome is an error, however: the consumer must learn that it may have pending entries.
+func (s *session) addOtherStreams(c *blockedCommand, names []string, width int, reply []byte) ([]byte, error) {
 	woken := c.index(c.servedBy)
 	replies := make([][]byte, len(names))
 	for from := 0; from < len(names); from += width {
@@ -93,13 +95,16 @@ func (s *session) addOtherStreams(c *blockedCommand, names []string, width int, 
 				steps, places = append(steps, c.streamStep(program.Attempt, i, i+1)), append(places, i)
 			}
 		}
-		got, _ := s.attempt(names[from], slices.Repeat([]*blockedCommand{c}, len(steps)), steps)
+		got, err := s.attempt(names[from], slices.Repeat([]*blockedCommand{c}, len(steps)), steps)
+		if errors.Is(err, node.ErrUnknown) {
+			return nil, err
+		}
 		for n := range got {
 			replies[places[n]] = got[n]
 		}
 	}
 	replies[woken] = reply
-	return mergeStreams(slices.DeleteFunc(replies, func(reply []byte) bool { return !hasEntries(reply) }), c.resp3)
+	return mergeStreams(slices.DeleteFunc(replies, func(reply []byte) bool { return !hasEntries(reply) }), c.resp3), nil
 }
 
 // firstRead reads the streams with indexes in [from, to), and replaces each "$" with the stream's last ID. One program
