@@ -2,7 +2,10 @@ package door
 
 import (
 	"context"
+	"errors"
+	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -15,6 +18,11 @@ const (
 	// watchDelay is how long a blocking command may run before the connection watches for a disconnect. Most pops of a
 	// busy queue find an element sooner, and watching would cost more than the pop.
 	watchDelay = 20 * time.Millisecond
+	// blockedAfter is when a blocking command counts as blocked, even if its session does not know yet whether it will
+	// have to wait. TCP does not show whether a client has left or has only closed its sending side. The former must not
+	// take an element that arrives later, and the latter expects a reply to each command that does not block. The end of
+	// the input therefore cancels a command only once it is blocked.
+	blockedAfter = time.Second
 )
 
 // await runs a blocking command (see Run.Wait), and reports whether the connection stays open.
@@ -23,35 +31,53 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 	defer gone()
 	c.blocked.Store(true)
 	defer c.blocked.Store(false)
-	c.watcher = &watcher{conn: c, gone: gone}
+	w := &watcher{conn: c, gone: gone, began: time.Now()}
+	if c.deferred.blocking { // the event loop has sent the first attempt
+		w.began = c.latest.began
+	}
+	c.watcher = w
 	defer c.stopWatching()
-	stopTimer := context.AfterFunc(c.server.watchDelays.After(time.Now()), c.watcher.start)
+	stopTimer := context.AfterFunc(c.server.watchDelays.After(time.Now()), w.start)
 	defer stopTimer()
-	if c.deferred.blocking && time.Since(c.latest.began) >= watchDelay { // the event loop has sent the first attempt
-		c.watcher.start()
-		if c.parking.interrupted() {
-			gone()
-		}
+	if c.closing() {
+		gone()
+	} else if c.parking.interrupted() {
+		w.noteEnd()
+	}
+	if time.Since(w.began) >= watchDelay {
+		w.start()
 	}
 	reply := wait(ctx)
 	quota.From(ctx).Force(cap(reply)) // so that it counts as unread
 	c.replies.send(&buffer{bytes: reply, ended: c.account.Settle(cap(reply))})
-	return ctx.Err() == nil
+	return ctx.Err() == nil || reply != nil && !w.broken.Load() && !c.closing()
 }
 
-// WatchClient starts watching for a disconnect without the usual delay. A session calls it from Run.Wait when it knows
-// that the command will block.
+// closing reports whether the server, as opposed to the client, is ending the connection.
+func (c *conn) closing() bool { return c.stop.Load() || c.isClosed.Load() || c.life.Err() != nil }
+
+// WatchClient declares that the command is blocked, so that the end of the client's input cancels it at once. A session
+// calls it during Run.Wait.
 func (c *conn) WatchClient() {
-	if c.watcher != nil {
-		c.watcher.start()
+	if w := c.watcher; w != nil {
+		w.blocked.Store(true)
+		if w.ended.Load() {
+			w.gone()
+		}
+		w.start()
 	}
 }
 
 // watcher keeps reading during a blocking command, to notice if the client disconnects. If the client sends more than
 // maxReadAhead bytes, a disconnect is only noticed when the reply is written.
 type watcher struct {
-	conn *conn
-	gone func()
+	conn  *conn
+	gone  func()
+	began time.Time // of the command
+
+	blocked atomic.Bool // see WatchClient
+	ended   atomic.Bool // the client will send no more, but may still be reading
+	broken  atomic.Bool // the connection has failed
 
 	once    sync.Once
 	stopped chan struct{} // closed when the reader has returned; nil if it has not started
@@ -68,10 +94,34 @@ func (w *watcher) read() {
 	defer close(w.stopped)
 	c := w.conn
 	for c.in == nil || len(c.in.bytes) < cap(c.in.bytes) || cap(c.in.bytes) < maxReadAhead && c.grow() == nil {
-		if err := c.readSome(); err != nil {
+		err := c.readSome()
+		if c.mayBeHalfClosed(err) {
+			w.noteEnd()
+			return
+		}
+		if err != nil {
+			w.broken.Store(true)
 			w.gone()
 			return
 		}
+	}
+}
+
+// mayBeHalfClosed reports whether the client may still be reading after a read has failed with err.
+func (c *conn) mayBeHalfClosed(err error) bool {
+	if t := tunnelOf(c); t != nil && !t.InputEnded() {
+		return false
+	}
+	return errors.Is(err, io.EOF)
+}
+
+// noteEnd records the end of the client's input, and cancels the command as soon as it is blocked.
+func (w *watcher) noteEnd() {
+	w.ended.Store(true)
+	if left := blockedAfter - time.Since(w.began); left > 0 && !w.blocked.Load() {
+		time.AfterFunc(left, w.gone)
+	} else {
+		w.gone()
 	}
 }
 

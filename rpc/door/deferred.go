@@ -28,8 +28,9 @@ type timedRequest struct {
 	request // its lock guards the following fields
 
 	timer    *time.Timer
-	timed    bool // the timer is running
-	blocking bool // see deferredOps
+	timed    bool      // the timer is running
+	blocking bool      // see deferredOps
+	began    time.Time // of the run
 }
 
 // Defer leaves the first attempts of operations to the event loop, which sets their answers. Only asyncSession.Start
@@ -104,7 +105,7 @@ func (c *conn) submitDeferred(l *eventLoop) {
 	}
 	r.mu.Lock()
 	r.init(c.latest.ctx, d.ops, d.answers)
-	r.blocking = blocking
+	r.blocking, r.began = blocking, began
 	if !r.timed {
 		c.watchDeadline(r)
 	}
@@ -147,10 +148,15 @@ func (d *deferredOps) stopTimer() {
 }
 
 // abandonBlocking stops waiting for the attempt of a blocking command, whose client has left. The session then revises
-// the attempt; see [Revise].
+// the attempt; see [Revise]. If the client may only have closed its sending side, that waits until blockedAfter.
 func (c *conn) abandonBlocking() {
 	r := c.deferred.request.Load()
 	r.mu.Lock()
+	if left := blockedAfter - time.Since(r.began); r.blocking && r.pending > 0 && left > 0 && !c.closing() {
+		r.mu.Unlock()
+		time.AfterFunc(left, c.abandonBlocking)
+		return
+	}
 	abandoned := r.blocking && r.abandon(context.Canceled)
 	r.mu.Unlock()
 	if abandoned {

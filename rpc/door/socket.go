@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/chordkv/chord/rpc/internal/rawio"
@@ -18,6 +19,7 @@ type socket struct {
 	transport *tlsTransport // set if the connection comes from TLS
 	received  bool          // the client has sent data, so any handshake is over
 	closed    func()        // called after Close; may be nil
+	isClosed  atomic.Bool
 
 	// Of one readNow.
 	reader func(fd uintptr) bool
@@ -43,6 +45,7 @@ func (s *socket) init(nc net.Conn) {
 
 // Close implements net.Conn.
 func (s *socket) Close() error {
+	s.isClosed.Store(true)
 	err := s.Conn.Close()
 	if s.closed != nil {
 		s.closed()

@@ -179,11 +179,11 @@ func (s *session) firstStep(c *blockedCommand, i int, name string) (step program
 // block waits in the queues of the keys, which the client has found empty. Its results are those of await.
 func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
 	queues := &s.door.waitQueues
+	if !c.NoWait {
+		s.watchClient()
+	}
 	if c.NoWait || c.client.Err() != nil {
 		return nil, c.client.Err()
-	}
-	if conn, ok := s.client.conn.(interface{ WatchClient() }); ok { // as all connections of a door.Server are
-		conn.WatchClient()
 	}
 	var late <-chan time.Time
 	if c.Timeout > 0 {
@@ -209,6 +209,14 @@ func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
 			queues.withdraw(w, nil)
 		case <-w.wake:
 		}
+	}
+}
+
+// watchClient tells the connection that its command is blocked. From then on, a client that closes its sending side
+// counts as disconnected.
+func (s *session) watchClient() {
+	if conn, ok := s.client.conn.(interface{ WatchClient() }); ok { // as all connections of a door.Server are
+		conn.WatchClient()
 	}
 }
 
@@ -250,7 +258,7 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	} else if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
 		return nil, context.Canceled
 	}
-	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}}
+	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}, unanswered: sent != nil}
 	for i, c := range commands {
 		g.mayWrite = g.mayWrite || steps[i].Kind != program.Check && (c.stream == nil || c.stream.Grouped)
 		for _, other := range steps[i].Keys {
@@ -277,7 +285,7 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	x := s.newDispatch(ctx, s.door.atOwner())
 	x.rights = nil // see checkBlocking
 	if g.mayWrite {
-		x.ctx = door.WithRevisions(ctx, withoutDisconnected(g, commands))
+		x.ctx = door.WithRevisions(ctx, s.withoutDisconnected(g, commands))
 	}
 	if sent == nil {
 		x.run(g)
@@ -298,8 +306,13 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 }
 
 // withoutDisconnected revises a program of attempts, so that it pops nothing for clients that have disconnected.
-func withoutDisconnected(g *group, commands []*blockedCommand) door.Revise {
+func (s *session) withoutDisconnected(g *group, commands []*blockedCommand) door.Revise {
 	return func(interrupt func()) (revised []byte, stop func()) {
+		// During a failover, a retry could take an element that was pushed after the client had left.
+		if g.unanswered && !g.local {
+			s.watchClient()
+		}
+		g.unanswered = true
 		var stops []func() bool
 		for i, c := range commands {
 			if c.client.Err() == nil {

@@ -254,6 +254,7 @@ func (x *dispatch) send(g *group) bool {
 
 // accept records the outcome of an attempt, and reports whether it has succeeded.
 func (x *dispatch) accept(g *group, r node.Result, err error) bool {
+	g.unanswered = false
 	if g.err = err; err == nil {
 		g.result, g.err = decodeResult(r.Value, len(g.program.Steps))
 		g.acks = int(r.Acks)

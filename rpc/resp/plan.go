@@ -31,6 +31,7 @@ type group struct {
 	local       bool // the program must run on this server, by compare-and-set
 	yields      int  // how often it has waited for blocked clients
 	withSources bool // the owner does not have all of the scripts
+	unanswered  bool // of a blocking command: the current request has been sent before
 
 	result program.Result
 	acks   int

@@ -152,7 +152,7 @@ func (s *session) afterReplies(name string, do func()) {
 	s.waits = func(context.Context) []byte {
 		do()
 		s.finish(cmd, nil, time.Since(began), 0, nil)
-		return nil
+		return []byte{} // nil would mean that the command was canceled
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/rpc/access"
@@ -14,16 +15,20 @@ type Conn struct {
 	net.Conn
 	remote net.Addr
 	Grant  *access.Grant // at the server, the client's permissions
+
+	inputEnded atomic.Bool
 }
 
 // Tunnel is the other end of a Conn. Run copies its data to and from a gRPC stream.
 type Tunnel struct {
 	pipe  io.ReadWriter
 	Close func() // closes the connection, so that its user sees the end of the data
+	// HalfClose, if set, replaces Close when the peer closes only its sending side of the stream.
+	HalfClose func()
 }
 
 // Over returns a tunnel that carries an existing connection. end must close that connection.
-func Over(conn net.Conn, end func()) Tunnel { return Tunnel{conn, end} }
+func Over(conn net.Conn, end func()) Tunnel { return Tunnel{pipe: conn, Close: end} }
 
 // New returns the two ends of a tunnel to the given address.
 func New(remote string) (*Conn, Tunnel) {
@@ -39,13 +44,17 @@ const partBytes = 32 << 10
 func (t Tunnel) Run(s Stream) {
 	defer t.Close()
 	go func() {
-		defer t.Close()
 		for {
 			data, err := s.recv()
+			if errors.Is(err, io.EOF) && t.HalfClose != nil {
+				t.HalfClose()
+				return
+			}
 			if err == nil {
 				_, err = t.pipe.Write(data)
 			}
 			if err != nil {
+				t.Close()
 				return
 			}
 		}
@@ -62,6 +71,26 @@ func (t Tunnel) Run(s Stream) {
 			return
 		}
 	}
+}
+
+// EndInput makes Read report io.EOF, while Write keeps working. It is meant for [Tunnel.HalfClose].
+func (c *Conn) EndInput() {
+	c.inputEnded.Store(true)
+	_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // interrupts Read; a closed pipe needs no interruption
+}
+
+// InputEnded reports whether EndInput has been called.
+func (c *Conn) InputEnded() bool { return c.inputEnded.Load() }
+
+// Read implements net.Conn.
+func (c *Conn) Read(b []byte) (n int, err error) {
+	if !c.InputEnded() {
+		n, err = c.Conn.Read(b)
+	}
+	if n == 0 && c.InputEnded() {
+		err = io.EOF
+	}
+	return n, err
 }
 
 // Write reports io.EOF once the tunnel has ended. Redis clients know that error as a broken connection, and reconnect.
