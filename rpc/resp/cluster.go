@@ -204,5 +204,5 @@ func (s *session) inSlot(ctx context.Context, slot int) (names [][]byte, err err
 		names = append(names, r.Key)
 		return nil
 	})
-	return names, err
+	return append(names, s.probedNames(func(key []byte) bool { return s.inScope(key) && wanted(key) })...), err
 }

@@ -109,21 +109,26 @@ func readAt(l node.Level) func(context.Context, *session, [][]byte) {
 	}
 }
 
-func selectDB(ctx context.Context, s *session, args [][]byte) {
-	n, ok := redis.ParseInt(args[1])
+// parseDB returns the database that the argument of SELECT names.
+func (s *session) parseDB(arg []byte) (int, error) {
+	n, ok := redis.ParseInt(arg)
 	switch {
 	case !ok:
-		s.Fail(redis.ErrInteger)
+		return 0, redis.ErrInteger
 	case s.cluster && n != 0:
-		s.Fail(redis.Error("ERR SELECT is not allowed in cluster mode"))
+		return 0, redis.Error("ERR SELECT is not allowed in cluster mode")
 	case n < 0 || n >= int64(s.databases()):
-		s.Fail(redis.Error("ERR DB index is out of range"))
-	default:
-		s.selectDB(ctx, s.firstDB()+int(n))
+		return 0, redis.Error("ERR DB index is out of range")
 	}
+	return s.firstDB() + int(n), nil
 }
 
-func (s *session) selectDB(ctx context.Context, db int) {
+func selectDB(ctx context.Context, s *session, args [][]byte) {
+	db, err := s.parseDB(args[1])
+	if err != nil {
+		s.Fail(err)
+		return
+	}
 	if door.SingleShard(db) {
 		if err := s.door.checkShards(ctx); err != nil {
 			s.Fail(err)

@@ -107,5 +107,5 @@ func dbSize(ctx context.Context, s *session, _ [][]byte) {
 		s.Fail(failureOf(err))
 		return
 	}
-	s.Integer(all[s.db].keys)
+	s.Integer(all[s.db].keys + int64(len(s.probedNames(s.inScope))))
 }

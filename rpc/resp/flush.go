@@ -110,7 +110,12 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 	for i := range p.calls {
 		c := &p.calls[i]
 		from := len(w.Out)
+		if p.exec != nil {
+			w.RESP3 = c.resp3
+		}
 		switch {
+		case c.late != nil:
+			s.serveLate(ctx, c, next)
 		case c.err != nil:
 			w.Fail(c.err)
 		case c.reply != nil:

@@ -212,6 +212,10 @@ type execution struct {
 	cmd     *command // EXEC itself
 	lazy    bool     // see beginLazyExec
 
+	rest    [][][]byte        // the queued commands after the one that is being added
+	rights  []byte            // with which the commands in the pipeline were added; see encodedRights
+	earlier map[string]string // during a listing; see probedTypes
+
 	// The state of the session before the commands.
 	silent silence
 	db     int
@@ -244,9 +248,14 @@ func (s *session) beginExec(ctx context.Context) bool {
 	s.Array(len(x.tx.queued()))
 	p.atomic, p.watch, p.exec = true, x.tx.watch, &x.outcome
 	p.grow(len(x.tx.queued()))
-	for _, args := range x.tx.queued() {
+	x.rights = s.currentRights()
+	for i, args := range x.tx.queued() {
+		x.rest = x.tx.queued()[i+1:]
 		cmd, err := s.door.commands.resolve(args)
 		s.do(ctx, cmd, args, err)
+		if n := len(p.calls); n > 0 {
+			p.calls[n-1].resp3 = s.RESP3
+		}
 	}
 	return true
 }
@@ -327,7 +336,7 @@ func (s *session) sharesWatchedTag(watch []*watched, queue [][][]byte) bool {
 	}
 	for _, args := range queue {
 		cmd, err := s.door.commands.resolve(args)
-		if err != nil || cmd.mode&stateless != 0 {
+		if err != nil || cmd.mode&stateless != 0 || cmd.serve != nil && s.allowedWithWatch(cmd, args) {
 			continue
 		}
 		keys := cmd.keysIn(args)

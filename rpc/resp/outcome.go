@@ -16,6 +16,7 @@ import (
 type execOutcome struct {
 	watchChanged bool        // a watched key had changed
 	applied      bool        // a command that can have an effect has succeeded
+	sideEffect   bool        // a command without keys has changed the connection or the server
 	unknown      bool        // a write may have taken effect
 	failure      redis.Error // the first failure that certainly had no effect
 }
@@ -86,6 +87,8 @@ func (o *execOutcome) replaceReply(w *redis.Reply, from int) bool {
 	case o.watchChanged:
 		w.Out = w.Out[:from]
 		w.NullArray()
+	case o.sideEffect:
+		return false
 	case o.aborted():
 		w.Out = w.Out[:from]
 		w.Fail("EXECABORT Transaction discarded because of: " + o.failure)

@@ -66,6 +66,10 @@ type call struct {
 	err   error     // if set, the command is rejected with this error
 	reply []byte    // if set, the command has already run
 	out   *outgoing // what it publishes
+
+	// During EXEC; see keyless.go.
+	late  *command // replaces cmd if the command runs after the commit
+	resp3 bool     // the protocol of the reply, which HELLO can change within a transaction
 }
 
 // step is the part of a command that concerns one key, or a whole command that needs all of its keys at once.
@@ -75,6 +79,7 @@ type step struct {
 	do     redis.Change // set for a step on one key, unless it is a single write
 	answer redis.Answer // set if the step is a single write
 	whole  *wholeCommand
+	resp3  bool
 
 	group *group // set if the step is part of a program
 	index int    // of the step in its group, or of its operation in the plan
@@ -147,7 +152,7 @@ func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps in
 
 // step appends the step for one key of a command.
 func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
-	st := step{cmd: cmd, args: args}
+	st := step{cmd: cmd, args: args, resp3: s.RESP3}
 	var op node.Op
 	var err error
 	if cmd.Flags&redis.ReadOnly != 0 {

@@ -51,7 +51,7 @@ func (g *group) add(s *session, st *step, key []byte) {
 		g.program.Steps, g.keys = append(g.program.Steps, st.whole.Step), append(g.keys, st.whole.keys...)
 		return
 	}
-	part := program.Step{Kind: program.Part, RESP3: s.RESP3, Prefix: s.prefix(), Name: st.cmd.Name, Args: st.args}
+	part := program.Step{Kind: program.Part, RESP3: st.resp3, Prefix: s.prefix(), Name: st.cmd.Name, Args: st.args}
 	g.program.Steps, g.keys = append(g.program.Steps, part), append(g.keys, key)
 }
 

@@ -134,9 +134,12 @@ func (s *session) withScanTimeout(ctx context.Context) (context.Context, context
 	}
 }
 
-// mine reports whether a key is in the selected database and, on the cluster port, in one of this server's slots.
+// mine reports whether a listing includes a stored key.
+func (s *session) mine(key []byte) bool { return s.inScope(key) && !s.probed(key) }
+
+// inScope reports whether a key is in the selected database and, on the cluster port, in one of this server's slots.
 // Cluster clients ask every server and combine the replies.
-func (s *session) mine(key []byte) bool {
+func (s *session) inScope(key []byte) bool {
 	return door.DatabaseOf(key) == s.db && (!s.cluster || s.slots.owners[ring.Slot(key)] == 0)
 }
 
@@ -216,7 +219,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return names, next, err
+	return append(names, s.probedPage(ctx, cursor, next, like, form)...), next, err
 }
 
 func allNames(ctx context.Context, s *session, args [][]byte) {
@@ -245,7 +248,8 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 		}
 		return quota.Acquire(ctx, len(r.Key)+redis.ItemBytes)
 	})
-	return slices.Concat(names[:]...), err
+	probed := s.probedNames(func(key []byte) bool { return s.inScope(key) && like(key[prefix:]) })
+	return append(slices.Concat(names[:]...), probed...), err
 }
 
 // randomKey returns the first key after a random position, if one is near. Otherwise there are few keys, and it picks
@@ -273,6 +277,9 @@ func randomKey(ctx context.Context, s *session, _ [][]byte) {
 			}
 		}
 	}
+	for _, name := range s.probedNames(s.inScope) {
+		found = append(found, append([]byte(s.prefix()), name...))
+	}
 	switch {
 	case err != nil:
 		s.Fail(failureOf(err))
@@ -283,16 +290,24 @@ func randomKey(ctx context.Context, s *session, _ [][]byte) {
 	}
 }
 
-func flush(ctx context.Context, s *session, args [][]byte) {
+// checkFlush returns the reply to a FLUSHDB or FLUSHALL that must not run, or nil.
+func (s *session) checkFlush(args [][]byte) error {
 	name := string(bytes.ToUpper(args[0]))
 	if len(args) > 2 || len(args) == 2 && !bytes.EqualFold(args[1], []byte("async")) && !bytes.EqualFold(args[1], []byte("sync")) {
-		s.Fail(redis.ErrSyntax)
-		return
+		return redis.ErrSyntax
 	}
 	if !s.door.cfg.AllowFlush && (name == "FLUSHALL" || !s.evictsAnyKey()) {
-		s.Fail(redis.Error("ERR " + name + " is disabled; start the server with --allow-flush to enable it"))
+		return redis.Error("ERR " + name + " is disabled; start the server with --allow-flush to enable it")
+	}
+	return nil
+}
+
+func flush(ctx context.Context, s *session, args [][]byte) {
+	if err := s.checkFlush(args); err != nil {
+		s.Fail(err)
 		return
 	}
+	name := string(bytes.ToUpper(args[0]))
 	wanted := func(key []byte) bool {
 		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && s.covers(door.DatabaseOf(key))
 	}

@@ -242,15 +242,12 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 		s.client.cmd.Store(cmd)
 		cmd.plan(ctx, s, args)
 		s.pipeline.label(before, cmd, args)
-	case cmd.mode&stateless != 0, s.pipeline.exec != nil && s.keepsTransactionWhole(cmd):
+	case cmd.mode&stateless != 0:
 		s.client.cmd.Store(cmd)
-		from := s.serve(ctx, cmd, args)
-		if err := quota.Acquire(ctx, len(s.Out)-from); err != nil {
-			s.pipeline.addError(failureOf(err))
-		} else {
-			s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
-		}
-		s.Out = s.Out[:from]
+		s.serveEarly(ctx, cmd, args)
+	case s.pipeline.exec != nil && s.keepsTransactionWhole(cmd, args):
+		s.client.cmd.Store(cmd)
+		s.addKeyless(ctx, cmd, args)
 	case s.pipeline.async && cmd.Name == "exec":
 		s.client.cmd.Store(cmd)
 		s.pipeline.flush(ctx, s)

@@ -96,19 +96,6 @@ func (p *pipeline) inOrder(s *session) bool {
 	return p.atomic || s.level == node.LevelQuorum // READONLY asks for any replica
 }
 
-// keepsTransactionWhole reports whether EXEC may answer a command without first running the commands before it, which
-// would split the transaction in two. That holds if the command neither uses keys nor changes how later commands run.
-func (s *session) keepsTransactionWhole(cmd *command) bool {
-	if !s.singleShard() || cmd.usesKeys() {
-		return false
-	}
-	switch cmd.Name {
-	case "select", "readonly", "readwrite", "hello", "auth", "client|reply":
-		return false
-	}
-	return true
-}
-
 // checkWatchedShard is checkWatched for a transaction that involves a single-shard database.
 func (s *session) checkWatchedShard(watch []*watched, queue [][][]byte) error {
 	if door.DatabaseOf(watch[0].key) != s.db {
@@ -118,7 +105,7 @@ func (s *session) checkWatchedShard(watch []*watched, queue [][][]byte) error {
 		cmd, err := s.door.commands.resolve(args)
 		switch {
 		case err != nil, cmd.serve == nil, cmd.mode&(stateless|walksKeys) != 0:
-		case cmd.ParseTxn != nil, cmd.ParseQuery != nil, s.keepsTransactionWhole(cmd):
+		case cmd.ParseTxn != nil, cmd.ParseQuery != nil, s.allowedWithWatch(cmd, args):
 		default:
 			return redis.Error("ERR '" + cmd.Name + "' is not supported in a transaction with WATCH")
 		}
