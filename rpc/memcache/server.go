@@ -2,8 +2,11 @@ package memcache
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -72,5 +75,16 @@ func (s *session) clear(ctx context.Context) error {
 }
 
 func (d *Door) clear(ctx context.Context) error {
-	return d.keys.Clear(door.Listing(ctx, d.cfg.Database), func(key []byte) bool { return door.DatabaseOf(key) == d.cfg.Database })
+	var found atomic.Bool // a key to delete
+	err := d.keys.Clear(door.Listing(ctx, d.cfg.Database), func(key []byte) bool {
+		if door.DatabaseOf(key) != d.cfg.Database {
+			return false
+		}
+		found.Store(true)
+		return true
+	})
+	if err != nil && found.Load() && door.FailureOf(err) != door.Denied { // other deletes may have succeeded
+		return fmt.Errorf("%w: %w", node.ErrUnknown, err)
+	}
+	return err
 }
