@@ -28,7 +28,7 @@ type eventLoops struct {
 // eventLoop serves parked connections.
 type eventLoop struct {
 	cfg     *Config
-	sockets *epoll.Set
+	sockets epoll.Poller
 	stopped chan struct{}
 
 	mu     sync.Mutex
@@ -52,7 +52,7 @@ func (ls *eventLoops) join(c *conn) error {
 	}
 	ls.next = (ls.next + 1) % len(ls.loops)
 	if ls.loops[ls.next] == nil {
-		sockets, err := epoll.New()
+		sockets, err := epoll.For(c.descriptor())
 		if err != nil {
 			return err
 		}

@@ -35,10 +35,6 @@ type loopServer struct {
 	intercept atomic.Pointer[func(run func() (node.Result, error)) (node.Result, error)] // takes the next operation
 }
 
-type slotRing struct{ alone }
-
-func (slotRing) Placement() ring.Placement { return ring.BySlot }
-
 func startLoopServer(t *testing.T) *loopServer {
 	set, err := epoll.New()
 	if err != nil {
@@ -46,7 +42,7 @@ func startLoopServer(t *testing.T) *loopServer {
 	}
 	_ = set.Close() // it is empty
 	s := &loopServer{Process: doortest.New(t), t: t, sessions: make(chan func(net.Conn) door.Session, 1)}
-	s.door = newDoor(t, s.Process, Config{Keys: door.NewLocalKeys(s, s), Ring: slotRing{}, AllowFlush: true})
+	s.door = newDoor(t, s.Process, Config{Keys: door.NewLocalKeys(s, s), AllowFlush: true})
 	s.listener, err = net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -273,7 +269,7 @@ func TestLoopAndGoroutineAgree(t *testing.T) {
 	} {
 		t.Run(variant.name, func(t *testing.T) {
 			s := startLoopServer(t)
-			c := s.door.talk(t)
+			c := s.door.direct(t)
 			c.say(variant.first + "\r\nreadwrite\r\n")
 			for i, sample := range allSamples(t, s.door) {
 				if !testtier.Full() && i%16 != n {

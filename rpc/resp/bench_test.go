@@ -70,7 +70,7 @@ func BenchmarkFrontend(b *testing.B) {
 			server.Process = p.Core
 			d := New(Config{
 				Keys: door.NewLocalKeys(p, server), MaxValue: 1 << 20, Metrics: door.NewMetrics("resp"),
-				Programs: func() bool { return true }, Ring: slotRing{},
+				Programs: func() bool { return true }, Ring: placed{core: p.Core},
 			})
 			p.Core.SetRunner(d.Runner(nil), nil)
 			pipe, _ := net.Pipe()

@@ -99,7 +99,7 @@ func TestWaitingInLine(t *testing.T) {
 func TestWaitingInVain(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		d := start(t)
-		gone := d.talk(t)
+		gone := d.direct(t)
 		func() {
 			ctx, leave := context.WithCancel(t.Context())
 			defer leave()
@@ -161,7 +161,7 @@ func TestCompareAndSetForClientThatLeft(t *testing.T) {
 		<-held
 		ctx, leave := context.WithCancel(t.Context())
 		var r door.Run
-		d.talk(t).s.Serve(ctx, []byte("blpop k 0\r\n"), &r)
+		d.direct(t).s.Serve(ctx, []byte("blpop k 0\r\n"), &r)
 		done := make(chan []byte)
 		go func() { done <- r.Wait(ctx) }()
 		synctest.Wait()

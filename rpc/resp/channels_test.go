@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"context"
 	"io"
 	"net"
 	"strings"
@@ -26,19 +25,8 @@ func open(t *testing.T, p *doortest.Process, cfg Config) func() listener {
 
 func openPort(t *testing.T, session func(net.Conn) door.Session) func() listener {
 	t.Helper()
-	l := listen(6379)
-	server := door.NewServer(door.Config{Open: session})
-	go func() { _ = server.Serve(l) }()
-	t.Cleanup(func() { server.Stop(context.Background()) })
-	return func() listener {
-		t.Helper()
-		c, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		return listener{t, c}
-	}
+	l := serveSockets(t, door.Config{Open: session})
+	return func() listener { return listener{t, l.dial(t)} }
 }
 
 // say sends a command and checks what comes, in which a space stands for each end of a line. It is as long as it should
@@ -154,7 +142,7 @@ func TestChannelRights(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		keys := access.NewKeys([]access.Secret{{1}})
 		p := doortest.New(t)
-		k := door.NewKeys(p)
+		k := localKeys(p)
 		k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
 		enter := open(t, p, Config{Keys: k})
 		login := func(g access.Grant) listener {

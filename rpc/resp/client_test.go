@@ -27,7 +27,7 @@ func TestNoTouch(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := doortest.New(t)
 		r := &useRecorder{Ring: p}
-		c := newDoor(t, p, Config{Keys: door.NewKeys(r)}).talk(t)
+		c := newDoor(t, p, Config{Keys: localKeys(r)}).talk(t)
 		const on = "client no-touch on"
 		for _, mode := range []string{on, "client no-touch off", on, "reset"} {
 			c.say(mode + "\r\n")

@@ -41,7 +41,7 @@ var (
 
 func startSpy(t *testing.T) (*spy, talk) {
 	s := &spy{Process: doortest.New(t)}
-	return s, newDoor(t, s.Process, Config{Keys: door.NewKeys(s)}).talk(t)
+	return s, newDoor(t, s.Process, Config{Keys: localKeys(s)}).talk(t)
 }
 
 func (s *spy) Do(ctx context.Context, op node.Op) (node.Result, error) {
@@ -100,7 +100,7 @@ func (s *spy) sent() string {
 func TestWhatIsSent(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, c := startSpy(t)
-		c.ask("mget", "{t}a", "{t}b") // asks the ring whether it supports transactions
+		c.ask("zunion", "2", "{t}y", "{t}z") // asks the ring whether it supports transactions
 		for _, test := range [][2]string{
 			{"get a; set b 1; incr c; exists d e", "get a, put b, increment c, get d, get e"},
 			{"get a; get a; strlen a", "get a"},
@@ -200,7 +200,7 @@ func TestDisconnectDuringFailover(t *testing.T) {
 		d, producer := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, server)}), newDoor(t, p, Config{}).talk(t)
 		ctx, leave := context.WithCancel(t.Context())
 		var r door.Run
-		d.talk(t).s.Serve(ctx, []byte("blpop l 0\r\n"), &r)
+		d.direct(t).s.Serve(ctx, []byte("blpop l 0\r\n"), &r)
 		first := make(chan []byte)
 		go func() { first <- r.Wait(ctx) }()
 		synctest.Wait()
@@ -285,7 +285,7 @@ func TestProgramStatistics(t *testing.T) {
 func TestProgramRights(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p, secrets := doortest.New(t), access.NewKeys([]access.Secret{{1}})
-		keys := door.NewKeys(p)
+		keys := localKeys(p)
 		keys.Guard = access.NewGuard(access.NewCertificates(secrets, access.CertificateOptions{Now: time.Now}))
 		d := newDoor(t, p, Config{Keys: keys})
 		login := func(g access.Grant) talk {

@@ -9,7 +9,6 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // Clients of a process hear of the keys that are deleted or expire at any other, as in a Redis 7.2.11.
@@ -82,7 +81,7 @@ func TestEventRights(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		keys := access.NewKeys([]access.Secret{{1}})
 		p := doortest.New(t)
-		k := door.NewKeys(p)
+		k := localKeys(p)
 		k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
 		enter := open(t, p, Config{Keys: k, Channels: p.Channels})
 		login := func(g access.Grant) listener {
@@ -111,7 +110,7 @@ func TestEventRights(t *testing.T) {
 func TestPubSubOnClusterPort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		servers := startRing(t, 2)
-		d := New(Config{Keys: door.NewKeys(servers[0]), Channels: servers[0].Channels, MaxValue: 1 << 20, Ring: thirds()})
+		d := New(Config{Keys: localKeys(servers[0]), Channels: servers[0].Channels, MaxValue: 1 << 20, Ring: thirds()})
 		cluster, plain := openPort(t, d.ClusterSession), openPort(t, d.Session)()
 		remote := open(t, servers[1], Config{Channels: servers[1].Channels})()
 		remote.say("subscribe c r", "*3 $9 subscribe $1 c :1 *3 $9 subscribe $1 r :2")

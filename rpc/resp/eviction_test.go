@@ -13,7 +13,7 @@ func TestFlushOfCache(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		policies := map[int]string{1: "allkeys-lru", 2: "volatile-lru", 3: "noeviction", 16: "allkeys-lfu"}
 		p := doortest.New(t)
-		keys := door.NewKeys(p)
+		keys := localKeys(p)
 		keys.Bounds = func(db int) (door.Bound, bool) { return door.Bound{Policy: policies[db]}, policies[db] != "" }
 		c := newDoor(t, p, Config{Keys: keys}).talk(t)
 		const disabled = "-ERR %s is disabled; start the server with --allow-flush to enable it"

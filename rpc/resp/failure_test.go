@@ -33,7 +33,7 @@ func (r faulty) Do(ctx context.Context, op node.Op) (node.Result, error) {
 func withFaults(t *testing.T, hook func(op *node.Op) error) (c, healthy talk) {
 	p := doortest.New(t)
 	connect := func(r door.Ring) talk {
-		return newDoor(t, p, Config{Keys: door.NewKeys(r), AllowFlush: true}).talk(t)
+		return newDoor(t, p, Config{Keys: localKeys(r), AllowFlush: true}).talk(t)
 	}
 	healthy = connect(p)
 	return connect(faulty{p, hook}), healthy // the last frontend provides the runner, which writes the copy of a rename
@@ -91,7 +91,7 @@ func TestExecThatAppliesNothingIsOneError(t *testing.T) {
 func TestAbortedExecPublishesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := doortest.New(t)
-		enter := open(t, p, Config{Keys: door.NewKeys(faulty{p, failWrites(node.ErrStoreFull)})})
+		enter := open(t, p, Config{Keys: localKeys(faulty{p, failWrites(node.ErrStoreFull)})})
 		subscriber, c := enter(), enter()
 		subscriber.say("subscribe c", "*3 $9 subscribe $1 c :1")
 		request, queued := transactionOf("publish c lost; set bad 1")
@@ -254,7 +254,7 @@ func TestRenameUndoMeetsDeadline(t *testing.T) {
 		{[]string{"from", "to"}, errHalfRenamed, ":1"},
 	} {
 		inBubble(t, func(t *testing.T) {
-			c := New(Config{Keys: door.NewKeys(hanging{doortest.New(t), test.hang}), MaxValue: 1 << 20}).talk(t)
+			c := New(Config{Keys: door.NewKeys(hanging{doortest.New(t), test.hang}), MaxValue: 1 << 20}).direct(t)
 			c.ask("set", "from", "v")
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()

@@ -64,7 +64,7 @@ func TestPFCountCachesOnlyIfAllowed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		keys, p := access.NewKeys([]access.Secret{{1}}), doortest.New(t)
 		var refusal error
-		k := door.NewKeys(faulty{p, func(op *node.Op) error {
+		k := localKeys(faulty{p, func(op *node.Op) error {
 			if op.Floor != 0 {
 				return refusal
 			}
@@ -111,7 +111,7 @@ func (r withoutHyperLogLogs) Do(ctx context.Context, op node.Op) (node.Result, e
 func TestHyperLogLogsAtOldOwner(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := doortest.New(t)
-		c := newDoor(t, p, Config{Keys: door.NewKeys(withoutHyperLogLogs{p})}).talk(t)
+		c := newDoor(t, p, Config{Keys: localKeys(withoutHyperLogLogs{p})}).talk(t)
 		refused := "-" + string(errOldOwner)
 		for _, command := range []string{"pfadd k a", "pfcount k", "pfmerge {t}a {t}b"} {
 			c.expectPipeline(command, refused)

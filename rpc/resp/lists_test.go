@@ -56,7 +56,7 @@ func TestSlowChanges(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		var r door.Run
-		d.talk(t).s.Serve(ctx, []byte(strings.Repeat("rpush l x\r\n", 10)), &r)
+		d.direct(t).s.Serve(ctx, []byte(strings.Repeat("rpush l x\r\n", 10)), &r)
 		if want := strings.Repeat("-"+string(errSlow)+"\r\n", 10); string(r.Out) != want {
 			t.Errorf("got %q, want %q", r.Out, want)
 		}

@@ -109,17 +109,17 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 			if testsAtOwner(t) && slices.Contains(onlyWork, request) {
 				continue
 			}
-			if got := d.talk(t).sendCharged(quota.NewPool(quota.Allowance), request); !strings.Contains(got, tooLarge) {
+			if got := d.direct(t).sendCharged(quota.NewPool(quota.Allowance), request); !strings.Contains(got, tooLarge) {
 				t.Errorf("%.30q without a budget: got %.80q, want %s", request, got, tooLarge)
 			}
-			if got := d.talk(t).sendCharged(pool, request); !strings.Contains(got, exhausted) {
+			if got := d.direct(t).sendCharged(pool, request); !strings.Contains(got, exhausted) {
 				t.Errorf("%.30q with an exhausted budget: got %.80q, want %s", request, got, exhausted)
 			}
 		}
 
 		var clients sync.WaitGroup
 		for _, request := range append(largeReads, largeReads...) {
-			c := d.talk(t)
+			c := d.direct(t)
 			clients.Go(func() {
 				if got := c.sendCharged(pool, request); hasError(got) {
 					t.Errorf("%.30q after waiting: got %.200q", request, got[strings.Index(got, "-"):])
@@ -128,7 +128,7 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 		}
 		synctest.Wait()
 		for _, request := range []string{"set k v", "get k", "get k1", "hlen {t}h", "hsetnx {t}h f1 v", "lrange {t}l 0 0"} {
-			if got := d.talk(t).sendCharged(pool, request); hasError(got) {
+			if got := d.direct(t).sendCharged(pool, request); hasError(got) {
 				t.Errorf("%s while others wait: got %.80q", request, got)
 			}
 		}
@@ -144,7 +144,7 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 // the first that needs priority.
 func TestIdleBudgetIsNeverExhausted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t, nil).talk(t)
+		c := withLargeData(t, nil).direct(t)
 		for i := range largeItems {
 			c.ask("sadd", fmt.Sprint("s", i), fmt.Sprintf("%*d", itemSize, i))
 		}
@@ -160,7 +160,7 @@ func TestIdleBudgetIsNeverExhausted(t *testing.T) {
 func TestStringsNeedTwiceTheirSize(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const size = 100_000
-		c := withLargeData(t, nil).talk(t)
+		c := withLargeData(t, nil).direct(t)
 		for i := range largeItems {
 			c.ask("set", fmt.Sprint("k", i), strings.Repeat("v", size))
 		}
@@ -175,7 +175,7 @@ func TestStringsNeedTwiceTheirSize(t *testing.T) {
 // A pipeline of commands that each fit into the budget is served, however long it is.
 func TestLongPipelineFitsBudget(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t, nil).talk(t)
+		c := withLargeData(t, nil).direct(t)
 		for _, request := range []string{"exists" + strings.Repeat(" x", 100), "multi\r\n" + strings.Repeat("exists x\r\n", 100) + "exec"} {
 			if got := c.sendCharged(quota.NewPool(testBudget), strings.Repeat(request+"\r\n", 20)); hasError(got) {
 				t.Errorf("%.30q: got %.160q", request, got[strings.Index(got, "-"):])
@@ -188,7 +188,7 @@ func TestLongPipelineFitsBudget(t *testing.T) {
 func TestProgramsUseOwnersBudget(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		memory := door.NewMemoryWithReads(1<<20, testBudget)
-		c := withLargeData(t, memory).talk(t)
+		c := withLargeData(t, memory).direct(t)
 		for _, request := range onlyWork {
 			read := exhaust(memory.Reads())
 			if got, want := c.sendWithin(2*time.Second, request), "-UNAVAILABLE "; !strings.HasPrefix(got, want) {
@@ -206,7 +206,7 @@ func TestProgramsUseOwnersBudget(t *testing.T) {
 // A write whose reply or work does not fit into the budget changes nothing.
 func TestRefusedForMemoryChangesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t, door.NewMemoryWithReads(1<<20, 4*quota.Allowance)).talk(t)
+		c := withLargeData(t, door.NewMemoryWithReads(1<<20, 4*quota.Allowance)).direct(t)
 		for _, request := range []string{
 			"lpop {t}l 20", "spop {t}s 20", "getdel big", "rename {t}l new", "sunionstore {t}new {t}s",
 			"multi\r\nset {t}new v\r\nlrange {t}l 0 -1\r\nexec",
@@ -225,7 +225,7 @@ func TestRefusedForMemoryChangesNothing(t *testing.T) {
 // A read that waits for memory still sees the collection as it was before the commands that are pipelined after it.
 func TestWaitingReadKeepsItsOrder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c, pool := withLargeData(t, nil).talk(t), quota.NewPool(testBudget)
+		c, pool := withLargeData(t, nil).direct(t), quota.NewPool(testBudget)
 		for _, request := range []string{"lrange {t}l 0 -1\r\ndel {t}l", "smembers {t}s\r\nset {t}s v", "get big\r\nset big v"} {
 			time.AfterFunc(time.Second, exhaust(pool))
 			if got := c.sendCharged(pool, request); len(got) < largeItems*itemSize {

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
-
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
@@ -51,13 +49,7 @@ func TestPipelineOutgrowsItsRun(t *testing.T) {
 					request.WriteString(expand(test.request, ""))
 					want.WriteString(expand(test.reply, fmt.Sprintf("$%d\r\n%s", len(value), value)))
 				}
-				server, l := door.NewServer(door.Config{Open: d.Session, Memory: memory}), bufconn.Listen(1<<16)
-				go server.Serve(l)
-				defer server.Stop(t.Context())
-				c, err := l.Dial()
-				if err != nil {
-					t.Fatal(err)
-				}
+				c := serveSockets(t, door.Config{Open: d.Session, Memory: memory}).dial(t)
 				defer c.Close()
 				_ = c.SetDeadline(time.Now().Add(time.Minute))
 				exchange := func(request, want string) {

@@ -176,7 +176,7 @@ func TestCompareAndSetTooLate(t *testing.T) {
 		defer cancel()
 		d.keys.Ring = stuck{d.keys.Ring, "list"}
 		var r door.Run
-		d.talk(t).s.Serve(ctx, []byte("rpush list"+strings.Repeat(" element", 1000)+"\r\n"), &r)
+		d.direct(t).s.Serve(ctx, []byte("rpush list"+strings.Repeat(" element", 1000)+"\r\n"), &r)
 		if !bytes.HasPrefix(r.Out, []byte("-UNAVAILABLE")) {
 			t.Fatalf("got %q", r.Out)
 		}

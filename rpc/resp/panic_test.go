@@ -34,7 +34,7 @@ func TestPanic(t *testing.T) {
 		} {
 			replyBytes := func() (replyBytes any) {
 				defer func() { replyBytes = recover() }()
-				d.talk(t).send(send)
+				d.direct(t).send(send)
 				return nil
 			}()
 			if text, _ := replyBytes.(string); !strings.Contains(text, "a bug") {

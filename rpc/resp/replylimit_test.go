@@ -33,7 +33,7 @@ func TestLargeRepliesLeaveMemoryForPrograms(t *testing.T) {
 		var clients sync.WaitGroup
 		for range 5 {
 			for _, request := range []string{"lrange a 0 -1", "lrange b 0 -1", "lrange a 0 24\r\nlrange b 0 24"} {
-				c := d.talk(t)
+				c := d.direct(t)
 				clients.Go(func() {
 					if got := c.sendCharged(pool, request); hasError(got) || len(got) < items*itemSize {
 						t.Errorf("%q: got %d bytes: %.120q", request, len(got), got)
@@ -52,7 +52,7 @@ func TestLargeRepliesLeaveMemoryForPrograms(t *testing.T) {
 func TestBorrowerGivesUpEarly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d, pool := sharingOwner(t)
-		c := d.talk(t)
+		c := d.direct(t)
 		for range largeItems {
 			c.ask("rpush", "l", strings.Repeat("v", itemSize))
 		}

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -10,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -357,15 +354,10 @@ func fillKey(c talk, kind rune, key string, elements int, long string) {
 
 // serveOnce starts a server. The result sends a request on a new connection, and returns the start of the replies.
 func serveOnce(t *testing.T, cfg door.Config) (exchange func(request string) string) {
-	server, l := door.NewServer(cfg), bufconn.Listen(16<<10)
-	go server.Serve(l)
-	t.Cleanup(func() { server.Stop(context.Background()) })
+	l := serveSockets(t, cfg)
 	return func(request string) string {
 		t.Helper()
-		c, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := l.dial(t)
 		defer c.Close()
 		_ = c.SetDeadline(time.Now().Add(5 * time.Minute))
 		go io.Copy(c, io.MultiReader(strings.NewReader(request), strings.NewReader("quit\r\n")))

@@ -1,86 +1,12 @@
 package resp
 
 import (
-	"cmp"
-	"context"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/rpc/door"
 )
-
-// talk is a connection to a door at a real ring, without a network.
-type talk struct {
-	t *testing.T
-	s *session
-}
-
-func start(t *testing.T) *Door {
-	return newDoor(t, doortest.New(t), Config{AllowFlush: true, Version: "test"})
-}
-
-// newDoor returns a frontend for a server. Its commands run at the owner, except within TestCompareAndSet.
-func newDoor(t *testing.T, p *doortest.Process, cfg Config) *Door {
-	if cfg.Keys == nil {
-		cfg.Keys = door.NewKeys(p)
-	}
-	cfg.MaxValue = cmp.Or(cfg.MaxValue, 1<<20)
-	if !testsAtOwner(t) {
-		return New(cfg)
-	}
-	cfg.Programs = func() bool { return true }
-	d := New(cfg)
-	p.Core.SetRunner(d.Runner(nil), nil)
-	return d
-}
-
-func testsAtOwner(t *testing.T) bool { return !strings.HasPrefix(t.Name(), "TestCompareAndSet") }
-
-func (d *Door) talk(t *testing.T) talk {
-	ours, theirs := net.Pipe()
-	s := d.Session(ours).(*session)
-	t.Cleanup(func() {
-		s.Close()
-		_ = theirs.Close()
-	})
-	return talk{t, s}
-}
-
-// say is send, with a space for each end of a line.
-func (c talk) say(in string) string {
-	c.t.Helper()
-	return strings.TrimSpace(strings.ReplaceAll(c.send(in), "\r\n", " "))
-}
-
-// send sends bytes and returns the replies.
-func (c talk) send(in string) string {
-	c.t.Helper()
-	var r door.Run
-	for rest := []byte(in); len(rest) > 0; {
-		taken := c.s.Serve(context.Background(), rest, &r)
-		if taken == 0 {
-			c.t.Fatalf("%q is left", rest)
-		}
-		rest = rest[taken:]
-		if r.Wait != nil {
-			r.Out = append(r.Out, r.Wait(context.Background())...)
-		}
-	}
-	return string(r.Out)
-}
-
-// sendWithin sends commands that do not block, with a timeout, and returns the replies.
-func (c talk) sendWithin(timeout time.Duration, in string) string {
-	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
-	defer cancel()
-	var r door.Run
-	c.s.Serve(ctx, []byte(in+"\r\n"), &r)
-	return string(r.Out)
-}
 
 // Replies are those of a Redis 7.0.15 or, where that has none, of its documentation.
 func TestReplies(t *testing.T) {
@@ -234,7 +160,7 @@ func TestBrowser(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := start(t)
 		for _, head := range []string{"POST / HTTP/1.1\r\n", "GET / HTTP/1.1\r\nHost: localhost:6379\r\n"} {
-			c := d.talk(t)
+			c := d.direct(t)
 			var r door.Run
 			in := []byte(head + "\r\nset k v\r\n")
 			c.s.Serve(t.Context(), in, &r)

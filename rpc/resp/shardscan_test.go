@@ -47,7 +47,7 @@ func TestSingleShardListing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var share atomic.Int64
 		p := doortest.New(t)
-		d := newDoor(t, p, Config{Keys: door.NewKeys(widestScan{p, &share}), AllowFlush: true})
+		d := newDoor(t, p, Config{Keys: localKeys(widestScan{p, &share}), AllowFlush: true})
 		c := d.single(t)
 		want := setKeys(c, 1200)
 		d.talk(t).ask("set", "k{"+string(ring.Tag([]byte(c.s.prefix())))+"}", "in the same key range")

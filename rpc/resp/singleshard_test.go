@@ -3,7 +3,6 @@ package resp
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,19 +15,8 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// connect returns a connection to the port whose sessions come from open.
-func connect(t *testing.T, open func(net.Conn) door.Session) talk {
-	ours, theirs := net.Pipe()
-	s := open(ours).(*session)
-	t.Cleanup(func() {
-		s.Close()
-		_ = theirs.Close()
-	})
-	return talk{t, s}
-}
-
 // single returns a connection to the stand-alone port.
-func (d *Door) single(t *testing.T) talk { return connect(t, d.SingleSession) }
+func (d *Door) single(t *testing.T) talk { return d.connect(t, d.SingleSession) }
 
 func TestSingleShardUsesAnyKeysTogether(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -103,7 +91,7 @@ func TestSingleShardPipelineKeepsOrder(t *testing.T) {
 				t.Error("the second write is visible before the first")
 			}
 		}
-		producer := newDoor(t, p, Config{Keys: door.NewKeys(reversed{p, check})}).single(t)
+		producer := newDoor(t, p, Config{Keys: localKeys(reversed{p, check})}).single(t)
 		for _, pipeline := range []string{"set job v\r\nincr next", "hset job f v\r\nlpush next job", "mset job v next v"} {
 			producer.say(pipeline + "\r\n")
 			worker.want(":2", "del", "job", "next")
@@ -157,7 +145,7 @@ func TestSingleShardTransactionLimit(t *testing.T) {
 func TestStandalonePort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := start(t)
-		c, plain, cluster := d.single(t), d.talk(t), connect(t, d.ClusterSession)
+		c, plain, cluster := d.single(t), d.talk(t), d.connect(t, d.ClusterSession)
 		c.steps([][2]string{
 			{"config get databases", "*2 $9 databases $2 16"},
 			{"config get cluster-enabled", "*2 $15 cluster-enabled $2 no"},
@@ -202,7 +190,7 @@ func TestFlushAllByPort(t *testing.T) {
 		}{
 			{d.single(t), "flushdb", "1101"},
 			{d.single(t), "flushall", "1100"},
-			{connect(t, d.ClusterSession), "flushall", "0011"},
+			{d.connect(t, d.ClusterSession), "flushall", "0011"},
 			{d.talk(t), "flushall", "0000"},
 		} {
 			databases := []string{"0", "15", "16", "31"}

@@ -40,7 +40,7 @@ func TestSlowlogEntries(t *testing.T) {
 
 	c.ask(append([]string{"rpush", "list", strings.Repeat("x", 130)}, strings.Fields(strings.Repeat("y ", 37))...)...)
 	entry := `^\*1 \*6 :11 :\d{10} :\d+ \*32 \$5 rpush \$4 list \$146 x{128}\.\.\. \(2 more bytes\) (\$1 y ){28}` +
-		`\$22 \.\.\. \(9 more arguments\) \$4 pipe \$6 worker$`
+		`\$22 \.\.\. \(9 more arguments\) \$14 127\.0\.0\.1:6379 \$6 worker$`
 	if got := c.ask("slowlog", "get", "1"); !regexp.MustCompile(entry).MatchString(got) {
 		t.Errorf("got %s", got)
 	}
@@ -136,7 +136,7 @@ func TestKeysOfAllCommandsAreTracked(t *testing.T) {
 func TestTrackingDoesNotAllocate(t *testing.T) {
 	d := New(Config{Keys: door.NewKeys(nil), MaxValue: 1024})
 	d.slowlog.slowerThan.Store(0)
-	s, args := d.talk(t).s, [][]byte{[]byte("get"), []byte("{tag}key")}
+	s, args := d.direct(t).s, [][]byte{[]byte("get"), []byte("{tag}key")}
 	p := &pipeline{calls: []call{{cmd: d.commands["get"], args: args, steps: 1}}, steps: make([]step, 1), ops: []node.Op{{Key: args[1]}}}
 	took, failure := time.Second, []byte("-ERR no\r\n")
 	track := func() {
@@ -155,7 +155,7 @@ func TestTrackingDoesNotAllocate(t *testing.T) {
 // The commands of a pipeline or transaction are timed together. The fast ones must not push a slow one out of the log.
 func TestSlowlogKeepsSlowCommandOfBatch(t *testing.T) {
 	d := New(Config{Keys: door.NewKeys(nil), MaxValue: 1024})
-	s := d.talk(t).s
+	s := d.direct(t).s
 	repeat := func(line string) []string { return slices.Repeat([]string{line}, 200) }
 	for _, c := range []struct{ batch, want []string }{
 		{slices.Concat([]string{"eval slow 0"}, repeat("get k")), []string{"[eval slow 0]"}},

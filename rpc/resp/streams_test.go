@@ -138,7 +138,7 @@ func TestBlockedGroups(t *testing.T) {
 		c.say("xgroup create a g $ mkstream\r\nxgroup create a h $\r\n")
 		ctx, disconnect := context.WithCancel(t.Context())
 		var gone door.Run
-		d.talk(t).s.Serve(ctx, []byte("xreadgroup group g gone block 0 streams a >\r\n"), &gone)
+		d.direct(t).s.Serve(ctx, []byte("xreadgroup group g gone block 0 streams a >\r\n"), &gone)
 		go gone.Wait(ctx)
 		var workers []<-chan string
 		for i := range maxRound + 2 {

@@ -14,7 +14,7 @@ import (
 // withTokens returns a frontend that requires tokens, and a function that returns the AUTH command for a grant.
 func withTokens(t *testing.T) (d *Door, login func(access.Grant) string) {
 	p, secrets := doortest.New(t), access.NewKeys([]access.Secret{{1}})
-	keys := door.NewKeys(p)
+	keys := localKeys(p)
 	keys.Guard = access.NewGuard(access.NewCertificates(secrets, access.CertificateOptions{Now: time.Now}))
 	keys.Bounds = func(db int) (door.Bound, bool) {
 		return door.Bound{Policy: "allkeys-lru", Bytes: 7777, Share: 7777, Used: 7777, Evicted: 7777}, db == 1

@@ -105,6 +105,13 @@ func (s *Set) Wait() ([]Event, error) {
 	return s.events, err
 }
 
+// Pending is like Wait, but does not block.
+func (s *Set) Pending() ([]Event, error) {
+	s.events = s.events[:0]
+	err := s.raw.Control(func(fd uintptr) { s.collect(fd) })
+	return s.events, err
+}
+
 // collect fetches the pending events without blocking, and reports whether there were any.
 func (s *Set) collect(fd uintptr) bool {
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&s.ready[0])), maxEvents, 0, 0, 0)

@@ -26,5 +26,8 @@ func (*Set) WakeAfter(time.Duration) {}
 // Wait fails.
 func (*Set) Wait() ([]Event, error) { return nil, errors.ErrUnsupported }
 
+// Pending fails.
+func (*Set) Pending() ([]Event, error) { return nil, errors.ErrUnsupported }
+
 // Close does nothing.
 func (*Set) Close() error { return nil }
