@@ -159,6 +159,7 @@ func TestCompareAndSet(t *testing.T) {
 		TestWaitingAtOnce, TestWaitingInLine, TestExecThatAppliesNothingIsOneError,
 		TestExecWithSeveralTags, TestFailedWriteHasOneReply, TestDrainFullStore, TestPageLost, TestStoreAfterFailedRead,
 		TestRefusedForMemoryChangesNothing, TestWaitingReadKeepsItsOrder, TestPanic, TestProgramRights,
+		TestKeylessCommandsKeepTheirPlace,
 	}
 	if testtier.Pick(false, true) {
 		tests = append(tests, TestPagesShared, TestTransactionsAreAtomic, TestLargeReadsShareOneBudget, TestRemovalFreesSpace)
