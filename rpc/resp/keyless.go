@@ -53,28 +53,30 @@ func (s *session) addKeyless(ctx context.Context, cmd *command, args [][]byte) {
 		s.addRingListing(ctx, cmd, args)
 	case cmd.followsCommit():
 		p.calls = append(p.calls, call{late: cmd, args: args})
+	case p.execution.noMemory != nil: // its reply would be built only to be dropped
+		p.addError(p.execution.noMemory)
 	default:
-		s.noteKeyless(cmd, s.serveEarly(ctx, cmd, args))
+		added := s.serveEarly(ctx, cmd, args)
+		added.resp3, p.execution.noMemory = s.RESP3, added.err
+		s.noteKeyless(cmd, added.reply)
 		// A program has one set of permissions, so a login that changes them does split the transaction.
 		if rights := s.currentRights(); !bytes.Equal(rights, p.execution.rights) {
-			p.calls[len(p.calls)-1].resp3 = s.RESP3
 			p.flush(ctx, s)
 			p.execution.rights = rights
 		}
 	}
 }
 
-// serveEarly runs a command ahead of those in the pipeline. It adds the reply to the pipeline, and returns it.
-func (s *session) serveEarly(ctx context.Context, cmd *command, args [][]byte) (reply []byte) {
+// serveEarly runs a command ahead of those in the pipeline. It adds the reply to the pipeline, and returns that call.
+func (s *session) serveEarly(ctx context.Context, cmd *command, args [][]byte) *call {
 	from := s.serve(ctx, cmd, args)
 	if err := quota.Acquire(ctx, len(s.Out)-from); err != nil {
 		s.pipeline.addError(failureOf(err))
 	} else {
-		reply = bytes.Clone(s.Out[from:])
-		s.pipeline.addReply(reply, nil)
+		s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
 	}
 	s.Out = s.Out[:from]
-	return reply
+	return &s.pipeline.calls[len(s.pipeline.calls)-1]
 }
 
 // serveLate runs a command that has waited for the commit, and writes its reply. Its steps start at index first.

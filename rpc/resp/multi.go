@@ -212,9 +212,10 @@ type execution struct {
 	cmd     *command // EXEC itself
 	lazy    bool     // see beginLazyExec
 
-	rest    [][][]byte        // the queued commands after the one that is being added
-	rights  []byte            // with which the commands in the pipeline were added; see encodedRights
-	earlier map[string]string // during a listing; see probedTypes
+	rest     [][][]byte        // the queued commands after the one that is being added
+	rights   []byte            // with which the commands in the pipeline were added; see encodedRights
+	earlier  map[string]string // during a listing; see probedTypes
+	noMemory error             // why the reply to a command from addKeyless was dropped
 
 	// The state of the session before the commands.
 	silent silence
