@@ -260,7 +260,7 @@ func TestLargeProgramIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, c := startSpy(t)
 		elements := slices.Repeat([]string{strings.Repeat("x", 1<<20)}, node.MaxProgramBytes>>20)
-		if got := c.say(bulks(append([]string{"rpush", "l"}, elements...)...)); got != "-"+string(errLargeProgram) || s.sent() != "" {
+		if got := c.s.door.direct(t).say(bulks(append([]string{"rpush", "l"}, elements...)...)); got != "-"+string(errLargeProgram) || s.sent() != "" {
 			t.Errorf("got %s, sent %q", got, s.sent())
 		}
 	})

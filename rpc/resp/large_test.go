@@ -123,7 +123,7 @@ func TestLargeLikeSmall(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		for seed := range testtier.Pick[uint64](2, 6) {
 			r := generator{rand.New(rand.NewPCG(seed, 1))}
-			large, small := smallPages(t).talk(t), start(t).talk(t)
+			large, small := smallPages(t).talk(t), start(t).direct(t)
 			both := func(command ...string) {
 				t.Helper()
 				got, want := large.say(bulks(command...)), small.say(bulks(command...))
