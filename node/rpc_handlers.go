@@ -157,9 +157,12 @@ func (p *Process) List(ctx context.Context, arc ring.Arc, from Cursor, limit int
 }
 
 // ListKept is like List, but also returns the server's election state for the listed records. See Listing.
+//
+// It also lists the keys that an unfinished transaction creates, with the version of the transaction's journal. Only a
+// read of such a key tells whether it exists.
 func (p *Process) ListKept(ctx context.Context, arc ring.Arc, from Cursor, limit int) (l Listing, err error) {
-	if p.owner == nil {
+	if p.server == nil {
 		return Listing{}, ErrNotReady
 	}
-	return p.owner.ListKept(ctx, arc, from, limit)
+	return p.server.ListKept(ctx, arc, from, limit)
 }

@@ -1,5 +1,7 @@
 package keyspace
 
+import "bytes"
+
 // The prefixes of stored keys. The package comment describes the rest of each key.
 const (
 	// Reserved begins every other prefix. Redis clients cannot name a key in database 0 that begins with it.
@@ -59,6 +61,13 @@ func KindOf(key []byte) Kind {
 // Hidden reports whether scans and prefix watches omit the keys of this kind. Those keys hold the state of requests in
 // progress, which only the owner reads and writes.
 func (k Kind) Hidden() bool { return k == Journal || k == Reply }
+
+// TagOfJournal returns the hash tag, with its braces, in the key of a journal or of one of its segments. That is the
+// shortest key with this tag, so it can be read even if the journal's own key exceeds the size limit for keys.
+func TagOfJournal(key []byte) []byte {
+	rest := key[len(JournalPrefix):]
+	return rest[:bytes.IndexByte(rest, '}')+1]
+}
 
 // IsReserved reports whether key begins with [Reserved]. That includes the users' keys in every database except 0.
 func IsReserved(key []byte) bool { return hasPrefix(key, Reserved) }

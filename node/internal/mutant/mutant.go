@@ -203,4 +203,8 @@ const (
 	ReplyBeforeAnnounced
 	// NearBehindJournal: a replica votes for a record that it has read before a journal was applied and deleted.
 	NearBehindJournal
+	// JournalUnlisted: a replica's listing lacks the keys that exist only in a journal.
+	JournalUnlisted
+	// ListedOnce: a replica's listing lacks the keys of a journal that is completed while the replica reads the page.
+	ListedOnce
 )

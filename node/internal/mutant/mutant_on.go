@@ -33,6 +33,7 @@ var names = []string{
 	"witnesses-unasked",
 	"turns-overlap", "unstored-kept", "overlap-reads-store", "overlap-forgets", "journal-bypassed", "staged-uncommitted",
 	"log-shown", "purge-unfenced", "reply-before-created", "reply-before-announced", "near-behind-journal",
+	"journal-unlisted", "listed-once",
 }
 
 // activeMutant is the enabled Mutant, or 0 if there is none.

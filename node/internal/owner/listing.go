@@ -8,9 +8,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ListKept implements Process.ListKept. It returns a page of the entries in a key range, together with this server's
-// promise for the start of the range. The promise's Filled is zero if the entries cannot be trusted, because an
-// election is in progress or the store has lost records.
+// ListKept returns a page of the stored entries in a key range, together with this server's promise for the start of
+// the range. The promise's Filled is zero if the entries cannot be trusted, because an election is in progress or the
+// store has lost records.
 func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (l kv.Listing, err error) {
 	// Delay new promises until the entries have been read. Otherwise the entries could belong to a newer ballot than
 	// the promise that is returned with them.

@@ -107,6 +107,7 @@
 //	read_one.go        reads at level one
 //	watch.go           watches of a key
 //	watchprefix.go     watches of a prefix
+//	listing.go         the lists of keys for scans and prefix watches
 //
 // Writes:
 //
@@ -126,6 +127,7 @@
 //	journal_staged.go    journals that are too large for one record
 //	journal_reply.go     answering a large transaction before all of its keys are written
 //	journal_recover.go   completing a journal after a failure
+//	journal_keys.go      reading the keys of a journal for a listing
 //	journal_format7.go   journals in a ring with servers that know only data format 7
 //
 // Recognizing retries:

@@ -130,44 +130,50 @@ func decodeRecords(journal []byte) (records []kv.Record, err error) {
 	if in.number() != uint64(journalInline) {
 		return nil, errJournalMalformed
 	}
-	text := func() string { return in.bytes(in.upTo(len(in.rest))) }
 	var previous kv.Record
 	for in.rest != "" {
-		bits := byte(in.upTo(math.MaxInt8))
-		shared := previous.Key[:in.upTo(len(previous.Key))]
-		r := kv.Record{Key: []byte(string(shared) + text()), Version: previous.Version, Tombstone: bits&hasValue == 0}
-		r.Place = ring.BySlot.Of(r.Key)
-		r.Version.Time += in.number()
-		if bits&hasOrigin != 0 {
-			r.Version.Origin = in.id()
-		}
-		if bits&hasValue != 0 {
-			r.Value = []byte(text())
-		}
-		if bits&hasType != 0 {
-			r.Form = kv.Form(in.upTo(int(kv.Stream)))
-			r.Flags = in.number()
-			r.Manifest = in.upTo(1) == 1
-		}
-		if bits&hasExpiry != 0 {
-			r.Expires = int64(in.number())
-		}
-		if bits&hasRequest != 0 {
-			copy(r.Request[:], in.bytes(len(r.Request)))
-		}
-		if bits&hasHistory != 0 {
-			r.History = kv.History([]byte(text())) // a copy, so that the store does not keep the whole journal
-		}
-		if bits&hasReceipts != 0 {
-			r.Receipts = kv.Receipts([]byte(text()))
-		}
-		if in.malformed || len(r.Key) == 0 || r.History.Check() != nil {
+		r, ok := decodeRecord(&in, &previous)
+		if !ok {
 			return nil, errJournalMalformed
 		}
 		records = append(records, r)
 		previous = r
 	}
 	return records, nil
+}
+
+// decodeRecord decodes the next record of a journal. It reports false if the record is malformed or incomplete.
+func decodeRecord(in *fieldReader, previous *kv.Record) (kv.Record, bool) {
+	text := func() string { return in.bytes(in.upTo(len(in.rest))) }
+	bits := byte(in.upTo(math.MaxInt8))
+	shared := previous.Key[:in.upTo(len(previous.Key))]
+	r := kv.Record{Key: []byte(string(shared) + text()), Version: previous.Version, Tombstone: bits&hasValue == 0}
+	r.Place = ring.BySlot.Of(r.Key)
+	r.Version.Time += in.number()
+	if bits&hasOrigin != 0 {
+		r.Version.Origin = in.id()
+	}
+	if bits&hasValue != 0 {
+		r.Value = []byte(text())
+	}
+	if bits&hasType != 0 {
+		r.Form = kv.Form(in.upTo(int(kv.Stream)))
+		r.Flags = in.number()
+		r.Manifest = in.upTo(1) == 1
+	}
+	if bits&hasExpiry != 0 {
+		r.Expires = int64(in.number())
+	}
+	if bits&hasRequest != 0 {
+		copy(r.Request[:], in.bytes(len(r.Request)))
+	}
+	if bits&hasHistory != 0 {
+		r.History = kv.History([]byte(text())) // a copy, so that the store does not keep the whole journal
+	}
+	if bits&hasReceipts != 0 {
+		r.Receipts = kv.Receipts([]byte(text()))
+	}
+	return r, !in.malformed && len(r.Key) > 0 && r.History.Check() == nil
 }
 
 // encodeSegments returns a journal of the kind journalStaged or journalDiscarded.

@@ -47,13 +47,18 @@ func (t *turn) encodeFormat7() ([]byte, error) {
 	return kv.AppendParts(append([]byte(nil), t.request[:]...), parts), nil
 }
 
+// decodeFormat7 decodes the value of a journal.
+func decodeFormat7(journal []byte) (request kv.RequestID, parts []kv.Op, err error) {
+	n := copy(request[:], journal)
+	parts, err = (&kv.Op{Value: journal[n:]}).Parts()
+	return request, parts, err
+}
+
 // recoverFormat7 is recoverJournal for a journal in format 7. If any key has been changed by another write, the
 // transaction was completed long ago, and the journal is deleted without being applied.
 func (t *turn) recoverFormat7() error {
 	s := t.server
-	var request kv.RequestID
-	n := copy(request[:], t.journal.Value)
-	parts, err := (&kv.Op{Value: t.journal.Value[n:]}).Parts()
+	request, parts, err := decodeFormat7(t.journal.Value)
 	if err != nil {
 		return errJournalMalformed
 	}

@@ -1,6 +1,10 @@
 package serve
 
 import (
+	"context"
+	"time"
+
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -52,6 +56,30 @@ func (t *turn) replay(records []kv.Record) error {
 	})
 	if err == nil {
 		s.noteLogs(records)
+	}
+	return err
+}
+
+// finish makes the owner of a journal's tag, which may be another server, complete the journal. A read of any key with
+// that tag does so.
+func (s *Server) finish(journal []byte) error {
+	ctx, cancel := s.Runtime.WithTimeout(s.Context, time.Minute)
+	defer cancel()
+	_, err := s.do(ctx, kv.Op{Kind: kv.OpGet, Key: keyspace.TagOfJournal(journal), Bare: true, Peek: true}, false)
+	return err
+}
+
+// finishWithin is like finish, but stops waiting when ctx ends. The owner continues regardless.
+func (s *Server) finishWithin(ctx context.Context, journal []byte) error {
+	var err error
+	ended := s.Runtime.Await(ctx, func(wake func()) {
+		s.Runtime.Go(func() {
+			err = s.finish(journal)
+			wake()
+		})
+	})
+	if ended != nil {
+		return ended
 	}
 	return err
 }

@@ -125,8 +125,7 @@ func (t *turn) answerRetries(results map[kv.RequestID]kv.Result) {
 	t.out.flush()
 }
 
-// finishLater reads a journal whose keys could not be written, and retries for a few minutes. The read makes the owner
-// of the tag, which may be another server by then, complete the transaction.
+// finishLater calls finish for a journal whose keys could not be written, and retries for a few minutes.
 func (s *Server) finishLater(journal []byte) {
 	s.Runtime.Go(func() {
 		// Bound: Config.MaxAttempts.
@@ -134,9 +133,7 @@ func (s *Server) finishLater(journal []byte) {
 			if err := s.Runtime.Sleep(s.Context, time.Second<<min(attempt, 6)); err != nil {
 				return
 			}
-			ctx, cancel := s.Runtime.WithTimeout(s.Context, time.Minute)
-			_, err := s.do(ctx, kv.Op{Kind: kv.OpGet, Key: journal, Bare: true}, false)
-			cancel()
+			err := s.finish(journal)
 			if err == nil {
 				return
 			}

@@ -32,9 +32,9 @@ const (
 	maxStepRecords = 4096
 )
 
-// segmentKey returns the key of a segment of the tag's journal.
-func (t *turn) segmentKey(i int) []byte {
-	return binary.BigEndian.AppendUint32(slices.Clip(t.queue.key), uint32(i))
+// segmentKey returns the key of a segment of a journal.
+func segmentKey(journal []byte, i int) []byte {
+	return binary.BigEndian.AppendUint32(slices.Clip(journal), uint32(i))
 }
 
 // commitStaged commits the turn through a staged journal, and answers its jobs. It returns an error only if the jobs
@@ -103,7 +103,7 @@ func (t *turn) stage(segments [][]byte, receipts kv.Receipts) (announcement *com
 	}
 	ops := make([]kv.Op, len(segments))
 	for i, segment := range segments {
-		ops[i] = kv.Op{Kind: kv.OpPut, Key: t.segmentKey(i), Value: segment, Flags: redo.JournalFlags}
+		ops[i] = kv.Op{Kind: kv.OpPut, Key: segmentKey(t.queue.key, i), Value: segment, Flags: redo.JournalFlags}
 	}
 	return announcement, t.writeSegments(ops, t.shrinks() || t.overtaken)
 }
@@ -125,7 +125,7 @@ func (t *turn) discard(segments int, receipts kv.Receipts) error {
 		}
 		ops := make([]kv.Op, segments)
 		for i := range ops {
-			ops[i] = kv.Op{Kind: kv.OpDelete, Key: t.segmentKey(i)}
+			ops[i] = kv.Op{Kind: kv.OpDelete, Key: segmentKey(t.queue.key, i)}
 		}
 		if err := t.writeSegments(ops, true); err != nil {
 			return err
@@ -156,7 +156,7 @@ func (t *turn) writeSegments(ops []kv.Op, reserve bool) error {
 func (t *turn) readSegments(segments int) (journal []byte, err error) {
 	for i := range segments {
 		var c cell
-		key := t.segmentKey(i)
+		key := segmentKey(t.queue.key, i)
 		if err := t.load(&c, ring.BySlot.Of(key), key); err != nil {
 			return nil, err
 		}

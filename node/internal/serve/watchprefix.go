@@ -86,12 +86,18 @@ func (t *prefixWatch) page(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	took := s.Runtime.Now().Sub(began)
+	all := keyPage{arc: ring.FullArc(), from: t.at, limit: s.Config.BatchRecords, entries: page}
+	if err := s.addJournaled(ctx, &all); err != nil {
+		return err
+	}
+	page = all.entries
 	t.listed = len(page) < s.Config.BatchRecords
 	if len(page) > 0 {
 		t.at = page[len(page)-1].Cursor()
 	}
 	page = slices.DeleteFunc(page, func(e kv.Entry) bool { return !bytes.HasPrefix(e.Key, t.prefix) })
-	if wait := s.PauseForClients(s.Runtime.Now().Sub(began)); wait > 0 && !t.listed {
+	if wait := s.PauseForClients(took); wait > 0 && !t.listed {
 		_ = s.Runtime.Sleep(ctx, wait) // the caller checks ctx
 	}
 	for last := len(page) == 0 && !t.listed; !last; {
