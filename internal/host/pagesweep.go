@@ -34,13 +34,13 @@ const (
 
 // pageSweeper deletes the obsolete pages of large collections in the key ranges that this server owns. Writers normally
 // delete such pages themselves. The sweeper finishes the work of writers that crashed or ran an older version. It also
-// completes the large transactions that a failure has interrupted; see finishTransactions.
+// completes the transactions that a failure has interrupted; see finishTransactions.
 type pageSweeper struct {
 	*process
 	clean map[string]cleanSet // by PageSet.Prefix: what the latest sweep found nothing to do for
 	work  time.Duration       // of the current sweep
 
-	journals   [][]byte // the keys of the journals whose segments the current sweep has listed
+	journals   [][]byte // the hash tags, in braces, of the journals that the current sweep has listed
 	unfinished bool     // the current sweep has failed, or has found pages that may be obsolete
 }
 
@@ -107,9 +107,9 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 	return cmp.Or(err, s.finishTransactions(ctx))
 }
 
-// finishTransactions reads the journals that have segments, which makes their owner complete or discard them. If no
-// client uses such a hash tag again, its segments would otherwise keep their space, and prefix watches would never
-// report the rest of an acknowledged transaction.
+// finishTransactions reads a key of each hash tag that has a journal, which makes the owner complete or discard that
+// journal. If no client uses the tag again, the journal would otherwise keep its space, running prefix watches would
+// never report its keys, and eviction would not count them.
 func (s *pageSweeper) finishTransactions(ctx context.Context) (err error) {
 	var gets []node.Op
 	for _, key := range slices.CompactFunc(s.journals, bytes.Equal) {
@@ -120,18 +120,6 @@ func (s *pageSweeper) finishTransactions(ctx context.Context) (err error) {
 		err = cmp.Or(err, a.Err)
 	}
 	return err
-}
-
-// journalOfSegment returns the key of the journal that a key is a segment of, or nil if the key is not a segment. A
-// journal's key ends with its hash tag in braces, and the key of a segment continues with a number.
-func journalOfSegment(key []byte) []byte {
-	if !node.IsJournal(key) {
-		return nil
-	}
-	if n := len(keyspace.JournalPrefix) + len(ring.Tag(key)) + len("{}"); n < len(key) {
-		return key[:n]
-	}
-	return nil
 }
 
 // list returns the pages in the local store after a cursor, and a hash of each set. If it stops at maxSweptPages, it
@@ -146,8 +134,8 @@ func (s *pageSweeper) list(ctx context.Context, arc ring.Arc, from node.Cursor) 
 				hashes[set] += e.Hash
 				pages++
 			}
-			if journal := journalOfSegment(e.Key); journal != nil && !e.Tombstone {
-				s.journals = append(s.journals, journal)
+			if node.IsJournal(e.Key) && !e.Tombstone {
+				s.journals = append(s.journals, keyspace.TagOfJournal(e.Key))
 			}
 		}
 		took := time.Since(began)

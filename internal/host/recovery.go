@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -82,6 +83,28 @@ func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots [
 
 // eachHead calls fn with the key of each large collection that the local store has in arc.
 func (p *process) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte) error) error {
+	// A collection may exist only in a journal, which a read of its hash tag completes. The read fails if the tag belongs
+	// to another server or is still unavailable, and its collections then cannot be verified here anyway.
+	err := p.eachEntry(ctx, arc, func(e node.Entry) error {
+		if node.IsJournal(e.Key) && !e.Tombstone {
+			_, _ = p.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: keyspace.TagOfJournal(e.Key), Bare: true, Peek: true})
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.eachEntry(ctx, arc, func(e node.Entry) error {
+		r, _, err := p.data.records.GetAt(e.Place, e.Key)
+		if _, head := r.Pages(); err != nil || !head {
+			return err
+		}
+		return fn(e.Key)
+	})
+}
+
+// eachEntry calls fn for each record that the local store has in arc.
+func (p *process) eachEntry(ctx context.Context, arc ring.Arc, fn func(node.Entry) error) error {
 	const page = 1024
 	for from := (node.Cursor{}); ctx.Err() == nil; {
 		entries, err := p.data.records.List(arc, from, page)
@@ -89,11 +112,7 @@ func (p *process) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte
 			return err
 		}
 		for _, e := range entries {
-			r, _, err := p.data.records.GetAt(e.Place, e.Key)
-			if _, head := r.Pages(); err == nil && head {
-				err = fn(e.Key)
-			}
-			if err != nil {
+			if err := fn(e); err != nil {
 				return err
 			}
 			from = node.Cursor{Place: e.Place, Key: e.Key}
