@@ -250,14 +250,23 @@ func TestJournalCompletedDuringAListing(t *testing.T) {
 		p.SetPlacement(ring.BySlot)
 		p.SetRunner(runLists, nil)
 		c.assemble([]*process{p})
-		want := r.leaveJournal("{t}", 1)
-		r.reject.Store(nil)
-		records.after.Store(new(func() {
-			r.wantValue(p, want[0], "x")
-			r.wantNoJournal()
-		}))
-		if got := listKeys(c.t, p, ring.FullArc(), interruptedPage); !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
+		for skipped, tag := range []string{"{first-page}", "{later-page}"} {
+			want := r.leaveJournal(tag, 1)
+			r.reject.Store(nil)
+			records.after.Store(new(func() {
+				r.wantValue(p, want[0], "x")
+				r.wantNoJournal()
+			}))
+			var from node.Cursor
+			if skipped > 0 {
+				from.Key = []byte(want[0])
+			}
+			arc, _ := ring.BySlot.TagArc([]byte(tag))
+			l, err := p.ListKept(c.t.Context(), arc, from, interruptedPage)
+			keys := slices.DeleteFunc(l.Entries, func(e node.Entry) bool { return node.IsJournal(e.Key) })
+			if err != nil || len(keys) != len(want)-skipped {
+				t.Errorf("%s: got %d keys, %v; want %d", tag, len(keys), err, len(want)-skipped)
+			}
 		}
 	})
 }

@@ -25,11 +25,12 @@ import (
 
 // ListKept implements Process.ListKept.
 func (s *Server) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (kv.Listing, error) {
+	page := s.beginPage(arc, from, limit)
 	l, err := s.owner.ListKept(ctx, arc, from, limit)
 	if err != nil || l.Deed.Filled.IsZero() {
 		return l, err
 	}
-	page := keyPage{arc: arc, from: from, limit: limit, entries: l.Entries}
+	page.entries = l.Entries
 	if err := s.addJournaled(ctx, &page); err != nil {
 		return kv.Listing{}, err
 	}
@@ -46,6 +47,28 @@ type keyPage struct {
 	from    kv.Cursor
 	limit   int
 	entries []kv.Entry
+
+	journal kv.Entry // of the cursor's hash tag, before the entries were read
+}
+
+// beginPage must be called before the entries of a page are read.
+func (s *Server) beginPage(arc ring.Arc, from kv.Cursor, limit int) keyPage {
+	p := keyPage{arc: arc, from: from, limit: limit}
+	if key := kv.JournalOf(from.Key); key != nil {
+		p.journal = kv.Entry{Place: ring.BySlot.Of(key), Key: key}
+		p.journal.Version, _ = s.replica.Store.VersionAt(p.journal.Place, key) // without it, the page is read twice
+	}
+	return p
+}
+
+// journalsUnchanged reports whether the journals of a page are known to be as beginPage found them. That is the case
+// for nearly all pages of a single-shard database without concurrent transactions.
+func (s *Server) journalsUnchanged(p *keyPage, journals []kv.Entry) bool {
+	if len(journals) != 1 || !bytes.Equal(journals[0].Key, p.journal.Key) || p.journal.Version.IsZero() {
+		return false
+	}
+	version, err := s.replica.Store.VersionAt(p.journal.Place, p.journal.Key)
+	return err == nil && version == p.journal.Version
 }
 
 // add lists a key as existing, if it belongs on the page. A full page then leaves its last key to the next page.
@@ -92,7 +115,7 @@ func (s *Server) addJournaled(ctx context.Context, p *keyPage) error {
 	}
 	// If a journal was completed after the page had been read, its keys were found in neither. The store has them now
 	// (mutant.ListedOnce).
-	if mutant.ListedOnce.On() {
+	if s.journalsUnchanged(p, journals) || mutant.ListedOnce.On() {
 		return nil
 	}
 	again, err := s.replica.Store.List(p.arc, p.from, p.limit)

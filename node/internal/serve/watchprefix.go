@@ -82,12 +82,13 @@ func (t *prefixWatch) sendChanges(entries []kv.Entry, moved bool) error {
 func (t *prefixWatch) page(ctx context.Context) error {
 	s := t.server
 	began := s.Runtime.Now()
-	page, err := s.replica.Store.List(ring.FullArc(), t.at, s.Config.BatchRecords)
+	all := s.beginPage(ring.FullArc(), t.at, s.Config.BatchRecords)
+	page, err := s.replica.Store.List(all.arc, all.from, all.limit)
 	if err != nil {
 		return err
 	}
 	took := s.Runtime.Now().Sub(began)
-	all := keyPage{arc: ring.FullArc(), from: t.at, limit: s.Config.BatchRecords, entries: page}
+	all.entries = page
 	if err := s.addJournaled(ctx, &all); err != nil {
 		return err
 	}
