@@ -78,7 +78,7 @@ var mutants = []mutant{
 	{node: "leave-bare", scenario: "leaving", seed: 1, check: sim.CheckHandOver},
 	{node: "read-unsynced", scenario: "slow-sync", seed: 1, check: sim.CheckSpread},
 	{node: "read-unsynced", scenario: "crash-during-sync", seed: 1, check: sim.CheckAnswers},
-	{node: "resume-any", scenario: "all-stop", seed: 1, check: sim.CheckHeal},
+	{node: "resume-any", scenario: "all-stop", seed: 7, check: sim.CheckHeal},
 
 	{node: "retry-anew", scenario: "rough", seed: 1, check: sim.CheckAnswers},
 	{node: "version-below", scenario: "rough", seed: 2, check: sim.CheckAnswers},
@@ -90,8 +90,8 @@ var mutants = []mutant{
 
 	// Senders and deadlines.
 	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
-	{sender: "sender-resends-anew", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "deadline-ignored", scenario: "late-requests", seed: 5, check: sim.CheckLate},
+	{sender: "sender-resends-anew", scenario: "commands", seed: 2, check: sim.CheckOnce},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 6, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
 	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
@@ -110,33 +110,33 @@ var mutants = []mutant{
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 8, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 55, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
 	// Journals. A simulated message delivers all records of a commit or none, so the mutants that show only when a
 	// replica has a part of them are left to the tests of package node.
-	{node: "unjournaled", scenario: "mid-commit", seed: 1, check: sim.CheckStale},
+	{node: "unjournaled", scenario: "mid-commit", seed: 7, check: sim.CheckStale},
 	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
 	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
 
 	// Programs.
 	{node: "receipts-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "receipts-ignored", scenario: "failover", seed: 3, check: sim.CheckQueue},
+	{node: "receipts-ignored", scenario: "failover", seed: 7, check: sim.CheckQueue},
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "messages-overlap", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "canceled-unwritten", scenario: "busy-tag", seed: 3, check: sim.CheckOnce},
+	{node: "canceled-unwritten", scenario: "busy-tag", seed: 9, check: sim.CheckOnce},
 	{node: "program-reads-underway", scenario: "commands", seed: 6, check: sim.CheckQueue},
-	{node: "retry-unrecorded", scenario: "late-pops", seed: 5, check: sim.CheckOnce},
-	{node: "abort-keeps-receipts", scenario: "filling", seed: 1, check: sim.CheckOnce},
+	{node: "retry-unrecorded", scenario: "late-pops", seed: 6, check: sim.CheckOnce},
+	{node: "abort-keeps-receipts", scenario: "filling", seed: 2, check: sim.CheckOnce},
 	{node: "program-unconfirmed", scenario: "deposed", seed: 7, check: sim.CheckStale},
 	{node: "ballot-per-commit", scenario: "regained", seed: 3, check: sim.CheckOnce},
 
 	// The owner's loop.
 	{node: "turns-overlap", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
 	{node: "overlap-reads-store", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
-	{node: "staged-uncommitted", scenario: "mid-commit", seed: 11, check: sim.CheckOnce},
+	{node: "staged-uncommitted", scenario: "mid-commit", seed: 83, check: sim.CheckOnce},
 	{node: "log-shown", scenario: "logs", seed: 1, check: sim.CheckValue},
 }
 
