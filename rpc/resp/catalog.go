@@ -85,7 +85,7 @@ func help(of command) command {
 	}
 	lines = append(lines, "HELP")
 	return command{
-		spec: spec{Name: of.Name + "|help", Arity: 2, Flags: redis.NoScript, Group: of.Group, Since: of.Since},
+		spec: spec{Name: of.Name + "|help", Arity: 2, Group: of.Group, Since: of.Since},
 		serve: func(_ context.Context, s *session, _ [][]byte) {
 			s.Array(len(lines))
 			for _, line := range lines {

@@ -68,7 +68,7 @@ func (d *Door) checkShards(ctx context.Context) error {
 // port selects such a database without being asked, so a check in SELECT would not be enough.
 func (s *session) admitSingleShard(ctx context.Context, cmd *command) error {
 	switch {
-	case s.standalone && cmd.Group == "cluster":
+	case s.standalone && cmd.Group == "cluster" && !s.tx.open: // as in Redis, MULTI queues it, and it fails in EXEC
 		return errNoCluster
 	case cmd.usesKeys() && !s.pipeline.async: // Start has checked the same
 		return s.door.checkShards(ctx)
