@@ -221,6 +221,10 @@ try() {
   exec {input}>"$state/$name.input"
   run "$name.worker" worker
 
+  if [ "$name" = celery ]; then # its driver gives these tasks an argument and a result of 500 KB
+    submit 3 large
+    finish_tasks "with large arguments"
+  fi
   disrupt KILL
   start "$owner" "$entry" {input}>&-
   disrupt STOP

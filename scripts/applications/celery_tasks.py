@@ -25,15 +25,23 @@ def received(request, **_):
         tasks.record("HELD", request.args[0])
 
 
+def payload_of(task):
+    return "0123456789" * 50_000 if task.startswith("large") else ""
+
+
 @app.task(name="run")
-def run(task):
+def run(task, payload):
     if tasks.is_held(task):  # the worker finishes its running tasks, and returns those that it has prefetched
         tasks.wait_for_shutdown()
     time.sleep(0.01)
     tasks.record("DONE", task)
-    return task
+    return task + payload
+
+
+def submit(task):
+    return run.delay(task, payload_of(task))
 
 
 if __name__ == "__main__":
-    for task, result in tasks.submit_all(run.delay, (RedisError, OperationalError)).items():
-        assert result.get() == task
+    for task, result in tasks.submit_all(submit, (RedisError, OperationalError)).items():
+        assert result.get() == task + payload_of(task)
