@@ -157,7 +157,7 @@ var (
 	// entries. The tests of rpc/resp check them.
 	lag = regexp.MustCompile(`(\r\nentries-read\r\n)\S+\r\n\$3\r\nlag\r\n\S+`)
 	// pendingTime matches the time of a pending entry, which precedes its delivery count.
-	pendingTime = regexp.MustCompile(`(\*[34]\r\n\$\d+\r\n\d+-\d+\r\n(?:\$\d+\r\n[a-z]*\r\n)?):(\d+)`)
+	pendingTime = regexp.MustCompile(`(\*[34]\r\n\$\d+\r\n\d+-\d+\r\n(?:\$\d+\r\n[a-z0-9]*\r\n)?):(\d+)`)
 )
 
 // withoutTimes removes clock readings from a reply. Of a pending entry's time, it keeps whether XCLAIM has set it.
