@@ -14,12 +14,12 @@ import (
 	"github.com/chordkv/chord/tools/doors/servers"
 )
 
-// Without this flag, most sizes run on every third path. With a hash tag or in a single-shard database, that still takes
+// Without this flag, most sizes run on every third path. With a hash tag or in a single-shard database, that takes
 // each size through each mode, and through each combination of database and route.
 var allSizes = flag.Bool("allsizes", false, "run every size on every path in TestCatalog")
 
 // TestCatalog checks the claim of docs/redis.md that commands "behave as in Redis". Chord chooses among several
-// implementations of a command by the database, the receiving server, the surrounding commands and the size of the data,
+// implementations of a command by the database, the receiving server, the surrounding commands and the data size,
 // so the scenarios in testdata/catalog run in each combination of those.
 func TestCatalog(t *testing.T) {
 	reference, scenarios, sizes := redisServer(t), readScenarios(t), scales(t)
