@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -85,11 +86,11 @@ func listenByDefault(ctx context.Context, join []string) (net.Listener, error) {
 	}
 	usual := net.JoinHostPort(own, "7400")
 	if len(join) == 0 || slices.ContainsFunc(join, func(addr string) bool { return addr != usual }) { // else another is to have it
-		if l, err := net.Listen("tcp", usual); !errors.Is(err, syscall.EADDRINUSE) {
+		if l, err := network.Listen("tcp", usual); !errors.Is(err, syscall.EADDRINUSE) {
 			return l, err
 		}
 	}
-	return net.Listen("tcp", net.JoinHostPort(own, "0"))
+	return network.Listen("tcp", net.JoinHostPort(own, "0"))
 }
 
 // version returns the version of this module in the running program.

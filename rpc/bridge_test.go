@@ -94,7 +94,7 @@ type cutter struct {
 func installCutter(t *testing.T, addr string) *cutter {
 	c := new(cutter)
 	t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
-		conn, err := memory.dial(ctx, network, to)
+		conn, err := memory.Dial(ctx, network, to)
 		if err != nil || to != addr {
 			return conn, err
 		}
@@ -179,7 +179,7 @@ func TestBridgesNest(t *testing.T) {
 			c.greet(t, d)
 			wire := new(cutter)
 			t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
-				conn, err := memory.dial(ctx, network, to)
+				conn, err := memory.Dial(ctx, network, to)
 				bridge := ""
 				if caller, ok := grpcpeer.FromContext(ctx); ok {
 					bridge = caller.LocalAddr.String()
@@ -215,7 +215,7 @@ func TestNewConnectionsAreBlocked(t *testing.T) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			return memory.dial(ctx, network, to)
+			return memory.Dial(ctx, network, to)
 		}))
 		conn, err := link.NewConn(b.Addr, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return peers.Connect(ctx, a.peers, addr)
@@ -316,7 +316,7 @@ func TestRepeatedCallStillCountsAsSent(t *testing.T) {
 			if byBridge && bridged.Add(1) > 1 { // only the probe crosses the bridge
 				return nil, net.ErrClosed
 			}
-			conn, err := memory.dial(ctx, network, to)
+			conn, err := memory.Dial(ctx, network, to)
 			if err != nil || to != b.Addr {
 				return conn, err
 			}
@@ -366,7 +366,7 @@ func TestBridgeDropsAFullConnection(t *testing.T) {
 			if to == b.Addr && (!byBridge || stuck.Load()) {
 				return nil, net.ErrClosed
 			}
-			conn, err := memory.dial(ctx, network, to)
+			conn, err := memory.Dial(ctx, network, to)
 			if err != nil || !byBridge {
 				return conn, err
 			}

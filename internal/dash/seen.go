@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/journal"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
@@ -213,7 +214,7 @@ const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x
 func knock(ctx context.Context, addr string) presence {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	conn, err := network.Dial(ctx, "tcp", addr)
 	switch {
 	case err == nil:
 		defer conn.Close()

@@ -3,6 +3,8 @@ package host
 import (
 	"fmt"
 	"net"
+
+	"github.com/chordkv/chord/internal/network"
 )
 
 // ListenError says that an address cannot be bound.
@@ -20,7 +22,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 
 // listen binds the address of a setting.
 func listen(setting, addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen("tcp", addr)
 	if err != nil {
 		return nil, &ListenError{Setting: setting, Addr: addr, Err: err}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -258,11 +259,12 @@ func resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := network.Lookup(ctx, host)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	return netip.AddrPortFrom(ips[0].Unmap(), uint16(port)), nil
+	ip, _ := netip.AddrFromSlice(ips[0].IP) // a resolver returns only valid addresses
+	return netip.AddrPortFrom(ip.Unmap().WithZone(ips[0].Zone), uint16(port)), nil
 }
 
 // Members returns the members believed to be alive, including this server, sorted by server ID.

@@ -45,7 +45,7 @@ type peer struct {
 	*Gossip
 	self    Member
 	addr    string
-	network *network
+	network *lossyTransport
 
 	mu          sync.Mutex
 	dead        map[string]int    // by name
@@ -91,7 +91,7 @@ func beginOn(t *testing.T, l *Listener, by memberlist.NodeAwareTransport, addr s
 	for _, f := range change {
 		f(&cfg)
 	}
-	p := &peer{self: self, addr: addr, network: &network{NodeAwareTransport: by}, dead: map[string]int{}, left: map[string][]bool{}, foreign: map[string]string{}, probed: map[string]time.Duration{}, coordinates: map[string]node.Coordinate{}}
+	p := &peer{self: self, addr: addr, network: &lossyTransport{NodeAwareTransport: by}, dead: map[string]int{}, left: map[string][]bool{}, foreign: map[string]string{}, probed: map[string]time.Duration{}, coordinates: map[string]node.Coordinate{}}
 	var err error
 	p.Gossip, err = start(t.Context(), l, p.network, cfg, Events{
 		Dead: func(_ context.Context, m Member) {
@@ -428,14 +428,14 @@ func TestForgedDeath(t *testing.T) {
 	})
 }
 
-// network is a transport whose messages to some addresses vanish.
-type network struct {
+// lossyTransport is a transport whose messages to some addresses vanish.
+type lossyTransport struct {
 	memberlist.NodeAwareTransport
 	cut atomic.Pointer[[]string]
 }
 
 // cutOff makes the messages to the peers vanish, and no others.
-func (n *network) cutOff(peers []*peer) {
+func (n *lossyTransport) cutOff(peers []*peer) {
 	var addrs []string
 	for _, p := range peers {
 		addrs = append(addrs, p.at())
@@ -443,19 +443,19 @@ func (n *network) cutOff(peers []*peer) {
 	n.cut.Store(&addrs)
 }
 
-func (n *network) reaches(addr string) bool {
+func (n *lossyTransport) reaches(addr string) bool {
 	cut := n.cut.Load()
 	return cut == nil || !slices.Contains(*cut, addr)
 }
 
-func (n *network) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
+func (n *lossyTransport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	if !n.reaches(to.Addr) {
 		return time.Now(), nil
 	}
 	return n.NodeAwareTransport.WriteToAddress(b, to)
 }
 
-func (n *network) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (n *lossyTransport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if !n.reaches(to.Addr) {
 		time.Sleep(timeout)
 		return nil, fmt.Errorf("dial %s: %w", to.Addr, os.ErrDeadlineExceeded)

@@ -14,14 +14,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/chordkv/chord/internal/network"
 )
 
 // Listener is a server's gossip endpoint, which uses one port for both UDP packets and TCP streams. It implements
 // memberlist.Transport, and drops all traffic from other clusters. Until it is passed to [Start], a Listener only
 // reserves the address and accepts no traffic.
 type Listener struct {
-	udp     *net.UDPConn
-	tcp     *net.TCPListener
+	udp     network.UDPConn
+	tcp     net.Listener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	traffic Traffic
@@ -70,11 +72,11 @@ func Listen(addr string) (*Listener, error) {
 		l := &Listener{
 			packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), stop: make(chan struct{}), conns: map[net.Conn]struct{}{},
 		}
-		if l.tcp, err = net.ListenTCP("tcp", tcpAddr); err != nil {
+		if l.tcp, err = network.Listen("tcp", tcpAddr.String()); err != nil {
 			return nil, err
 		}
 		bound := l.tcp.Addr().(*net.TCPAddr)
-		if l.udp, err = net.ListenUDP("udp", &net.UDPAddr{IP: tcpAddr.IP, Port: bound.Port, Zone: tcpAddr.Zone}); err == nil {
+		if l.udp, err = network.ListenUDP(&net.UDPAddr{IP: tcpAddr.IP, Port: bound.Port, Zone: tcpAddr.Zone}); err == nil {
 			l.tasks.Go(l.receive)
 			l.tasks.Go(l.accept)
 			return l, nil
@@ -155,7 +157,7 @@ func (l *Listener) receive() {
 // accept takes streams and has each looked at by a goroutine of its own.
 func (l *Listener) accept() {
 	for {
-		conn, err := l.tcp.AcceptTCP()
+		conn, err := l.tcp.Accept()
 		if err != nil {
 			if l.pause(err) {
 				continue
@@ -233,19 +235,19 @@ func (l *Listener) refuse(m *membership, from, label string) {
 }
 
 // track remembers a stream until it is closed; nil if so many are open already, or the Listener is shut down.
-func (l *Listener) track(conn *net.TCPConn, most int) *trackedConn {
+func (l *Listener) track(conn net.Conn, most int) *trackedConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended || len(l.conns) >= most {
 		return nil
 	}
-	t := &trackedConn{TCPConn: conn, l: l}
+	t := &trackedConn{Conn: conn, l: l}
 	l.conns[t] = struct{}{}
 	return t
 }
 
 type trackedConn struct {
-	*net.TCPConn
+	net.Conn
 	l *Listener
 }
 
@@ -254,7 +256,7 @@ func (c *trackedConn) Close() error {
 	c.l.mu.Lock()
 	delete(c.l.conns, c)
 	c.l.mu.Unlock()
-	return c.TCPConn.Close()
+	return c.Conn.Close()
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
@@ -294,12 +296,11 @@ func (l *Listener) StreamCh() <-chan net.Conn { return l.streams }
 func (l *Listener) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := network.Dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	t := l.track(conn.(*net.TCPConn), 2*maxStreams) // others cannot use up half of them
+	t := l.track(conn, 2*maxStreams) // others cannot use up half of them
 	if t == nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("gossip with %s: %w", addr, net.ErrClosed)

@@ -1,15 +1,15 @@
 package link
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"net/url"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/chordkv/chord/internal/network"
 )
 
 // NewConn returns a gRPC connection to addr, which may be any host:port. It connects on first use. Every connection
@@ -32,27 +32,16 @@ type dialer struct {
 	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// systemDialer uses DNS and the operating system's TCP stack.
-var systemDialer = dialer{lookup: net.DefaultResolver.LookupIPAddr, dial: new(net.Dialer).DialContext}
-
-// replacedDialer overrides systemDialer while a test has called ReplaceNetwork.
-var replacedDialer atomic.Pointer[dialer]
-
 // connect opens every outgoing connection of this package.
 func connect(ctx context.Context, addr string) (net.Conn, error) {
-	return cmp.Or(replacedDialer.Load(), &systemDialer).connect(ctx, addr)
+	return dialer{lookup: network.Lookup, dial: network.Dial}.connect(ctx, addr)
 }
 
-// ReplaceNetwork opens all new connections with dial until restore is called, so that tests can run on an in-memory
-// network in virtual time. Meanwhile only IP addresses can be dialed: host names are not resolved.
+// ReplaceNetwork opens all new connections with dial until restore is called, so that tests can delay or break them.
 func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Conn, error)) (restore func()) {
-	previous := replacedDialer.Swap(&dialer{dial: dial, lookup: func(_ context.Context, host string) ([]net.IPAddr, error) {
-		if ip := net.ParseIP(host); ip != nil {
-			return []net.IPAddr{{IP: ip}}, nil
-		}
-		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-	}})
-	return func() { replacedDialer.Store(previous) }
+	stack := network.Current()
+	stack.Dial = dial
+	return network.Replace(stack)
 }
 
 // fallbackDelay is how long a connection attempt may be pending before the next address is tried in parallel.

@@ -32,7 +32,7 @@ func TestAllAddressesOfANameAreTried(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			raced.Bubble(t, func(t *testing.T) {
-				n := network{hosts: test.hosts}
+				n := fakeNetwork{hosts: test.hosts}
 				ctx, cancel := context.WithTimeout(t.Context(), connectTimeout)
 				defer cancel()
 				conn, err := dialer{lookup: n.lookup, dial: n.dial}.connect(ctx, "ring.example:7400")
@@ -57,15 +57,15 @@ func TestAllAddressesOfANameAreTried(t *testing.T) {
 	}
 }
 
-// network simulates a host name and its addresses.
-type network struct {
+// fakeNetwork simulates a host name and its addresses.
+type fakeNetwork struct {
 	hosts string
 	open  atomic.Int32
 }
 
 type netConn struct {
 	net.Conn
-	n    *network
+	n    *fakeNetwork
 	host int
 }
 
@@ -74,7 +74,7 @@ func (c *netConn) Close() error {
 	return nil
 }
 
-func (n *network) lookup(_ context.Context, host string) (ips []net.IPAddr, err error) {
+func (n *fakeNetwork) lookup(_ context.Context, host string) (ips []net.IPAddr, err error) {
 	if host != "ring.example" {
 		return nil, fmt.Errorf("lookup %s: no such host", host)
 	}
@@ -84,7 +84,7 @@ func (n *network) lookup(_ context.Context, host string) (ips []net.IPAddr, err 
 	return ips, nil
 }
 
-func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+func (n *fakeNetwork) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	var host int
 	if _, err := fmt.Sscanf(addr, "10.0.0.%d:7400", &host); err != nil {
 		return nil, err

@@ -1,0 +1,65 @@
+// Package network opens the sockets of servers and clients, so that tests can substitute an in-memory network (see
+// package memnet). It returns the operating system's connections unwrapped, so reads and writes cost nothing extra.
+//
+// The choice applies to the whole program. Passing it as an argument would add it to the public API, and would not let
+// tests run in parallel either, because synctest bubbles cannot share the program's pools.
+package network
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"sync/atomic"
+)
+
+// Stack is an implementation of the functions of this package.
+type Stack struct {
+	Listen    func(network, addr string) (net.Listener, error)
+	ListenUDP func(addr *net.UDPAddr) (UDPConn, error)
+	Dial      func(ctx context.Context, network, addr string) (net.Conn, error)
+	Lookup    func(ctx context.Context, host string) ([]net.IPAddr, error)
+}
+
+// UDPConn is the part of net.UDPConn that gossip uses.
+type UDPConn interface {
+	ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error)
+	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
+	Close() error
+}
+
+var system = Stack{
+	Listen:    net.Listen,
+	ListenUDP: func(addr *net.UDPAddr) (UDPConn, error) { return net.ListenUDP("udp", addr) },
+	Dial:      new(net.Dialer).DialContext,
+	Lookup: func(ctx context.Context, host string) ([]net.IPAddr, error) {
+		return net.DefaultResolver.LookupIPAddr(ctx, host) // a program may assign DefaultResolver after this package starts
+	},
+}
+
+var replaced atomic.Pointer[Stack]
+
+// Current returns the stack in use.
+func Current() Stack { return *cmp.Or(replaced.Load(), &system) }
+
+// Replace opens all new sockets with s until restore is called. It is for tests that do not run in parallel.
+func Replace(s Stack) (restore func()) {
+	previous := replaced.Swap(&s)
+	return func() { replaced.Store(previous) }
+}
+
+// Listen is like net.Listen.
+func Listen(network, addr string) (net.Listener, error) { return Current().Listen(network, addr) }
+
+// ListenUDP is like net.ListenUDP.
+func ListenUDP(addr *net.UDPAddr) (UDPConn, error) { return Current().ListenUDP(addr) }
+
+// Dial is like net.Dialer.DialContext.
+func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return Current().Dial(ctx, network, addr)
+}
+
+// Lookup is like net.Resolver.LookupIPAddr.
+func Lookup(ctx context.Context, host string) ([]net.IPAddr, error) {
+	return Current().Lookup(ctx, host)
+}
