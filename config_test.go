@@ -3,7 +3,6 @@ package chord_test
 import (
 	"bufio"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 )
 
 func waitFor(t *testing.T, what string, condition func() bool) {
@@ -26,7 +27,10 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 }
 
 func TestEmbeddedServerServesApplications(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testEmbeddedServerServesApplications)
+}
+
+func testEmbeddedServerServesApplications(t *testing.T) {
 	ctx, cfg := t.Context(), chord.Config{
 		Resp: freeport.Take(t), RespSingle: freeport.Take(t), RespPasswordFile: filepath.Join(t.TempDir(), "password"),
 		Memcached: freeport.Take(t), MemcachedDB: 1, Evict: []string{"1=1MiB"},
@@ -36,7 +40,7 @@ func TestEmbeddedServerServesApplications(t *testing.T) {
 	}
 	start(t, cfg)
 	connect := func(addr, password string, db int) *redis.Client {
-		rdb := redis.NewClient(&redis.Options{Addr: addr, Password: password, DB: db, ReadTimeout: testTimeout})
+		rdb := redis.NewClient(&redis.Options{Addr: addr, Dialer: network.Dial, Password: password, DB: db, ReadTimeout: testTimeout})
 		t.Cleanup(func() { rdb.Close() })
 		return rdb
 	}
@@ -48,7 +52,7 @@ func TestEmbeddedServerServesApplications(t *testing.T) {
 	}
 
 	cache := connect(cfg.Resp, "sesame", 1)
-	conn, err := net.Dial("tcp", cfg.Memcached)
+	conn, err := network.Dial(t.Context(), "tcp", cfg.Memcached)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -52,11 +53,14 @@ func dial(t *testing.T, addrs ...string) *chord.Client {
 
 // No read returns the internal encoding of a collection, whether it is small or split into pages.
 func TestWrongType(t *testing.T) {
-	t.Parallel()
-	r := start(t, chord.Config{})
-	for name, c := range map[string]*chord.Client{"embedded": r.Client, "dialed": dial(t, r.Addr())} {
+	for _, name := range []string{"embedded", "dialed"} {
 		for _, n := range []int{3, 40_000} {
-			t.Run(fmt.Sprint(name, n), func(t *testing.T) {
+			memnet.Run(t, fmt.Sprint(name, n), func(t *testing.T) {
+				r := start(t, chord.Config{})
+				c := r.Client
+				if name == "dialed" {
+					c = dial(t, r.Addr())
+				}
 				putList(t, r.Addr(), t.Name()+"/list", n)
 				wantWrongType(t, c, t.Name()+"/", t.Name()+"/list")
 			})
@@ -121,8 +125,9 @@ func wantWrongType(t *testing.T, c *chord.Client, prefix, key string) {
 }
 
 // Every kind of operation reports a lost quorum as ErrUnavailable, and so does a client that reaches no server.
-func TestUnavailable(t *testing.T) {
-	t.Parallel()
+func TestUnavailable(t *testing.T) { memnet.Bubble(t, testUnavailable) }
+
+func testUnavailable(t *testing.T) {
 	addrs := []string{freeport.Take(t), freeport.Take(t), freeport.Take(t)}
 	rings := make([]*chord.Ring, len(addrs))
 	concurrently(len(addrs), func(i int) {
@@ -169,8 +174,9 @@ func TestUnavailable(t *testing.T) {
 	}
 }
 
-func TestErrorsShowNoInternalKeys(t *testing.T) {
-	t.Parallel()
+func TestErrorsShowNoInternalKeys(t *testing.T) { memnet.Bubble(t, testErrorsShowNoInternalKeys) }
+
+func testErrorsShowNoInternalKeys(t *testing.T) {
 	ctx, server := t.Context(), start(t, chord.Config{MaxMemory: 1 << 20})
 	check := func(err error, want string) {
 		t.Helper()

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 )
 
@@ -28,7 +29,9 @@ func mustLock(t *testing.T, c *chord.Client, key string, options ...chord.Option
 	return l
 }
 
-func TestLeadersTakeTurns(t *testing.T) {
+func TestLeadersTakeTurns(t *testing.T) { memnet.Bubble(t, testLeadersTakeTurns) }
+
+func testLeadersTakeTurns(t *testing.T) {
 	rings := chord.Test(t, 3)
 	var leading atomic.Int32
 	var last chord.Version // guarded by the election
@@ -63,7 +66,9 @@ func TestLeadersTakeTurns(t *testing.T) {
 	}
 }
 
-func TestLockOfAFailedHolderExpires(t *testing.T) {
+func TestLockOfAFailedHolderExpires(t *testing.T) { memnet.Bubble(t, testLockOfAFailedHolderExpires) }
+
+func testLockOfAFailedHolderExpires(t *testing.T) {
 	ctx, server := t.Context(), start(t, chord.Config{})
 	failing, err := chord.Dial(server.Addr())
 	if err != nil {
@@ -90,6 +95,10 @@ func TestLockOfAFailedHolderExpires(t *testing.T) {
 }
 
 func TestLeaderRenewsUntilItsKeyIsDeleted(t *testing.T) {
+	memnet.Bubble(t, testLeaderRenewsUntilItsKeyIsDeleted)
+}
+
+func testLeaderRenewsUntilItsKeyIsDeleted(t *testing.T) {
 	server, failure := start(t, chord.Config{}), errors.New("the leader's own error")
 	err := server.Lead(t.Context(), "leader", func(ctx context.Context, fence chord.Version) error {
 		renewals := 0
@@ -109,7 +118,9 @@ func TestLeaderRenewsUntilItsKeyIsDeleted(t *testing.T) {
 	}
 }
 
-func TestLockRefusesBadInput(t *testing.T) {
+func TestLockRefusesBadInput(t *testing.T) { memnet.Bubble(t, testLockRefusesBadInput) }
+
+func testLockRefusesBadInput(t *testing.T) {
 	ctx, server := t.Context(), start(t, chord.Config{})
 	for key, data := range map[string]string{"a": "a", "b": "b:lease"} {
 		if err := server.Put(ctx, data, []byte("data")); err != nil {
@@ -136,7 +147,10 @@ func TestLockRefusesBadInput(t *testing.T) {
 }
 
 // A context can end at any moment of an attempt. The timeout adapts, so that it stays near the length of an attempt.
+//
+// It runs in real time, because in virtual time an attempt is instant, so no timeout would interrupt one.
 func TestCancelledLockIsNotHeld(t *testing.T) {
+	t.Parallel()
 	c := dial(t, chord.Test(t, 3)[0].Addr())
 	timeout := time.Millisecond
 	for i := range 300 {
@@ -176,13 +190,17 @@ func requests(t *testing.T, metrics *prometheus.Registry) (n float64) {
 
 // Handing a lock over takes about as many requests with 1,000 waiters as with five.
 func TestLockCostDoesNotGrowWithWaiters(t *testing.T) {
+	memnet.Bubble(t, testLockCostDoesNotGrowWithWaiters)
+}
+
+func testLockCostDoesNotGrowWithWaiters(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	c := dial(t, start(t, chord.Config{Metrics: metrics}).Addr())
 	cost := func(waiters int) float64 {
 		const turns = 100
 		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
-		before, began := requests(t, metrics), time.Now()
+		before := requests(t, metrics)
 		var served atomic.Int32
 		var all sync.WaitGroup
 		for range waiters {
@@ -199,7 +217,7 @@ func TestLockCostDoesNotGrowWithWaiters(t *testing.T) {
 			t.Fatalf("%d waiters took only %d turns", waiters, served.Load())
 		}
 		each := (requests(t, metrics) - before) / turns
-		t.Logf("%d waiters: %.1f requests and %v per turn", waiters, each, time.Since(began)/turns)
+		t.Logf("%d waiters: %.1f requests per turn", waiters, each)
 		return each
 	}
 	if few, many := cost(5), cost(1000); few == 0 || many > 2*few {
@@ -208,7 +226,9 @@ func TestLockCostDoesNotGrowWithWaiters(t *testing.T) {
 }
 
 // A waiter whose context ends does not hold up the waiters behind it.
-func TestWaiterLeavesTheQueue(t *testing.T) {
+func TestWaiterLeavesTheQueue(t *testing.T) { memnet.Bubble(t, testWaiterLeavesTheQueue) }
+
+func testWaiterLeavesTheQueue(t *testing.T) {
 	c := start(t, chord.Config{}).Client
 	held := mustLock(t, c, "lock")
 	var waiters sync.WaitGroup
@@ -228,8 +248,9 @@ func TestWaiterLeavesTheQueue(t *testing.T) {
 }
 
 // The leader may be the program that has to free space, so locks keep working in a full store.
-func TestLockInFullStore(t *testing.T) {
-	t.Parallel()
+func TestLockInFullStore(t *testing.T) { memnet.Bubble(t, testLockInFullStore) }
+
+func testLockInFullStore(t *testing.T) {
 	ctx, server := t.Context(), start(t, chord.Config{MaxMemory: 1 << 20})
 	for i := 0; ; i++ {
 		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // a put waits for free space

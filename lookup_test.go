@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -28,8 +29,9 @@ func successor(servers []chord.Server, id ring.ID) (addr string) {
 
 // Dialed and embedded clients list the same servers, and look up the same owners. TestGoLookup in internal/e2e checks
 // larger rings.
-func TestServersAndLookup(t *testing.T) {
-	t.Parallel()
+func TestServersAndLookup(t *testing.T) { memnet.Bubble(t, testServersAndLookup) }
+
+func testServersAndLookup(t *testing.T) {
 	ctx, addrs := t.Context(), []string{freeport.Take(t), freeport.Take(t), freeport.Take(t)}
 	slices.Sort(addrs)
 	zones, rings := []string{"east", "", "west"}, make([]*chord.Ring, len(addrs))
@@ -65,8 +67,9 @@ func TestServersAndLookup(t *testing.T) {
 	}
 }
 
-func TestLookupErrors(t *testing.T) {
-	t.Parallel()
+func TestLookupErrors(t *testing.T) { memnet.Bubble(t, testLookupErrors) }
+
+func testLookupErrors(t *testing.T) {
 	closed := dial(t, start(t, chord.Config{}).Addr())
 	if _, err := closed.Lookup(t.Context(), "k"); err != nil {
 		t.Fatal(err)

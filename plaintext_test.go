@@ -7,11 +7,14 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // A program opens no new ring to other machines in plaintext unless it asks for that. One that goes on with such a ring
 // need not ask.
-func TestPlaintextIsAskedFor(t *testing.T) {
+func TestPlaintextIsAskedFor(t *testing.T) { memnet.Bubble(t, testPlaintextIsAskedFor) }
+
+func testPlaintextIsAskedFor(t *testing.T) {
 	own := freeport.Take(t)
 	_, port, _ := net.SplitHostPort(own)
 	cfg := chord.Config{Listen: "0.0.0.0:" + port, Advertise: own, Data: t.TempDir()}

@@ -78,7 +78,10 @@ func startMember(t *testing.T, data, listen string, join []string) (kill func())
 
 // Of three programs that embed a process each, one is killed and started again while a client writes: nothing that was
 // acknowledged is lost.
+//
+// It runs in real time, because the programs are separate processes.
 func TestProgramIsKilled(t *testing.T) {
+	t.Parallel()
 	const n, killed = 3, 1
 	addrs, dirs, kills := make([]string, n), make([]string, n), make([]func(), n)
 	for i := range n {

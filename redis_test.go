@@ -12,16 +12,20 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/rpc/access"
 )
 
 func redisOf(t *testing.T, c *chord.Client) *redis.Client {
-	rdb := redis.NewClient(&redis.Options{Dialer: c.DialRedis, DialTimeout: testTimeout, ReadTimeout: testTimeout})
+	// DialRedis ignores the address, but go-redis would look up its default host, which is not possible in a bubble.
+	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:0", Dialer: c.DialRedis, DialTimeout: testTimeout, ReadTimeout: testTimeout})
 	t.Cleanup(func() { rdb.Close() })
 	return rdb
 }
 
-func TestDialRedis(t *testing.T) {
+func TestDialRedis(t *testing.T) { memnet.Bubble(t, testDialRedis) }
+
+func testDialRedis(t *testing.T) {
 	ctx, rings := t.Context(), chord.Test(t, 3)
 	remote, err := chord.Dial(rings[0].Addr())
 	if err != nil {
@@ -81,6 +85,10 @@ func TestDialRedis(t *testing.T) {
 }
 
 func TestDialRedisHasTheClientsPermissions(t *testing.T) {
+	memnet.Bubble(t, testDialRedisHasTheClientsPermissions)
+}
+
+func testDialRedisHasTheClientsPermissions(t *testing.T) {
 	ctx, secret, file := t.Context(), access.NewSecret(), filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte(secret.Hex()), 0o600); err != nil {
 		t.Fatal(err)

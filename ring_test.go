@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +23,8 @@ import (
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
 	"github.com/chordkv/chord/internal/leaktest"
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -35,7 +36,7 @@ const testTimeout = time.Minute
 // listen returns a listener on a port that is free again when it is closed.
 func listen(t *testing.T) net.Listener {
 	t.Helper()
-	l, err := net.Listen("tcp", freeport.Take(t))
+	l, err := network.Listen("tcp", freeport.Take(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func start(t *testing.T, cfg chord.Config) *chord.Ring {
 // wantFree fails if somebody listens at the address.
 func wantFree(t *testing.T, addr string) {
 	t.Helper()
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen("tcp", addr)
 	if err != nil {
 		t.Errorf("the port is not free: %v", err)
 		return
@@ -79,9 +80,11 @@ func concurrently(n int, do func(i int)) {
 }
 
 // A server that is still looking for its ring refuses to leave, and Start keeps waiting.
-func TestLeaveDuringStart(t *testing.T) {
+func TestLeaveDuringStart(t *testing.T) { memnet.Bubble(t, testLeaveDuringStart) }
+
+func testLeaveDuringStart(t *testing.T) {
 	l, nobody := listen(t), listen(t)
-	defer nobody.Close() // it takes connections and never answers
+	defer nobody.Close() // it never responds
 	conn, err := rpc.NewConn(l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +109,9 @@ func TestLeaveDuringStart(t *testing.T) {
 
 // A ring that three processes in one program have, on disk, leaves nothing when they are closed, and is back with all
 // that it had when they are started again.
-func TestCloseAndStartAgain(t *testing.T) {
+func TestCloseAndStartAgain(t *testing.T) { memnet.Bubble(t, testCloseAndStartAgain) }
+
+func testCloseAndStartAgain(t *testing.T) {
 	checkLeaks := leaktest.Start(t)
 	metrics := prometheus.NewRegistry()
 	cfgs := make([]chord.Config, 3)
@@ -163,7 +168,9 @@ func (cancel cancelOnRetry) Write(line []byte) (int, error) {
 }
 
 // What does not start says why in the words of a Config, and leaves nothing.
-func TestFailedStart(t *testing.T) {
+func TestFailedStart(t *testing.T) { memnet.Bubble(t, testFailedStart) }
+
+func testFailedStart(t *testing.T) {
 	taken := listen(t)
 	defer taken.Close()
 	nobody := freeport.Take(t)
@@ -188,48 +195,42 @@ func TestFailedStart(t *testing.T) {
 		{"nobody there", chord.Config{Listener: listen(t), Join: []string{nobody}}, nobody + ": unreachable"},
 		{"too few there", chord.Config{Listener: listen(t), Join: []string{nobody}, Expect: 2}, "1 of the 2 servers"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			data := filepath.Join(t.TempDir(), "data")
-			if test.cfg.Data == "" && test.cfg.Join == nil {
-				test.cfg.Data = data
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-			defer cancel()
-			test.cfg.Log = zerolog.New(cancelOnRetry(cancel))
-			ring, err := chord.Start(ctx, test.cfg)
-			if err := ring.Close(); err != nil { // deferred before err was looked at
-				t.Errorf("close: %v", err)
-			}
-			if err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("got %v, want %q in it", err, test.want)
-			}
-			if _, err := os.Stat(data); !errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("the data directory was made: %v", err)
-			}
-			if l := test.cfg.Listener; l != nil {
-				wantFree(t, l.Addr().String())
-			}
-		})
+		data := filepath.Join(t.TempDir(), "data")
+		if test.cfg.Data == "" && test.cfg.Join == nil {
+			test.cfg.Data = data
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		test.cfg.Log = zerolog.New(cancelOnRetry(cancel))
+		ring, err := chord.Start(ctx, test.cfg)
+		cancel()
+		if err := ring.Close(); err != nil { // deferred before err was looked at
+			t.Errorf("%s: close: %v", test.name, err)
+		}
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: got %v, want %q in it", test.name, err, test.want)
+		}
+		if _, err := os.Stat(data); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s: the data directory was made: %v", test.name, err)
+		}
+		if l := test.cfg.Listener; l != nil {
+			wantFree(t, l.Addr().String())
+		}
 	}
 	checkLeaks()
 }
 
 // The port after that of Listen is for gossip only if nothing else is to have it.
-func TestAdminAfterListen(t *testing.T) {
-	for {
-		l := listen(t)
-		admin := fmt.Sprintf("127.0.0.1:%d", l.Addr().(*net.TCPAddr).Port+1)
-		r, err := chord.Start(t.Context(), chord.Config{Listener: l, Admin: admin})
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue // by somebody else
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
-		return
+func TestAdminAfterListen(t *testing.T) { memnet.Bubble(t, testAdminAfterListen) }
+
+func testAdminAfterListen(t *testing.T) {
+	l := listen(t)
+	admin := fmt.Sprintf("127.0.0.1:%d", l.Addr().(*net.TCPAddr).Port+1)
+	r, err := chord.Start(t.Context(), chord.Config{Listener: l, Admin: admin})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Close(); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -248,7 +249,9 @@ func (l *counting) Accept() (net.Conn, error) {
 }
 
 // A member that has the answer makes no connection for it, not even to itself.
-func TestNoConnectionToItself(t *testing.T) {
+func TestNoConnectionToItself(t *testing.T) { memnet.Bubble(t, testNoConnectionToItself) }
+
+func testNoConnectionToItself(t *testing.T) {
 	l := &counting{Listener: listen(t)}
 	r := start(t, chord.Config{Listener: l})
 	everything(t, r.Client)
@@ -258,11 +261,10 @@ func TestNoConnectionToItself(t *testing.T) {
 }
 
 func TestEverything(t *testing.T) {
-	t.Parallel()
-	t.Run("alone", func(t *testing.T) { everything(t, chord.Test(t, 1)[0].Client) })
-	rings := chord.Test(t, 3)
-	t.Run("member", func(t *testing.T) { everything(t, rings[1].Client) })
-	t.Run("client", func(t *testing.T) {
+	memnet.Run(t, "alone", func(t *testing.T) { everything(t, chord.Test(t, 1)[0].Client) })
+	memnet.Run(t, "member", func(t *testing.T) { everything(t, chord.Test(t, 3)[1].Client) })
+	memnet.Run(t, "client", func(t *testing.T) {
+		rings := chord.Test(t, 3)
 		c, err := chord.Dial(rings[0].Addr(), rings[2].Addr())
 		if err != nil {
 			t.Fatal(err)
@@ -316,6 +318,7 @@ func everything(t *testing.T, c *chord.Client) {
 		if _, err := c.Get(ctx, k("short")); errors.Is(err, chord.ErrNotFound) {
 			break
 		}
+		time.Sleep(time.Millisecond)
 	}
 
 	large := bytes.Repeat([]byte("large "), 1<<20)
@@ -356,8 +359,9 @@ func everything(t *testing.T, c *chord.Client) {
 
 // TestLargeValueIsReplaced: who reads a large value gets it whole, though others take its place all the time, and who
 // watches it sees the last.
-func TestLargeValueIsReplaced(t *testing.T) {
-	t.Parallel()
+func TestLargeValueIsReplaced(t *testing.T) { memnet.Bubble(t, testLargeValueIsReplaced) }
+
+func testLargeValueIsReplaced(t *testing.T) {
 	r := start(t, chord.Config{})
 	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1<<20+1) }
 	const last = 20
@@ -402,7 +406,9 @@ func TestLargeValueIsReplaced(t *testing.T) {
 }
 
 // Programs that say nothing about addresses do not get in each other's way.
-func TestZeroConfigs(t *testing.T) {
+func TestZeroConfigs(t *testing.T) { memnet.Bubble(t, testZeroConfigs) }
+
+func testZeroConfigs(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	var rings []*chord.Ring
 	for range 2 {
@@ -432,7 +438,9 @@ func TestZeroConfigs(t *testing.T) {
 }
 
 // A context that ends is noticed, and whether something was written is said.
-func TestContextEnds(t *testing.T) {
+func TestContextEnds(t *testing.T) { memnet.Bubble(t, testContextEnds) }
+
+func testContextEnds(t *testing.T) {
 	r := chord.Test(t, 3)[0]
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/rpc/access"
 )
 
 // An encrypted ring of programs: one has the secret, another a token until it has joined, and clients have tokens, or
 // may read the secret.
-func TestEncryptedRing(t *testing.T) {
+func TestEncryptedRing(t *testing.T) { memnet.Bubble(t, testEncryptedRing) }
+
+func testEncryptedRing(t *testing.T) {
 	secret := access.NewSecret()
 	keys := access.NewKeys([]access.Secret{secret})
 	token := func(g access.Grant) string {

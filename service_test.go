@@ -16,6 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
@@ -53,6 +54,8 @@ func shardOf(t *testing.T, s *chord.Service, key string) (shard *chord.Shard) {
 }
 
 // A handover waits for Do and then for run, which can still write. Afterward the ring refuses the former owner.
+//
+// It runs in real time, because the handover waits for a mutex, which would stop a virtual clock.
 func TestHandover(t *testing.T) {
 	t.Parallel()
 	ctx, rings := t.Context(), chord.Test(t, 3)
@@ -110,6 +113,10 @@ func TestHandover(t *testing.T) {
 }
 
 func TestFindingAMemberDoesNotAllocate(t *testing.T) {
+	memnet.Bubble(t, testFindingAMemberDoesNotAllocate)
+}
+
+func testFindingAMemberDoesNotAllocate(t *testing.T) {
 	s := openService(t, start(t, chord.Config{}).Client, 4)
 	join(t, s, "a", nil)
 	for i := range 100 { // so that no shard starts during the measurement
@@ -128,8 +135,9 @@ func TestFindingAMemberDoesNotAllocate(t *testing.T) {
 }
 
 // The shard of a key is permanent, because it is part of the names of stored keys.
-func TestShardOf(t *testing.T) {
-	t.Parallel()
+func TestShardOf(t *testing.T) { memnet.Bubble(t, testShardOf) }
+
+func testShardOf(t *testing.T) {
 	s := openService(t, start(t, chord.Config{}).Client, 1000)
 	if got, want := s.ShardOf("a"), int(uint64(0xd24ec4f1a98c6e5b)%1000); got != want { // the published XXH64 of "a"
 		t.Errorf("got shard %d, want %d", got, want)
@@ -141,8 +149,9 @@ func TestShardOf(t *testing.T) {
 	}
 }
 
-func TestServiceRefusesBadInput(t *testing.T) {
-	t.Parallel()
+func TestServiceRefusesBadInput(t *testing.T) { memnet.Bubble(t, testServiceRefusesBadInput) }
+
+func testServiceRefusesBadInput(t *testing.T) {
 	ctx, c := t.Context(), start(t, chord.Config{}).Client
 	want := func(what string, err, target error) {
 		t.Helper()
@@ -183,8 +192,9 @@ func TestServiceRefusesBadInput(t *testing.T) {
 	}
 }
 
-func TestCloseEndsServe(t *testing.T) {
-	t.Parallel()
+func TestCloseEndsServe(t *testing.T) { memnet.Bubble(t, testCloseEndsServe) }
+
+func testCloseEndsServe(t *testing.T) {
 	server := start(t, chord.Config{})
 	for _, what := range []string{"service", "client"} {
 		c := dial(t, server.Addr())
@@ -205,8 +215,9 @@ func TestCloseEndsServe(t *testing.T) {
 }
 
 // A member needs write access to the service's prefix. A router, Lookup and Servers need less.
-func TestServiceWithTokens(t *testing.T) {
-	t.Parallel()
+func TestServiceWithTokens(t *testing.T) { memnet.Bubble(t, testServiceWithTokens) }
+
+func testServiceWithTokens(t *testing.T) {
 	ctx, secret, file := t.Context(), access.NewSecret(), filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte(secret.Hex()), 0o600); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // Update moves 30 from one account to another, and retries if either account changes in the meantime.
@@ -43,8 +44,9 @@ func ExampleClient_Update() {
 }
 
 // Money that programs move between accounts stays the same, also when a process dies.
-func TestUpdate(t *testing.T) {
-	t.Parallel()
+func TestUpdate(t *testing.T) { memnet.Bubble(t, testUpdate) }
+
+func testUpdate(t *testing.T) {
 	rings := chord.Test(t, 4)
 	ctx := t.Context()
 	const accounts, times = 5, 20
@@ -106,8 +108,9 @@ func TestUpdate(t *testing.T) {
 }
 
 // A transaction may be larger than a value. Above its own limit, it gets the same error from every server.
-func TestTransactionSizeLimit(t *testing.T) {
-	t.Parallel()
+func TestTransactionSizeLimit(t *testing.T) { memnet.Bubble(t, testTransactionSizeLimit) }
+
+func testTransactionSizeLimit(t *testing.T) {
 	value := make([]byte, 600_000)
 	for i, c := range chord.Test(t, 2) {
 		update := func(n int) error {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -78,8 +79,9 @@ func mustStart(t *testing.T, cfg Config) running {
 
 // TestEncryptedRing is the story of a ring that others can reach: the first process, the second by its token, a client
 // by another, and all of them once more after a stop, without any token.
-func TestEncryptedRing(t *testing.T) {
-	t.Parallel()
+func TestEncryptedRing(t *testing.T) { memnet.Bubble(t, testEncryptedRing) }
+
+func testEncryptedRing(t *testing.T) {
 	one, two := onDisk(t), onDisk(t)
 	one.TLS = TLSOn
 	a := mustStart(t, one)
@@ -135,8 +137,9 @@ func TestEncryptedRing(t *testing.T) {
 }
 
 // TestRefusedAccess: a process that is started with the wrong secrets ends, and says what to do.
-func TestRefusedAccess(t *testing.T) {
-	t.Parallel()
+func TestRefusedAccess(t *testing.T) { memnet.Bubble(t, testRefusedAccess) }
+
+func testRefusedAccess(t *testing.T) {
 	encrypted := onDisk(t)
 	encrypted.TLS = TLSOn
 	a := mustStart(t, encrypted)
@@ -165,7 +168,7 @@ func TestRefusedAccess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody, err := net.Listen("tcp", "127.0.0.1:0")
+	nobody, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,15 +202,13 @@ func TestRefusedAccess(t *testing.T) {
 		"secret file forgotten":        {func(c *Config) { c.Data = used.Data }, "give that file with --secret-file"},
 		"bootstrap without the secret": {func(c *Config) { c.TLS, c.Bootstrap, c.Join = TLSOn, 3, []string{a.addr} }, "need the same --secret-file"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			cfg := onDisk(t)
-			tt.change(&cfg)
-			_, err := start(t, cfg)
-			var refused *AccessError
-			if !errors.As(err, &refused) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v, want an AccessError with %q", err, tt.want)
-			}
-		})
+		cfg := onDisk(t)
+		tt.change(&cfg)
+		_, err := start(t, cfg)
+		var refused *AccessError
+		if !errors.As(err, &refused) || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: got %v, want an AccessError with %q", name, err, tt.want)
+		}
 	}
 }
 
@@ -230,8 +231,9 @@ func TestReadableSecret(t *testing.T) {
 }
 
 // TestOneByOne: processes of a plaintext ring that are restarted with a secret wait until all are stopped, and say so.
-func TestOneByOne(t *testing.T) {
-	t.Parallel() // most of the time is waiting
+func TestOneByOne(t *testing.T) { memnet.Bubble(t, testOneByOne) }
+
+func testOneByOne(t *testing.T) {
 	first := mustStart(t, onDisk(t))
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte((access.Secret{1}).Hex()), 0o600); err != nil {
@@ -286,7 +288,10 @@ func TestRefusedByTheRing(t *testing.T) {
 // comes back with a new token.
 func TestReplacedMeanwhile(t *testing.T) {
 	testtier.FullOnly(t)
-	t.Parallel() // most of the time is waiting
+	memnet.Bubble(t, testReplacedMeanwhile)
+}
+
+func testReplacedMeanwhile(t *testing.T) {
 	stays, away := onDisk(t), onDisk(t)
 	stays.TLS = TLSOn
 	a := mustStart(t, stays)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/door"
@@ -33,7 +34,9 @@ func converse(t *testing.T, d *Door, commands, last string) {
 }
 
 // Most of these operations are forwarded, but each counts only on the server that the client has contacted.
-func TestActivityCountsOnce(t *testing.T) {
+func TestActivityCountsOnce(t *testing.T) { memnet.Bubble(t, testActivityCountsOnce) }
+
+func testActivityCountsOnce(t *testing.T) {
 	const keys = 10
 	r := startDoors(t, 3)
 	grpc := client(t, r[0].local.Addr)
@@ -74,8 +77,9 @@ func TestActivityCountsOnce(t *testing.T) {
 	})
 }
 
-func TestDashboardTop(t *testing.T) {
-	t.Parallel()
+func TestDashboardTop(t *testing.T) { memnet.Bubble(t, testDashboardTop) }
+
+func testDashboardTop(t *testing.T) {
 	l, api := watched(t, "127.0.0.1:0")
 	c := client(t, l.Ring[1].local.Addr)
 	eventually(t, func() error {
@@ -92,8 +96,9 @@ func TestDashboardTop(t *testing.T) {
 	})
 }
 
-func TestDashboardDatabases(t *testing.T) {
-	t.Parallel()
+func TestDashboardDatabases(t *testing.T) { memnet.Bubble(t, testDashboardDatabases) }
+
+func testDashboardDatabases(t *testing.T) {
 	l, api := watched(t, "127.0.0.1:0")
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	type key struct {
@@ -140,7 +145,9 @@ func TestDashboardDatabases(t *testing.T) {
 }
 
 // Rehearsals and the dashboard's charts get the count of chord top, whichever server owns the keys.
-func TestInventoryCountsAllProtocols(t *testing.T) {
+func TestInventoryCountsAllProtocols(t *testing.T) { memnet.Bubble(t, testInventoryCountsAllProtocols) }
+
+func testInventoryCountsAllProtocols(t *testing.T) {
 	const keys = 10
 	r := startDoors(t, 3)
 	grpc := client(t, r[0].local.Addr)

@@ -10,7 +10,10 @@ import (
 )
 
 // A leave that does not come to its end, for which the server waits, keeps the process no longer than --stop-timeout.
+//
+// It runs in real time, because the second leave waits for a mutex, which would stop a virtual clock.
 func TestStopEndsLeave(t *testing.T) {
+	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Listen, cfg.Gossip, cfg.Admin, cfg.Store, cfg.StopTimeout = "127.0.0.1:0", Off, Off, StoreMemory, 10*time.Millisecond
 	p, err := startProcess(t.Context(), cfg, Options{}, false)

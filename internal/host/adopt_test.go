@@ -13,13 +13,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
 
 // A server that is stopped during or after the change of its ID releases its listener, its metrics and its directory.
 // The ring is encrypted, to check that a provisional ID is enough to list its virtual nodes.
-func TestAdoptReleasesEverything(t *testing.T) {
+func TestAdoptReleasesEverything(t *testing.T) { memnet.Bubble(t, testAdoptReleasesEverything) }
+
+func testAdoptReleasesEverything(t *testing.T) {
 	founder := inMemory()
 	founder.SecretFile = filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(founder.SecretFile, []byte(access.NewSecret().Hex()+"\n"), 0o600); err != nil {

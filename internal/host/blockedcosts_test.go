@@ -7,21 +7,23 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // A worker that blocks again and again keeps its watch. If its server does not own the key, a job takes 16 messages: 6
 // to add it, 6 to deliver it, and 4 for the attempt that finds the key empty. The watch needs no read.
 func TestCostOfABlockedWorker(t *testing.T) {
 	const jobs, most = 21, 16
-	r := startCosts(t)
-	// On a slow machine, probes, anti-entropy and the self-check would fall into most of the jobs.
-	r.ignored = append(r.ignored, "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell")
-	door := r.Ring[0].Doors()[0]
 	for _, test := range []struct{ name, create, block, add string }{
 		{"stream", "XGROUP CREATE %s g $ MKSTREAM", "XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS %s >", "XADD %s * f job"},
 		{"list", "DEL %s", "BLPOP %s 0", "RPUSH %s job"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		memnet.Run(t, test.name, func(t *testing.T) {
+			r := startCosts(t)
+			// Probes, anti-entropy and the self-check are not part of a job.
+			r.ignored = append(r.ignored, "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell")
+			door := r.Ring[0].Doors()[0]
 			worker, producer := redisLines(t, door), redisLines(t, door)
 			for _, key := range r.owned { // one for each owner
 				producer("DEL "+key, ":")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc"
@@ -59,7 +60,9 @@ func TestOffset(t *testing.T) {
 
 // TestClockAfterStop: a process that was stopped has not noted more than it gave, so its first write does not wait when
 // it is back.
-func TestClockAfterStop(t *testing.T) {
+func TestClockAfterStop(t *testing.T) { memnet.Bubble(t, testClockAfterStop) }
+
+func testClockAfterStop(t *testing.T) {
 	cfg := onDisk(t)
 	r := mustStart(t, cfg)
 	put(t, r.addr, "key", "value")
@@ -75,6 +78,7 @@ func TestClockAfterStop(t *testing.T) {
 		return at
 	}
 	running := upTo()
+	time.Sleep(time.Millisecond) // the noted time is the end of the millisecond of the last write
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +97,9 @@ func (s *sleeper) Now() time.Time { return s.Live.Now().Add(time.Duration(s.slep
 
 // TestClockOfTheLast: when the machine of the only process that is left has slept, there is nobody to compare its clock
 // with, though it knows those that have left the ring. It writes on.
-func TestClockOfTheLast(t *testing.T) {
+func TestClockOfTheLast(t *testing.T) { memnet.Bubble(t, testClockOfTheLast) }
+
+func testClockOfTheLast(t *testing.T) {
 	machine := &sleeper{Live: node.NewLive()}
 	defer machine.Close()
 	cfg := node.DefaultConfig()

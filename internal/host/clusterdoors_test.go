@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // All processes tell clients of clusters the same, and leave a dead one out long before gossip knows that it is.
-func TestClusterDoors(t *testing.T) {
-	t.Parallel()
+func TestClusterDoors(t *testing.T) { memnet.Bubble(t, testClusterDoors) }
+
+func testClusterDoors(t *testing.T) {
 	l := startLab(t, 3, func(c *Config) {
 		c.Resp, c.RespCluster, c.GossipPace = "127.0.0.1:0", "127.0.0.1:0", time.Minute
 	})

@@ -50,6 +50,8 @@ var costValue = strings.Repeat("v", 100)
 //
 //	go test ./internal/host -run TestCosts/SET -v -memprofile costs.mem -memprofilerate 1
 //	go tool pprof -sample_index alloc_objects -top costs.mem
+//
+// It runs in real time, because it counts TCP segments and the allocations of the event loop.
 func TestCosts(t *testing.T) {
 	if raced.Enabled {
 		t.Skip("the race detector allocates, too")

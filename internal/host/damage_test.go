@@ -9,13 +9,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
 
 // A process whose log was spoilt while it was down does not start, and says what to do.
-func TestDamagedLog(t *testing.T) {
+func TestDamagedLog(t *testing.T) { memnet.Bubble(t, testDamagedLog) }
+
+func testDamagedLog(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	dir, err := store.OpenDir(data, store.DirOptions{VNodes: 2, Random: rand.NewChaCha8([32]byte{1}), Now: time.Now})
 	if err != nil {

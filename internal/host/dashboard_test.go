@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -54,6 +56,11 @@ func watched(t *testing.T, gossip string) (l *Lab, api string) {
 	return l, "http://" + l.Ring[0].AdminAddr() + "/api/v1/"
 }
 
+// httpClient returns a client on the test's network.
+func httpClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: network.Dial, DisableKeepAlives: true}}
+}
+
 // ask reads an answer of the API.
 func ask[T any](t *testing.T, method, url, body string, headers ...string) (answer T, status int) {
 	t.Helper()
@@ -64,7 +71,7 @@ func ask[T any](t *testing.T, method, url, body string, headers ...string) (answ
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := httpClient().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +96,8 @@ type ringSeen struct {
 
 // One process shows the whole ring, sees one die at once, and a new one.
 func TestDashboard(t *testing.T) {
-	t.Parallel()
 	for _, gossip := range []string{"127.0.0.1:0", Off} {
-		t.Run(gossip, func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, gossip, func(t *testing.T) {
 			l, api := watched(t, gossip)
 			var ring ringSeen
 			eventually(t, func() error {
@@ -146,7 +151,7 @@ type told struct {
 // follow reads events until the end of the test.
 func follow(t *testing.T, url string) <-chan told {
 	t.Helper()
-	resp, err := http.Get(url)
+	resp, err := httpClient().Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,8 +194,9 @@ type replicaSeen struct {
 }
 
 // A page shows where a key lies, and changes it only for who has seen what is there.
-func TestDashboardKeys(t *testing.T) {
-	t.Parallel()
+func TestDashboardKeys(t *testing.T) { memnet.Bubble(t, testDashboardKeys) }
+
+func testDashboardKeys(t *testing.T) {
 	l, api := watched(t, Off)
 	key := func(k string) string { return api + "keys/" + base64.RawURLEncoding.EncodeToString([]byte(k)) }
 	const markup = `<img src=x onerror=alert(1)>`
@@ -242,8 +248,9 @@ func TestDashboardKeys(t *testing.T) {
 }
 
 // Pages of keys with a prefix together have each of them once.
-func TestDashboardLists(t *testing.T) {
-	t.Parallel()
+func TestDashboardLists(t *testing.T) { memnet.Bubble(t, testDashboardLists) }
+
+func testDashboardLists(t *testing.T) {
 	l, api := watched(t, Off)
 	c := client(t, l.Ring[1].local.Addr)
 	want := map[string]bool{}
@@ -282,8 +289,9 @@ func TestDashboardLists(t *testing.T) {
 }
 
 // The page of an encrypted ring is for operators: a link lets in once, and whose token is revoked is out.
-func TestDashboardLogin(t *testing.T) {
-	t.Parallel()
+func TestDashboardLogin(t *testing.T) { memnet.Bubble(t, testDashboardLogin) }
+
+func testDashboardLogin(t *testing.T) {
 	cfg := onDisk(t)
 	cfg.TLS, cfg.Admin = TLSOn, "127.0.0.1:0"
 	r := mustStart(t, cfg)

@@ -3,17 +3,20 @@ package host
 import (
 	"bufio"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/rpc/access"
 )
 
 // TestDoorsOfAnEncryptedRing: clients of Redis and memcached show a token as their password, and get no further than
 // that allows.
-func TestDoorsOfAnEncryptedRing(t *testing.T) {
+func TestDoorsOfAnEncryptedRing(t *testing.T) { memnet.Bubble(t, testDoorsOfAnEncryptedRing) }
+
+func testDoorsOfAnEncryptedRing(t *testing.T) {
 	cfg := onDisk(t)
 	cfg.TLS, cfg.Resp, cfg.Memcached, cfg.AllowFlush, cfg.Bootstrap = TLSOn, "127.0.0.1:0", "127.0.0.1:0", true, 1
 	cfg.WriteQuorum, cfg.ReadQuorum = 1, 1
@@ -41,7 +44,7 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 	operator := token(access.Grant{Role: access.Operator, Name: "ann"})
 	joins := token(access.Grant{Role: access.Process})
 
-	other, err := net.Dial("tcp", p.Doors()[0].Addr) // which is not for web to close
+	other, err := network.Dial(t.Context(), "tcp", p.Doors()[0].Addr) // which is not for web to close
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +104,7 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 		{1, [][2]string{{"set x 0 0 3\r\na b", "CLIENT_ERROR authentication failure"}}},
 		{0, [][2]string{{"AUTH " + all, "+OK"}, {"DBSIZE", ":1"}, {"FLUSHALL", "+OK"}, {"DBSIZE", ":0"}}},
 	} {
-		conn, err := net.Dial("tcp", p.Doors()[dialog.door].Addr)
+		conn, err := network.Dial(t.Context(), "tcp", p.Doors()[dialog.door].Addr)
 		if err != nil {
 			t.Fatal(err)
 		}

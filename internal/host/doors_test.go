@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -31,7 +33,7 @@ func startDoors(t *testing.T, n int) Ring {
 // visit connects to a door.
 func visit(t *testing.T, d *Door) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", d.Addr)
+	c, err := network.Dial(t.Context(), "tcp", d.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +42,10 @@ func visit(t *testing.T, d *Door) net.Conn {
 }
 
 // What a client of Redis writes at one process, a client of memcached reads at another.
+//
+// It runs in real time, to cover the event loop and the resolver of the operating system.
 func TestDoors(t *testing.T) {
+	t.Parallel()
 	r := startDoors(t, 2)
 	for _, talk := range []struct {
 		door       *Door
@@ -62,6 +67,8 @@ func TestDoors(t *testing.T) {
 
 // A process that leaves the ring answers what it has read before it gives anything up: what its clients were told is
 // what the others have.
+//
+// It runs in real time, because it checks how the event loop stops under a client that never pauses.
 func TestDoorsCloseFirst(t *testing.T) {
 	t.Parallel()
 	r := startDoors(t, 3)
@@ -99,9 +106,11 @@ func (e endless) Serve(_ context.Context, in []byte, _ *door.Run) int {
 func (endless) Close() {}
 
 // A command that goes through all keys, for which it has its own time, does not keep a process from stopping.
-func TestDoorsCloseInTime(t *testing.T) {
+func TestDoorsCloseInTime(t *testing.T) { memnet.Bubble(t, testDoorsCloseInTime) }
+
+func testDoorsCloseInTime(t *testing.T) {
 	p := startDoors(t, 1)[0]
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,8 +128,10 @@ func TestDoorsCloseInTime(t *testing.T) {
 }
 
 // A door whose address is in use keeps a process from starting, unless that can do without.
-func TestDoorTaken(t *testing.T) {
-	other, err := net.Listen("tcp", "127.0.0.1:0")
+func TestDoorTaken(t *testing.T) { memnet.Bubble(t, testDoorTaken) }
+
+func testDoorTaken(t *testing.T) {
+	other, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,12 +5,15 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // A client of Redis hears of keys that a client of memcached deletes at another process, and of one that expires: once
 // of each, though all three processes have it.
-func TestEvents(t *testing.T) {
-	t.Parallel()
+func TestEvents(t *testing.T) { memnet.Bubble(t, testEvents) }
+
+func testEvents(t *testing.T) {
 	r := startDoors(t, 3)
 	c := visit(t, r[0].Doors()[0])
 	hear := func(from io.Reader, want string) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -136,8 +137,9 @@ func awaitSize(t *testing.T, p *process, limit int) {
 }
 
 // A bounded database takes ten times its size, and loses a server on the way. Other databases keep their keys.
-func TestEviction(t *testing.T) {
-	t.Parallel()
+func TestEviction(t *testing.T) { memnet.Bubble(t, testEviction) }
+
+func testEviction(t *testing.T) {
 	const setting, keys = "1=1MiB,allkeys-lfu", 640
 	r, clients := startEvicting(t, setting, setting, setting)
 	awaitBound(t, r, 1)
@@ -206,8 +208,11 @@ func TestEviction(t *testing.T) {
 
 // Collections and large values count with their pages and blocks, which are deleted with them.
 func TestEvictionOfLargeValues(t *testing.T) {
-	t.Parallel()
 	testtier.FullOnly(t)
+	memnet.Bubble(t, testEvictionOfLargeValues)
+}
+
+func testEvictionOfLargeValues(t *testing.T) {
 	const setting = "1=4MiB,16=1MiB"
 	r, clients := startEvicting(t, setting, setting)
 	awaitBound(t, r, 1)
@@ -236,8 +241,9 @@ func TestEvictionOfLargeValues(t *testing.T) {
 }
 
 // A setting on only one server evicts nothing.
-func TestEvictionNeedsAgreement(t *testing.T) {
-	t.Parallel()
+func TestEvictionNeedsAgreement(t *testing.T) { memnet.Bubble(t, testEvictionNeedsAgreement) }
+
+func testEvictionNeedsAgreement(t *testing.T) {
 	r, clients := startEvicting(t, "0=1MiB,1=1MiB,noeviction", "1=1MiB,noeviction")
 	awaitBound(t, r, 1)
 	value := strings.Repeat("v", 64<<10)
@@ -268,8 +274,9 @@ func TestEvictionNeedsAgreement(t *testing.T) {
 	c.want(":2", "DEL", "{a}0", "{a}1")
 }
 
-func TestMemcachedDatabase(t *testing.T) {
-	t.Parallel()
+func TestMemcachedDatabase(t *testing.T) { memnet.Bubble(t, testMemcachedDatabase) }
+
+func testMemcachedDatabase(t *testing.T) {
 	r, clients := startEvicting(t, "1=1MiB")
 	awaitBound(t, r, 1)
 	redis, memcached := clients[0], visit(t, r[0].Doors()[1])

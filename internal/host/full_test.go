@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -79,8 +80,9 @@ func (s *limited) useUpReserve() {
 }
 
 // A pop works even if its reply is too large for the reserve, and it leaves the store usable.
-func TestLargePopInFullStore(t *testing.T) {
-	t.Parallel()
+func TestLargePopInFullStore(t *testing.T) { memnet.Bubble(t, testLargePopInFullStore) }
+
+func testLargePopInFullStore(t *testing.T) {
 	s := startLimited(t, 1, 2<<20, "")[0]
 	job := strings.Repeat("j", 10_000)
 	for range 150 {
@@ -95,8 +97,9 @@ func TestLargePopInFullStore(t *testing.T) {
 }
 
 // Workers that read jobs without acknowledging them cannot use up the reserve that acknowledgments and deletes need.
-func TestFullStreamCanBeDrained(t *testing.T) {
-	t.Parallel()
+func TestFullStreamCanBeDrained(t *testing.T) { memnet.Bubble(t, testFullStreamCanBeDrained) }
+
+func testFullStreamCanBeDrained(t *testing.T) {
 	s := startLimited(t, 1, 1<<20, "")[0]
 	c := s.client
 	c.must("EVAL", "for i = 1, 3000 do redis.call('xadd', KEYS[1], i .. '-1', 'f', 'v') end", 1, "jobs")
@@ -123,8 +126,9 @@ func TestFullStreamCanBeDrained(t *testing.T) {
 }
 
 // Deletes and renewals of existing keys work even after the whole reserve is used up.
-func TestDeletesOutlastTheReserve(t *testing.T) {
-	t.Parallel()
+func TestDeletesOutlastTheReserve(t *testing.T) { memnet.Bubble(t, testDeletesOutlastTheReserve) }
+
+func testDeletesOutlastTheReserve(t *testing.T) {
 	s := startLimited(t, 1, 1<<20, "")[0]
 	s.fill()
 	s.useUpReserve()
@@ -133,8 +137,9 @@ func TestDeletesOutlastTheReserve(t *testing.T) {
 }
 
 // As in Redis, only the first write of a script can be rejected, and none if the script has the flag allow-oom.
-func TestScriptsWhenFull(t *testing.T) {
-	t.Parallel()
+func TestScriptsWhenFull(t *testing.T) { memnet.Bubble(t, testScriptsWhenFull) }
+
+func testScriptsWhenFull(t *testing.T) {
 	for _, s := range []*limited{startLimited(t, 1, 1<<20, "")[0], startLimited(t, 1, 0, "0=1MiB,noeviction")[0]} {
 		c := s.client
 		c.must("RPUSH", "{q}jobs", "a", "b", "c")
@@ -167,14 +172,12 @@ func TestScriptsWhenFull(t *testing.T) {
 // A cache accepts writes on both ports, although its tombstones or its bound would exceed the store's memory. No
 // deleted key returns.
 func TestCacheNeverFills(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name    string
 		servers int
 		evict   string
 	}{{"tombstones", 1, "0=1MiB"}, {"bound above the memory", 1, "0=1GiB,allkeys-lfu"}, {"replicas", 3, "0=1MiB"}} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, tt.name, func(t *testing.T) {
 			if tt.name != "tombstones" {
 				testtier.FullOnly(t)
 			}
@@ -211,8 +214,9 @@ func TestCacheNeverFills(t *testing.T) {
 }
 
 // An export and MEMORY USAGE do not protect keys from eviction. GET and TOUCH do.
-func TestToolsDoNotUseKeys(t *testing.T) {
-	t.Parallel()
+func TestToolsDoNotUseKeys(t *testing.T) { memnet.Bubble(t, testToolsDoNotUseKeys) }
+
+func testToolsDoNotUseKeys(t *testing.T) {
 	s := startLimited(t, 1, 0, "0=1MiB,allkeys-lfu")[0]
 	c, value := s.client, strings.Repeat("v", 16<<10)
 	const keys, hot = 56, 10
@@ -246,7 +250,10 @@ func TestToolsDoNotUseKeys(t *testing.T) {
 
 // A transaction that does not fit is rejected before it has taken any space from other writes.
 func TestTransactionLargerThanFreeMemory(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testTransactionLargerThanFreeMemory)
+}
+
+func testTransactionLargerThanFreeMemory(t *testing.T) {
 	s := startLimited(t, 1, 8<<20, "")[0]
 	const script = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, ARGV[2]) end return 1"
 	value := strings.Repeat("v", 50_000)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -38,8 +39,9 @@ func (s *limited) takeMemory(bytes int) node.Store {
 
 // An owner with free memory evicts for the sake of its full replicas. Those accept writes to their own keys too,
 // although they have nothing to evict.
-func TestCacheWithSmallReplicas(t *testing.T) {
-	t.Parallel()
+func TestCacheWithSmallReplicas(t *testing.T) { memnet.Bubble(t, testCacheWithSmallReplicas) }
+
+func testCacheWithSmallReplicas(t *testing.T) {
 	all := startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)
 	c, memcached := all[0].client, visit(t, all[0].Doors()[1])
 	replies, value := bufio.NewReader(memcached), strings.Repeat("v", 16<<10)
@@ -60,7 +62,6 @@ func TestCacheWithSmallReplicas(t *testing.T) {
 
 // Each kind of write to a cache waits for replicas that have used up even their reserve, and then takes effect once.
 func TestCacheWaitsForReplicas(t *testing.T) {
-	t.Parallel()
 	const script = "return redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])"
 	large := strings.Repeat("v", 100<<10)
 	for name, write := range map[string]func(c *redisClient, key string){
@@ -71,8 +72,7 @@ func TestCacheWaitsForReplicas(t *testing.T) {
 		"script":      func(c *redisClient, key string) { c.want(":2", "EVAL", script, 2, key, key+"b") },
 		"transaction": func(c *redisClient, key string) { c.want(":1", "MSETNX", key, "v", key+"b", "v") },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, name, func(t *testing.T) {
 			all := startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)
 			time.Sleep(2 * node.DefaultConfig().MaxClockAhead) // a server that has just joined is no witness for a retry
 			var ballast []node.Store

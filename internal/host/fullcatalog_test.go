@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/testtier"
 )
 
@@ -142,7 +143,10 @@ func nameIn(names, words []string) string {
 }
 
 func TestEveryCommandHasAFullStoreCase(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testEveryCommandHasAFullStoreCase)
+}
+
+func testEveryCommandHasAFullStoreCase(t *testing.T) {
 	c := startLimited(t, 1, 0, "")[0].client
 	names, covered := catalog(c), make(map[string]bool)
 	for _, words := range parseCases(keyCases + ";" + otherCases) {
@@ -161,15 +165,13 @@ func TestEveryCommandHasAFullStoreCase(t *testing.T) {
 
 // A full store and a full quota serve every command that Redis serves at maxmemory, and reject the others.
 func TestCatalogWhenFull(t *testing.T) {
-	t.Parallel()
 	mebibytes := testtier.Pick(2, 12)
 	for _, limit := range []struct {
 		name      string
 		maxMemory int
 		evict     string
 	}{{"store", mebibytes << 20, ""}, {"quota", 0, fmt.Sprintf("0=%dMiB,noeviction", mebibytes)}} {
-		t.Run(limit.name, func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, limit.name, func(t *testing.T) {
 			s := startLimited(t, 1, limit.maxMemory, limit.evict)[0]
 			c, names := s.client, catalog(s.client)
 			paddings := [][]string{nil}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 )
 
@@ -20,8 +21,9 @@ func (s *limited) fillReplicas() {
 }
 
 // The ordinary writes of a large server leave the reserve of its small replicas to stream workers and locks.
-func TestUnequalRingCanBeDrained(t *testing.T) {
-	t.Parallel()
+func TestUnequalRingCanBeDrained(t *testing.T) { memnet.Bubble(t, testUnequalRingCanBeDrained) }
+
+func testUnequalRingCanBeDrained(t *testing.T) {
 	s := startUnequal(t, "", 8<<20, 2<<20, 2<<20)[0]
 	const streams = 20 // enough for every server to own some
 	for i := range streams {
@@ -41,7 +43,10 @@ func TestUnequalRingCanBeDrained(t *testing.T) {
 
 // Transactions that delete keys or set their TTLs need no reserve, at the owner or at its replicas.
 func TestTransactionsOutlastTheReserve(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testTransactionsOutlastTheReserve)
+}
+
+func testTransactionsOutlastTheReserve(t *testing.T) {
 	for _, limits := range [][]int{{4 << 20}, {5 << 20, 4 << 20, 4 << 20}} {
 		all := startUnequal(t, "", limits...)
 		c := all[0].client

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -35,7 +34,8 @@ func inMemory() Config {
 // eventually waits until there is nothing left to complain about.
 func eventually(t *testing.T, complaint func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
+	pause := 10 * time.Millisecond
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(pause) {
 		err := complaint()
 		if err == nil {
 			return
@@ -43,13 +43,14 @@ func eventually(t *testing.T, complaint func() error) {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
+		pause = min(pause+pause/10, 100*time.Millisecond) // in virtual time, polling is the main cost of a long wait
 	}
 }
 
 // dial connects to a gRPC address.
 func dial(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := rpc.NewConn(addr)
 	if err != nil {
 		t.Fatal(err)
 	}

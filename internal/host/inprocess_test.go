@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 )
 
@@ -42,10 +43,8 @@ func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 // When processes have left, at whatever pace there is gossip, the others know that, and wait neither for them nor for
 // their copies: a key that never was is not found, and no arc is held.
 func TestLeavesAreHeard(t *testing.T) {
-	t.Parallel()
 	for _, pace := range []time.Duration{1500 * time.Millisecond, time.Minute} {
-		t.Run(pace.String(), func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, pace.String(), func(t *testing.T) {
 			d := startRing(t, 6, pace)
 			put(t, d[0].local.Addr, "hello", "world")
 			for _, p := range d[3:] {

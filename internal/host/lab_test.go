@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 )
 
@@ -58,8 +59,9 @@ func whole(t *testing.T, l *Lab, n int) {
 }
 
 // A killed process is missed, but no key is: copies are made at once. New processes take their shares.
-func TestLab(t *testing.T) {
-	t.Parallel()
+func TestLab(t *testing.T) { memnet.Bubble(t, testLab) }
+
+func testLab(t *testing.T) {
 	l := startLab(t, 5)
 	const keys = 100
 	c := client(t, l.Ring[0].local.Addr)
@@ -89,8 +91,9 @@ func TestLab(t *testing.T) {
 }
 
 // The last process stays, also when several pages kill at the same time.
-func TestLabKeepsOne(t *testing.T) {
-	t.Parallel()
+func TestLabKeepsOne(t *testing.T) { memnet.Bubble(t, testLabKeepsOne) }
+
+func testLabKeepsOne(t *testing.T) {
 	l := startLab(t, 3)
 	whole(t, l, 3)
 	refused := make(chan error, len(l.Ring))

@@ -6,12 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/testtier"
 )
 
 // Large transactions commit through the journal of a real server.
 func TestLargeTransactionsCommit(t *testing.T) {
 	testtier.FullOnly(t)
+	memnet.Bubble(t, testLargeTransactionsCommit)
+}
+
+func testLargeTransactionsCommit(t *testing.T) {
 	cfg := inMemory()
 	cfg.Resp, cfg.RespTimeout = "127.0.0.1:0", 2*time.Minute
 	p := runRing(t, []Config{cfg}, Options{})[0]

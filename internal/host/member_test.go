@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
@@ -48,8 +49,9 @@ func twoRings(t *testing.T) (one, other *process) {
 
 // Two rings become one by gossip alone: it is enough that one introduces itself to the other's gossip, as it does with
 // seeds and remembered peers that gossip does not show, because it never knew them or has forgotten them.
-func TestGossipReunites(t *testing.T) {
-	t.Parallel()
+func TestGossipReunites(t *testing.T) { memnet.Bubble(t, testGossipReunites) }
+
+func testGossipReunites(t *testing.T) {
 	one, other := twoRings(t)
 	for _, p := range []*process{one, other} {
 		if err := p.gossiper.join(t.Context()); err != nil { // there is nobody to introduce it to yet

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -17,8 +18,9 @@ import (
 )
 
 // When a large collection expires, its pages go, and those of others with the same tag stay.
-func TestExpiredPages(t *testing.T) {
-	t.Parallel()
+func TestExpiredPages(t *testing.T) { memnet.Bubble(t, testExpiredPages) }
+
+func testExpiredPages(t *testing.T) {
 	r := startDoors(t, 3)
 	redis := visit(t, r[0].Doors()[0])
 	say := func(want string, args ...string) {

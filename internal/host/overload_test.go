@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/testtier"
 )
 
 // The sender retries a script that runs for long. The retry must not get a whole timeout again, or the client would
 // not learn that nothing was applied.
+//
+// It runs in real time, because a virtual clock stops while a script computes.
 func TestForwardedScriptEndsAtDeadline(t *testing.T) {
 	testtier.FullOnly(t)
 	const spin = "redis.call('set', KEYS[1], 1) local t = {} t[1e6] = 1 t[1e6] = nil while true do local n = #t end"
@@ -21,7 +24,10 @@ func TestForwardedScriptEndsAtDeadline(t *testing.T) {
 
 // Commands that store far more than they send do not fill the store of a cache.
 func TestCacheTakesBurstOfLargeValues(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testCacheTakesBurstOfLargeValues)
+}
+
+func testCacheTakesBurstOfLargeValues(t *testing.T) {
 	c := startLimited(t, 1, 16<<20, "0=4MiB")[0].client
 	const burst = 60 // nearly twice the memory of the store
 	for round := range 3 {

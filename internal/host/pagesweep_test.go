@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
@@ -30,8 +31,9 @@ func TestSweepPause(t *testing.T) {
 }
 
 // Servers free the pages that a crashed writer has left, even if an earlier sweep found nothing to do for them.
-func TestSweepPages(t *testing.T) {
-	t.Parallel()
+func TestSweepPages(t *testing.T) { memnet.Bubble(t, testSweepPages) }
+
+func testSweepPages(t *testing.T) {
 	r := startDoors(t, 3)
 	client, err := r[0].localClient.client()
 	if err != nil {
@@ -100,8 +102,9 @@ func TestSweepPages(t *testing.T) {
 }
 
 // The sweep completes a transaction that its owner has committed but not applied, although no client uses its hash tag.
-func TestSweepFinishesTransactions(t *testing.T) {
-	t.Parallel()
+func TestSweepFinishesTransactions(t *testing.T) { memnet.Bubble(t, testSweepFinishesTransactions) }
+
+func testSweepFinishesTransactions(t *testing.T) {
 	p := startDoors(t, 1)[0]
 	key := []byte("{idle}key")
 	journal := []byte(keyspace.JournalPrefix + "{idle}")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/host/frontend"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -70,7 +71,9 @@ func tokenFor(t *testing.T, p *process, grant string) string {
 	return token.Text()
 }
 
+// TestPassword runs in real time, because optional TLS needs real sockets.
 func TestPassword(t *testing.T) {
+	t.Parallel()
 	const wrong = "-WRONGPASS invalid username-password pair or user is disabled."
 	for _, mode := range []string{TLSAuto, TLSOn} {
 		t.Run(mode, func(t *testing.T) {
@@ -119,8 +122,9 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-func TestDatabaseTokens(t *testing.T) {
-	t.Parallel()
+func TestDatabaseTokens(t *testing.T) { memnet.Bubble(t, testDatabaseTokens) }
+
+func testDatabaseTokens(t *testing.T) {
 	p, doors := startAllDoors(t, func(cfg *Config) { cfg.TLS = TLSOn })
 	login := func(setting, grant string) *redisClient {
 		c := newRedisClient(t, visit(t, doors[setting]))

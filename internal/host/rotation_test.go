@@ -24,6 +24,8 @@ import (
 // TestReplaceSecret replaces the secret of a ring of three as docs/security.md says, in three rounds of restarts,
 // while certificates last for seconds, and clients of the ring and of Redis read and write: nothing of that fails. In
 // full (CHORD_LONG=1), certificates last for a minute, and each round for another.
+//
+// It runs in real time, because operations must be in flight when a server stops. In virtual time they are instant.
 func TestReplaceSecret(t *testing.T) {
 	testtier.FullOnly(t)
 	if raced.Enabled {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chordkv/chord/internal/freeport"
 	"github.com/chordkv/chord/internal/host/frontend"
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 func TestSentinelSettings(t *testing.T) {
@@ -31,6 +32,8 @@ func TestSentinelSettings(t *testing.T) {
 }
 
 // With a password, clients may use TLS and may log in. They get the host name that the certificate covers.
+//
+// It runs in real time, because optional TLS needs real sockets.
 func TestSentinelWithPasswordAndHostName(t *testing.T) {
 	t.Parallel()
 	p, doors := startAllDoors(t, func(cfg *Config) {
@@ -54,8 +57,9 @@ func TestSentinelWithPasswordAndHostName(t *testing.T) {
 	data.want("-ERR unknown command", "SENTINEL", "masters") // StackExchange.Redis tells the two kinds of port apart by this
 }
 
-func TestSentinelNeedsAToken(t *testing.T) {
-	t.Parallel()
+func TestSentinelNeedsAToken(t *testing.T) { memnet.Bubble(t, testSentinelNeedsAToken) }
+
+func testSentinelNeedsAToken(t *testing.T) {
 	p, doors := startAllDoors(t, func(cfg *Config) { cfg.RespSentinel, cfg.TLS = "127.0.0.1:0", TLSOn })
 	c := newRedisClient(t, visit(t, doors[frontend.RespSentinel]))
 	c.want("-NOAUTH", "SENTINEL", "masters")

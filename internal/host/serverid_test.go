@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -31,7 +33,7 @@ type seeded struct {
 
 func listenAnywhere(t *testing.T) net.Listener {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +146,7 @@ func evenConfig(i, zones int) Config {
 func TestFoundedRingIsEven(t *testing.T) {
 	type shape struct{ servers, zones int }
 	for _, c := range testtier.Pick([]shape{{5, 0}}, []shape{{3, 0}, {3, 3}, {5, 0}, {5, 5}, {10, 0}, {10, 2}, {10, 5}}) {
-		t.Run(fmt.Sprintf("%d servers in %d zones", c.servers, c.zones), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprintf("%d servers in %d zones", c.servers, c.zones), func(t *testing.T) {
 			var servers []*seeded
 			for i := range c.servers {
 				cfg := evenConfig(i, c.zones)
@@ -163,7 +165,7 @@ func TestFoundedRingIsEven(t *testing.T) {
 
 func TestGrownRingIsEven(t *testing.T) {
 	for _, zones := range testtier.Pick([]int{0}, []int{0, 2, 5}) {
-		t.Run(fmt.Sprintf("%d zones", zones), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprintf("%d zones", zones), func(t *testing.T) {
 			var join []string
 			for n := 1; n <= testtier.Pick(5, 10); n++ {
 				cfg := evenConfig(n, zones)
@@ -181,7 +183,9 @@ func TestGrownRingIsEven(t *testing.T) {
 }
 
 // The IDs are not reproducible here, so the test only checks that they were chosen.
-func TestLabChoosesIDs(t *testing.T) {
+func TestLabChoosesIDs(t *testing.T) { memnet.Bubble(t, testLabChoosesIDs) }
+
+func testLabChoosesIDs(t *testing.T) {
 	l := startLab(t, 2)
 	whole(t, l, 2)
 	id, addr, err := l.Start()
@@ -201,7 +205,9 @@ func TestLabChoosesIDs(t *testing.T) {
 
 // A server that stops before it has found its ring chooses at its next start. It then keeps that ID, even if it stops
 // again before it has entered the ring.
-func TestChosenIDIsFinal(t *testing.T) {
+func TestChosenIDIsFinal(t *testing.T) { memnet.Bubble(t, testChosenIDIsFinal) }
+
+func testChosenIDIsFinal(t *testing.T) {
 	other := listenAnywhere(t)
 	cfg := onDisk(t)
 	cfg.Bootstrap, cfg.Join = 2, []string{other.Addr().String()}
@@ -240,7 +246,9 @@ func TestChosenIDIsFinal(t *testing.T) {
 }
 
 // The servers of an encrypted ring accept each other only if their certificates name their final IDs.
-func TestEncryptedFoundersChoose(t *testing.T) {
+func TestEncryptedFoundersChoose(t *testing.T) { memnet.Bubble(t, testEncryptedFoundersChoose) }
+
+func testEncryptedFoundersChoose(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(access.NewSecret().Hex()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -262,7 +270,9 @@ func TestEncryptedFoundersChoose(t *testing.T) {
 	}
 }
 
-func TestRelayKeepsThePort(t *testing.T) {
+func TestRelayKeepsThePort(t *testing.T) { memnet.Bubble(t, testRelayKeepsThePort) }
+
+func testRelayKeepsThePort(t *testing.T) {
 	first := newRelay(listenAnywhere(t))
 	next := handOver(first)
 	if err := first.Close(); err != nil {
@@ -271,7 +281,7 @@ func TestRelayKeepsThePort(t *testing.T) {
 	if _, err := first.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("the closed listener returned %v", err)
 	}
-	conn, err := net.Dial("tcp", next.Addr().String())
+	conn, err := network.Dial(t.Context(), "tcp", next.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/chordkv/chord/internal/dnstest"
+	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -213,7 +214,10 @@ func TestLook(t *testing.T) {
 }
 
 // A resolver that never answers delays a round by sourceTimeout, and what the other sources say counts.
+//
+// It runs in real time, because Go's resolver has global channels, which cannot be shared with a bubble.
 func TestResolverHangs(t *testing.T) {
+	t.Parallel()
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
 		released := make(chan struct{})
@@ -250,7 +254,9 @@ func wantOnlySeed(t *testing.T, silent string, resolver *net.Resolver) {
 }
 
 // Two rings become one as soon as the source that a process of one asks names a process of the other.
-func TestReuniteByFile(t *testing.T) {
+func TestReuniteByFile(t *testing.T) { memnet.Bubble(t, testReuniteByFile) }
+
+func testReuniteByFile(t *testing.T) {
 	one, other := twoRings(t)
 	members := filepath.Join(t.TempDir(), "members")
 	other.cfg.Join = []string{"file://" + members}

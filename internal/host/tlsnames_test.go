@@ -5,11 +5,15 @@ import (
 	"crypto/x509"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/network"
 )
 
 // TestTLSNames checks that a client that verifies host names accepts exactly the configured ones.
-func TestTLSNames(t *testing.T) {
-	t.Parallel()
+func TestTLSNames(t *testing.T) { memnet.Bubble(t, testTLSNames) }
+
+func testTLSNames(t *testing.T) {
 	p, _ := startAllDoors(t, func(cfg *Config) {
 		cfg.TLS, cfg.TLSNames = TLSOn, []string{"redis.example.com", "*.ring.example.com", "192.0.2.7", "2001:db8::7"}
 	})
@@ -19,10 +23,13 @@ func TestTLSNames(t *testing.T) {
 		"redis.example.com": true, "one.ring.example.com": true, "192.0.2.7": true, "2001:db8::7": true, "localhost": true,
 		"example.com": false, "192.0.2.8": false,
 	} {
-		conn, err := tls.Dial("tcp", p.listener.Addr().String(), &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2"}})
-		if err == nil {
-			conn.Close()
+		raw, err := network.Dial(t.Context(), "tcp", p.listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
 		}
+		conn := tls.Client(raw, &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2"}})
+		err = conn.Handshake()
+		conn.Close()
 		if got := err == nil; got != want {
 			t.Errorf("%s: got accepted %v (%v), want %v", name, got, err, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/memnet"
 )
 
 // upgraded returns an error unless the server at addr knows that its ring is upgraded.
@@ -20,8 +21,9 @@ func upgraded(t *testing.T, addr string) error {
 	return err
 }
 
-func TestRingInOneProgramIsUpgraded(t *testing.T) {
-	t.Parallel()
+func TestRingInOneProgramIsUpgraded(t *testing.T) { memnet.Bubble(t, testRingInOneProgramIsUpgraded) }
+
+func testRingInOneProgramIsUpgraded(t *testing.T) {
 	for _, p := range runRing(t, []Config{inMemory(), inMemory()}, Options{}) {
 		if !p.upgrade.Complete() || p.upgrade.Format() != 8 {
 			t.Errorf("%s does not know that the ring is upgraded, or writes data format %d", p.Addr(), p.upgrade.Format())
@@ -30,8 +32,9 @@ func TestRingInOneProgramIsUpgraded(t *testing.T) {
 }
 
 // A ring without gossip finds out that it is upgraded, and a server remembers that while it cannot ask anyone.
-func TestUpgradeIsRemembered(t *testing.T) {
-	t.Parallel()
+func TestUpgradeIsRemembered(t *testing.T) { memnet.Bubble(t, testUpgradeIsRemembered) }
+
+func testUpgradeIsRemembered(t *testing.T) {
 	one, two := onDisk(t), onDisk(t)
 	one.Gossip, two.Gossip, two.Join = Off, Off, []string{one.Listen}
 	servers := []running{mustStart(t, one), mustStart(t, two)}
@@ -56,8 +59,9 @@ func TestUpgradeIsRemembered(t *testing.T) {
 }
 
 // A server without a Redis port runs the commands on its keys, from the ring's first command on.
-func TestEveryServerRunsPrograms(t *testing.T) {
-	t.Parallel()
+func TestEveryServerRunsPrograms(t *testing.T) { memnet.Bubble(t, testEveryServerRunsPrograms) }
+
+func testEveryServerRunsPrograms(t *testing.T) {
 	front := inMemory()
 	front.Resp = "127.0.0.1:0"
 	r := runRing(t, []Config{front, inMemory()}, Options{})
