@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -42,7 +41,7 @@ func TestCorruptRecord(t *testing.T) {
 }
 
 func testCorruptRecord(t *testing.T, r kv.Record) {
-	s := openPebble(t, t.TempDir(), smallOptions())
+	s := openPebble(t, "records", inMemory(manualOptions()))
 	apply(t, s, put("other", "sound", 1), r)
 	diskKey := store.DiskKey(r.Key)
 	sound, err := s.Raw(diskKey)
@@ -93,13 +92,14 @@ func testCorruptRecord(t *testing.T, r kv.Record) {
 	if got, ok := get(t, s, "key"); !ok || !equal(got, older) {
 		t.Errorf("got %+v, %v", got, ok)
 	}
-	waitFor(t, func() bool { return s.Stats().Records == 2 })
+	noError(t, s.Recount())
+	wantTree(t, s, 2)
 }
 
 // The key of a corrupt record appears neither in the log nor in the error, which the caller may log.
 func TestCorruptRecordIsLoggedByItsPlace(t *testing.T) {
 	var log bytes.Buffer // the store writes one line, in Get
-	opts := smallOptions()
+	opts := manualOptions()
 	opts.Log = zerolog.New(&log)
 	s := openPebble(t, t.TempDir(), opts)
 	r := put("treasure", "value", 1)
@@ -122,7 +122,7 @@ func TestCorruptRecordIsLoggedByItsPlace(t *testing.T) {
 // and the time index. The store rebuilds them.
 func TestCorruptOwnData(t *testing.T) {
 	dir := t.TempDir()
-	s := openPebble(t, dir, smallOptions())
+	s := openPebble(t, dir, manualOptions())
 	records := ringOrder(1000)
 	apply(t, s, records...)
 	deleted := kv.Record{Place: records[999].Place, Key: records[999].Key, Version: version(5000), Tombstone: true}
@@ -143,8 +143,11 @@ func TestCorruptOwnData(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for range 2 { // and at the next start
-		s = openPebble(t, dir, smallOptions())
+	for start := range 3 { // with the corrupt block, after its removal, and at the next start
+		s = openPebble(t, dir, manualOptions())
+		if start == 1 {
+			noError(t, s.Salvage())
+		}
 		sound := 0
 		for _, r := range records[:999] {
 			got, ok, err := s.GetAt(r.Place, r.Key)
@@ -172,14 +175,9 @@ func TestCorruptOwnData(t *testing.T) {
 	}
 }
 
-// spoilTables overwrites a few bytes in each large table of an open store. No compaction may run meanwhile, because it
-// could have read the block already, and would then replace the table with an intact one.
-func spoilTables(t *testing.T, s *store.Pebble, disk vfs.FS, at int64) {
-	t.Helper()
-	s.WithoutCompactions(func() { overwriteTables(t, disk, at) })
-}
-
-func overwriteTables(t *testing.T, disk vfs.FS, at int64) {
+// spoilTables overwrites a few bytes in each large table of an open store. The store must use manualOptions, because a
+// compaction could have read the block already, and would then replace the table with an intact one.
+func spoilTables(t *testing.T, disk vfs.FS, at int64) {
 	t.Helper()
 	names, err := disk.List("records")
 	if err != nil {
@@ -208,9 +206,8 @@ func overwriteTables(t *testing.T, disk vfs.FS, at int64) {
 // Metadata can become corrupt while the store runs, and only Pebble's compactions may ever read it. The store removes
 // the corrupt block, and the metadata is complete after the next start, even after a power failure.
 func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
-	disk, opts := newCutDisk(), smallOptions()
-	var met atomic.Bool
-	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "corrupt SSTable", do: func() { met.Store(true) }})
+	disk, opts := newCutDisk(), manualOptions()
+	opts.FS, opts.CacheBytes = disk, 0
 	s := openPebble(t, "records", opts)
 	var records []kv.Record
 	for i := range 5000 {
@@ -220,9 +217,9 @@ func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	if err := s.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, s, disk, 30_000)       // in the first quarter of the tombstone index, which is a third of the data
+	spoilTables(t, disk, 30_000)          // in the first quarter of the tombstone index, which is a third of the data
 	apply(t, s, tombstone("key-0", 6000)) // otherwise there is nothing to compact
-	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })
+	salvageAfterCompaction(t, s)
 	if _, err := s.Tombstones(math.MaxUint64, kv.Entry{}, len(records)); err != nil {
 		t.Error(err)
 	}
@@ -243,7 +240,7 @@ func TestCorruptTable(t *testing.T) {
 		records[i].Value = make([]byte, 5000)
 		_, _ = rng.Read(records[i].Value) // never fails
 	}
-	s := openPebble(t, dir, smallOptions())
+	s := openPebble(t, dir, manualOptions())
 	apply(t, s, records...)
 	if err := errors.Join(s.Compact(), s.Close()); err != nil {
 		t.Fatal(err)
@@ -261,7 +258,7 @@ func TestCorruptTable(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s = openPebble(t, dir, smallOptions())
+	s = openPebble(t, dir, manualOptions())
 	var lost []kv.Record
 	for _, r := range records {
 		got, ok, err := s.GetAt(r.Place, r.Key)
@@ -304,14 +301,9 @@ func TestCorruptTable(t *testing.T) {
 			t.Fatalf("got %+v, %v, want %+v", got, ok, r)
 		}
 	}
-	waitFor(t, func() bool { // until the block is removed, more records may be missing there
-		for _, arc := range s.Lost() {
-			if err := s.Refilled(arc); err != nil && !errors.Is(err, kv.ErrCorrupt) {
-				t.Fatal(err)
-			}
-		}
-		return len(s.Lost()) == 0
-	})
+	noError(t, s.Salvage())
+	refill(t, s, lost)
+	wantTree(t, s, len(records))
 	if s.Metrics().CorruptRecords == 0 {
 		t.Error("nothing was counted")
 	}
@@ -321,11 +313,17 @@ func TestCorruptTable(t *testing.T) {
 // too. This also holds for the first log of a new store.
 func TestDamagedLog(t *testing.T) {
 	dir := t.TempDir()
-	s := openPebble(t, dir, smallOptions())
+	s := openPebble(t, dir, manualOptions())
 	for i := range 200 {
 		key := fmt.Appendf(nil, "key %d", i)
 		apply(t, s, kv.Record{Place: ring.Hash(key), Key: key, Value: make([]byte, 500), Version: kv.Version{Time: 1 << 16, Origin: 1}})
 	}
+	// Pebble deletes the files of the store's first opening in the background. They must not vanish during a copy.
+	waitFor(t, func() bool {
+		logs, _ := filepath.Glob(filepath.Join(dir, "*.log")) // fails only for an invalid pattern
+		options, _ := filepath.Glob(filepath.Join(dir, "OPTIONS-*"))
+		return len(logs) == 1 && len(options) == 1
+	})
 	for seed := range uint64(20) {
 		crashed := t.TempDir()
 		if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
@@ -344,7 +342,7 @@ func TestDamagedLog(t *testing.T) {
 		if err := os.WriteFile(logs[0], log, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		damaged, err := store.OpenPebble(crashed, smallOptions())
+		damaged, err := store.OpenPebble(crashed, manualOptions())
 		if err == nil {
 			err = fmt.Errorf("%d records are left (closed: %v)", damaged.Stats().Records, damaged.Close())
 		}
@@ -355,7 +353,7 @@ func TestDamagedLog(t *testing.T) {
 }
 
 func FuzzDecodeRecord(f *testing.F) {
-	s := openPebble(f, f.TempDir(), smallOptions())
+	s := openPebble(f, f.TempDir(), manualOptions())
 	for i, r := range []kv.Record{put("k", "v", 1), put("k", "", 2), tombstone("k", 3), put("k", "v", 4), tombstone("k", 5), put("k", "v", 6)} {
 		r.Key = fmt.Append(nil, "k", i)
 		r.Place = ring.Hash(r.Key)

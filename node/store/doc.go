@@ -94,7 +94,8 @@
 //   - pebble_tombstones.go, pebble_expiry.go: the index of tombstones and expiry times.
 //   - pebble_tree.go, pebble_recount.go: storing and maintaining the hash tree.
 //   - pebble_cache.go, cache*.go: the caches.
-//   - pebble_scrub.go, pebble_lost.go, pebble_salvage.go, damagefs.go: finding, recording and removing corruption.
+//   - pebble_scrub.go, pebble_lost.go, damagefs.go: finding and recording corruption.
+//   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.
 //   - space.go, spacefs.go, pebble_reclaim.go: full disks.
 //   - pebble_health.go, runclock.go: detecting a slow disk.
 //   - pebble_compact.go, pacefs.go, logfs.go, diskfs_*.go: scheduling compactions and disk I/O.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/salvage"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -87,25 +87,6 @@ func (p *Pebble) Compact() error {
 	return p.db.Compact(context.Background(), []byte{metaSpace}, []byte{recordSpace + 1}, false)
 }
 
-// WithoutCompactions calls do while no compaction runs.
-func (p *Pebble) WithoutCompactions(do func()) {
-	c := p.compactions
-	tryAlone := func() bool {
-		c.granting.Lock()
-		defer c.granting.Unlock()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.running > 0 {
-			return false
-		}
-		do()
-		return true
-	}
-	for !tryAlone() {
-		time.Sleep(time.Millisecond)
-	}
-}
-
 // Shards returns the number of shards.
 func (m *Memory) Shards() int { return len(*m.table.Load()) }
 
@@ -152,9 +133,8 @@ func (p *Pebble) SetRawBelowCache(diskKey, raw []byte) error {
 // ClearCache empties the version index and the record cache.
 func (p *Pebble) ClearCache() { p.cache.clear() }
 
-// RejectCommits makes the database read-only, and leaves the cache as it is.
+// RejectCommits makes the database read-only, and leaves the cache as it is. The store must be Manual.
 func (p *Pebble) RejectCommits() (err error) {
-	p.StopBackgroundWork()
 	if err := errors.Join(p.checkpoint(), p.db.Close()); err != nil {
 		return err
 	}
@@ -164,16 +144,33 @@ func (p *Pebble) RejectCommits() (err error) {
 	return err
 }
 
-// StopBackgroundWork stops salvage and the maintenance of the hash tree.
-func (p *Pebble) StopBackgroundWork() {
-	p.stop()
-	p.helpers.Wait()
+// Manual returns options for a store that compacts, scrubs, recounts, salvages and writes checkpoints only when the test
+// tells it to.
+func Manual(opts PebbleOptions) PebbleOptions {
+	opts.manual = true
+	return opts
 }
 
-// CutOut removes the corrupt block, if any, that begins at a disk key.
-func (p *Pebble) CutOut(diskKey []byte) error {
-	_, _, err := p.cutOut(damage{from: string(diskKey), block: true})
-	return err
+// Recount runs the pending recounts and splits of a Manual store.
+func (p *Pebble) Recount() (err error) {
+	for len(p.tree.toRecount) > 0 {
+		next := <-p.tree.toRecount
+		p.tree.answered(next)
+		err = errors.Join(err, p.splitCrowded(context.Background(), next.prefix))
+	}
+	return errors.Join(err, p.splitOverflowed(context.Background()))
+}
+
+// Salvage makes one attempt to salvage the corrupt tables that a Manual store has met.
+func (p *Pebble) Salvage() error {
+	p.salvageSuspects(context.Background())
+	return salvage.FailuresOf(p).Err
+}
+
+// LoseRecord removes a record as a salvage does that crashes before it has updated the hash tree.
+func (p *Pebble) LoseRecord(r kv.Record) error {
+	defer p.cache.clear()
+	return errors.Join(p.recordLost(span{r.Place, r.Place}), p.db.Delete(DiskKey(r.Key), pebble.Sync))
 }
 
 // HasCachedRecord reports whether GetAt would find a key's record in the cache.

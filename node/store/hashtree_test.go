@@ -135,7 +135,7 @@ func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 		}
 		var log strings.Builder
 		opts.FS, opts.Log = kept, zerolog.New(&log).Level(zerolog.InfoLevel)
-		after := openPebble(t, "records", opts)
+		after := openPebble(t, "records", store.Manual(opts))
 		if err := errors.Join(treeError(after), indexError(after)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
@@ -195,13 +195,14 @@ func TestTreeSurvivesRestart(t *testing.T) {
 		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('c'), s.Abandon()) }, "is corrupt"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			opts := smallOptions()
+			opts := manualOptions()
 			opts.FS = vfs.NewMem()
 			first := openPebble(t, "records", opts)
 			apply(t, first, ringOrder(3000)...)
 			if err := churn(first, rand.New(rand.NewPCG(1, 1)), 3000, 100, new(atomic.Bool)); err != nil {
 				t.Fatal(err)
 			}
+			noError(t, first.Recount())
 			if err := test.end(first); err != nil {
 				t.Fatal(err)
 			}
@@ -234,12 +235,12 @@ func TestTreeSurvivesRestart(t *testing.T) {
 
 // A corrupt record leaves the tree when a read or a scrub finds it, and returns with the next write.
 func TestScrubFindsCorruption(t *testing.T) {
-	opts := smallOptions()
-	opts.FS, opts.ScrubInterval = vfs.NewMem(), 0
+	opts := manualOptions()
+	opts.FS = vfs.NewMem()
 	s := openPebble(t, "records", opts)
 	records := ringOrder(1000)
 	apply(t, s, records...)
-	waitFor(t, func() bool { return s.Leaves() == 16 }) // otherwise a split would find the corruption first
+	noError(t, s.Recount())
 	if err := s.SetRaw(store.DiskKey(records[3].Key), []byte("spoilt")); err != nil {
 		t.Fatal(err)
 	}
@@ -276,12 +277,12 @@ func (w *whenLogged) Write(line []byte) (int, error) {
 // A checkpoint merges leaves that have become small. It must not merge a leaf that is being recounted, because
 // concurrent writes would then be counted twice.
 func TestCheckpointWhileALeafIsCounted(t *testing.T) {
-	opts, log := smallOptions(), &whenLogged{words: "corrupt record"}
+	opts, log := manualOptions(), &whenLogged{words: "corrupt record"}
 	opts.FS, opts.Log = vfs.NewMem(), zerolog.New(log)
 	s := openPebble(t, "records", opts)
 	records := ringOrder(1000)
 	apply(t, s, records...)
-	waitFor(t, func() bool { return s.Leaves() == 16 })
+	noError(t, s.Recount())
 	var drop []kv.Entry
 	for _, r := range records[:970] {
 		drop = append(drop, kv.Entry{Place: r.Place, Key: r.Key, Version: r.Version})

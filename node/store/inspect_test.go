@@ -25,7 +25,7 @@ func inspected(t *testing.T, change func(p *store.Pebble)) string {
 	if err := errors.Join(d.SetRing([16]byte{7}, ring.BySlot), d.SetPeers([]string{"10.0.0.1:7400"}), d.Touch(start, kv.Contact{})); err != nil {
 		t.Fatal(err)
 	}
-	p, err := store.OpenPebble(d.RecordsPath(), smallOptions())
+	p, err := store.OpenPebble(d.RecordsPath(), manualOptions())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func TestOnlyFrequentSmallSyncsPadALog(t *testing.T) {
 }
 
 func TestPaddedLogIsReplayedAfterACrash(t *testing.T) {
-	opts := DefaultPebbleOptions()
+	opts := Manual(DefaultPebbleOptions())
 	opts.BallastBytes = 0
 	dir, crashed := t.TempDir(), t.TempDir()
 	p := must(OpenPebble(dir, opts))

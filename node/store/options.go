@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -49,6 +50,9 @@ type PebbleOptions struct {
 	BeforeRedo func() error
 	// FS is the file system that holds the store. If FS is nil, the store uses the operating system's file system.
 	FS vfs.FS
+
+	// manual turns off automatic compactions and the store's own goroutines, for tests that run that work themselves.
+	manual bool
 }
 
 // MaxCacheBytes is the largest allowed value of PebbleOptions.CacheBytes.
@@ -119,6 +123,8 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		FormatMajorVersion:          pebble.FormatNewest,
 		Logger:                      logger,
 		EventListener:               p.listener(),
+		DisableAutomaticCompactions: p.opts.manual,
+		DisableTableStats:           p.opts.manual,
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
 	o.Levels[0].BlockSize = 4 << 10 // a read that misses the caches loads a whole block for one record
@@ -145,17 +151,26 @@ func (l *logger) Fatalf(format string, args ...any) {
 	panic(err)
 }
 
-// listener logs the Pebble events that an operator should see, and starts the salvage of corrupt metadata.
+// listener logs the Pebble events that an operator should see, and starts the salvage of corrupt tables.
 func (p *Pebble) listener() *pebble.EventListener {
 	log := p.opts.Log
 	return &pebble.EventListener{
-		BackgroundError: func(err error) { log.Error().Err(err).Msg("flush or compaction failed") },
-		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			p.damage.note(info.Path)
-			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("found a corrupt SSTable")
-			if start := info.Bounds.Start; len(start) > 0 && start[0] == metaSpace {
-				p.tree.askSalvage(metaDamage) // the block may hold metadata, which no scrub reads
+		BackgroundError: func(err error) {
+			log := log
+			if isCorrupt(err) {
+				log = p.corruptLog // Pebble retries some of its work without a pause
+				if pebble.ExtractDataCorruptionInfo(err) == nil {
+					p.corrupt.Add(1)
+					p.suspects.add(anyTable)
+				}
 			}
+			log.Error().Err(err).Msg("flush or compaction failed")
+		},
+		DataCorruption: func(info pebble.DataCorruptionInfo) {
+			p.corrupt.Add(1)
+			p.damage.note(info.Path)
+			p.suspects.add(filepath.Base(info.Path))
+			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("found a corrupt SSTable")
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			p.stalls.Add(1)

@@ -87,7 +87,7 @@ func (f *categoryFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 // Pebble uses the category names for flushes and compactions that the store's file systems expect.
 func TestCategoriesOfTables(t *testing.T) {
 	fs := &categoryFS{FS: vfs.NewMem()}
-	opts := DefaultPebbleOptions()
+	opts := Manual(DefaultPebbleOptions())
 	opts.FS = fs
 	s, err := OpenPebble("records", opts)
 	if err != nil {

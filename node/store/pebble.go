@@ -36,12 +36,12 @@ type Pebble struct {
 
 	tree     treeState
 	lost     lost
+	suspects suspects
 	promises promiseTable
 
 	lifecycle
 	counts
 	logs
-	salvageAfter time.Time // no salvage starts before this time; used only by maintainTree
 }
 
 // lifecycle is the state that Close needs.
@@ -91,7 +91,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)
 	}
 	p := &Pebble{opts: opts, dir: dir}
-	p.tree.toSalvage = make(chan damage, 16) // Pebble may report corruption while it opens
+	p.suspects.added = make(chan struct{}, 1) // Pebble may report corruption while it opens
 	p.syncs.slowed = make(chan struct{}, 1)
 	p.corruptLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: time.Second})
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
@@ -130,6 +130,9 @@ func (p *Pebble) open() error {
 	p.loadVersions()
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
+	if p.opts.manual {
+		return nil
+	}
 	p.helpers.Go(func() { p.maintainTree(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
 	p.helpers.Go(func() { p.reclaimAlways(ctx) })

@@ -28,7 +28,7 @@ func (o PebbleOptions) cacheShares() (versions, records, blocks int64) {
 }
 
 // loadVersions fills the version index while the store opens, if the store is small enough for the index to be
-// complete. It reads at most CacheBytes, and gives up at any error: reads and scrubs deal with corruption.
+// complete. It reads at most CacheBytes, and gives up at any error.
 func (p *Pebble) loadVersions() {
 	slots := int64(cacheShards * p.cache.buckets * bucketSlots)
 	if slots == 0 || p.tree.root.count.Load() > slots/2 || len(p.Lost()) > 0 {
@@ -45,6 +45,10 @@ func (p *Pebble) loadVersions() {
 		var h head
 		if err == nil {
 			h, err = decodeHead(it.Key(), raw)
+		}
+		if isCorrupt(err) {
+			p.sawCorrupt(it.Key(), err)
+			p.exclude(damageAt(it.Key()))
 		}
 		if err != nil {
 			break

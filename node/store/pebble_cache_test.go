@@ -41,8 +41,8 @@ func startsLog(op errorfs.Op) bool {
 
 // openHooked returns a store whose records are in the cache and in a table, but not in the block cache.
 func openHooked(t *testing.T, records ...kv.Record) *hookedStore {
-	s, opts := &hookedStore{disk: vfs.NewMem()}, smallOptions()
-	opts.ScrubInterval = 0 // a background scrub would fill the block cache
+	s, opts := &hookedStore{disk: vfs.NewMem()}, manualOptions()
+	opts.MemTableBytes = 256 << 10
 	opts.FS = errorfs.Wrap(s.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if h := s.hook.Load(); h != nil && h.matches(op) && withinInterrupt() && s.hook.CompareAndSwap(h, nil) {
 			h.run()
@@ -217,7 +217,7 @@ func TestScrubRacesWithAWriteOfACachedCorruptRecord(t *testing.T) {
 			t.Errorf("got %+v, %v, want one corrupt record", r, err)
 		}
 	}, readsTable, func() { apply(t, s, latest) })
-	waitFor(t, func() bool { return s.Stats().Records == 2 })
+	noError(t, s.Recount())
 	wantRecord(t, s, latest)
 	wantTree(t, s.Pebble, 2)
 }
@@ -229,12 +229,11 @@ func TestSalvageRemovesLostRecordsFromTheCache(t *testing.T) {
 		_, _ = rng.Read(records[i].Value) // never fails
 	}
 	s := openHooked(t)
-	s.StopBackgroundWork()
 	apply(t, s, records...)
 	if err := s.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, s.Pebble, s.disk, 100_000)
+	spoilTables(t, s.disk, 100_000)
 	var lost []kv.Record
 	for _, r := range records {
 		if _, err := s.Raw(store.DiskKey(r.Key)); err != nil {
@@ -247,7 +246,7 @@ func TestSalvageRemovesLostRecordsFromTheCache(t *testing.T) {
 	if v, err := s.VersionAt(lost[0].Place, lost[0].Key); err != nil || v != lost[0].Version {
 		t.Fatalf("got version %v, %v, want the cached one", v, err)
 	}
-	if err := s.CutOut(store.DiskKey(lost[0].Key)); err != nil {
+	if err := s.Salvage(); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range lost {

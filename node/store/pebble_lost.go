@@ -27,6 +27,28 @@ type lost struct {
 	mu    sync.Mutex // serializes changes of spans
 	spans atomic.Pointer[[]span]
 	met   atomic.Uint64 // number of times that corruption was found
+
+	// A refill that began before salvage had removed a block and updated the hash tree may have missed the block's
+	// records, so it must not end the span. mu protects these fields.
+	cutting bool          // salvage is removing a block
+	wasCut  map[span]bool // the spans in which salvage has removed a block since their last refill
+}
+
+func (l *lost) beginCut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cutting = true
+}
+
+func (l *lost) endCut(cut span) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	wasCut := make(map[span]bool)
+	for _, s := range l.all() {
+		overlaps := !s.last.Less(cut.first) && !cut.last.Less(s.first)
+		wasCut[s] = overlaps || l.wasCut[s]
+	}
+	l.cutting, l.wasCut = false, wasCut
 }
 
 // holds reports whether a record of this identifier may have been lost.
@@ -68,6 +90,7 @@ func (p *Pebble) openLost() error {
 		return nil
 	})
 	if isCorrupt(err) {
+		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the list of key ranges that await repair is corrupt; comparing all data with other replicas")
 		spans, err = []span{{last: ring.ID{}.Prev()}}, nil
 	}
@@ -137,27 +160,33 @@ func (p *Pebble) Lost() []ring.Arc {
 }
 
 // Refilled tells the store that the missing records of a key range have been restored, so that [Pebble.Lost] no longer
-// returns the range. It implements kv.Store. It fails while any record in the range is still unreadable.
+// returns the range. It implements kv.Store. It fails while any record in the range is still unreadable. It also
+// fails if the refill may have missed a loss. The caller must then refill the range again.
 func (p *Pebble) Refilled(arc ring.Arc) error {
 	s := span{arc.After.Next(), arc.Through}
 	if !slices.Contains(p.lost.all(), s) {
 		return p.usable()
 	}
+	// A refill compares hash trees, so it misses the lost records that the tree still counts, as it does after a crash
+	// during a salvage.
+	corrected, err := p.recountSpan(s)
 	met := p.lost.met.Load()
 	sound := true
-	err := p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, head) bool { return true }, func(d damage) {
-		sound = false
-		if d.block {
-			p.tree.askSalvage(d)
-		}
-	})
+	if err == nil {
+		err = p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, head) bool { return true }, func(damage) { sound = false })
+	}
 	if err != nil {
 		return storeError(fmt.Sprintf("verify key range %v", arc), err)
 	}
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
+	outdated := corrected || p.lost.cutting || p.lost.wasCut[s]
+	delete(p.lost.wasCut, s)
 	if !sound || met != p.lost.met.Load() {
 		return fmt.Errorf("%w: key range %v still contains unreadable data", kv.ErrCorrupt, arc)
+	}
+	if outdated {
+		return fmt.Errorf("%w: key range %v may have lost more records since the refill began", kv.ErrCorrupt, arc)
 	}
 	spans := slices.Clone(p.lost.all())
 	i := slices.Index(spans, s)
@@ -180,5 +209,3 @@ func (p *Pebble) absent(id ring.ID) error {
 	}
 	return fmt.Errorf("%w: the key may have been in a corrupt block that was removed", kv.ErrCorrupt)
 }
-
-var errCorruptEdge = errors.New("the data next to the corrupt block is also corrupt")

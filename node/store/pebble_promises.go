@@ -57,7 +57,7 @@ func (p *Pebble) openPromises() error {
 	_, copied := p.fs.Stat(p.copiedPath())
 	switch {
 	case err != nil:
-		p.tree.askSalvage(metaDamage)
+		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the stored election state is corrupt, so the server rejoins the ring as a new replica")
 		return p.SetBirth(0)
 	case copied == nil:

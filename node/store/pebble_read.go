@@ -147,11 +147,18 @@ func isCorrupt(err error) bool {
 	return err != nil && (errors.Is(err, kv.ErrCorrupt) || pebble.IsCorruptionError(err))
 }
 
+// countCorrupt counts a read that has found corruption, unless Pebble has already reported that read to the listener.
+func (p *Pebble) countCorrupt(err error) {
+	if pebble.ExtractDataCorruptionInfo(err) == nil {
+		p.corrupt.Add(1)
+	}
+}
+
 // sawCorrupt counts a corrupt record and logs its position, because keys may be confidential. It clears the whole
 // cache, because the keys in a corrupt block are unknown.
 func (p *Pebble) sawCorrupt(diskKey []byte, err error) {
 	p.cache.clear()
-	p.corrupt.Add(1)
+	p.countCorrupt(err)
 	p.corruptLog.Error().Stringer("place", placeIn(diskKey)).Err(err).Msg("found a corrupt record")
 }
 
@@ -320,7 +327,7 @@ func (p *Pebble) walk(
 		if seen > 0 {
 			from = append(from, 0) // that key was readable, so the damage starts at the next possible key
 		}
-		corrupt(damage{string(from), string(after), true})
+		corrupt(damage{string(from), string(after)})
 		if !ok {
 			return nil
 		}

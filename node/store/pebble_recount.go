@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -16,6 +17,8 @@ import (
 
 // maintainTree runs in the background. On request, it recounts leaves, salvages corrupt blocks and writes checkpoints.
 func (p *Pebble) maintainTree(ctx context.Context) {
+	suspects := p.suspects.added // nil during the delay after a salvage
+	var delay <-chan time.Time
 	for ctx.Err() == nil {
 		var err error
 		select {
@@ -26,8 +29,10 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 			if len(p.tree.toRecount) == 0 {
 				err = errors.Join(err, p.splitOverflowed(ctx))
 			}
-		case d := <-p.tree.toSalvage:
-			err = p.salvage(d)
+		case <-suspects:
+			suspects, delay = nil, time.After(p.salvageSuspects(ctx))
+		case <-delay:
+			suspects = p.suspects.added
 		case <-p.tree.due:
 			journalLength := p.tree.number.Load() - p.tree.saved.Load()
 			if !p.space.full.Load() && journalLength >= p.tree.journalLimit() {
@@ -117,9 +122,6 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	}, func(d damage) {
 		unsound = append(unsound, d)
 		p.recordDamage(d)
-		if d.block {
-			t.askSalvage(d)
-		}
 	})
 	err = errors.Join(err, closeWalked(it))
 
@@ -157,6 +159,22 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 		leaf.split(&kids)
 	}
 	return found, nil
+}
+
+// recountSpan recounts the leaves that overlap a span, and reports whether any of them needed a correction.
+func (p *Pebble) recountSpan(s span) (corrected bool, err error) {
+	// Bound: each iteration advances to the next leaf.
+	for prefix, last := prefixOf(s.first), prefixOf(s.last); ; {
+		r, err := p.recount(prefix)
+		if err != nil {
+			return corrected, err
+		}
+		corrected = corrected || r.off.count != 0 || r.off.hash != 0
+		prefix = prefixOf(r.span.last) + 1
+		if prefix == 0 || prefix > last {
+			return corrected, nil
+		}
+	}
 }
 
 // correct applies a correction to the tree and to its journal. The caller holds all lanes.
@@ -228,14 +246,11 @@ func (t *treeState) markCorrupt(at site, d damage) bool {
 	return false
 }
 
-// exclude handles corrupt data that a read has found. It adds the data to the list of lost spans, and requests the
-// salvage of a corrupt block. It also recounts the leaf in which the data starts, so that the leaf's sums no longer
-// include the unreadable records. Repair then sees that the replicas differ.
+// exclude handles corrupt data that a read has found. It adds the data to the list of lost spans. It also recounts the
+// leaf in which the data starts, so that the leaf's sums no longer include the unreadable records. Repair then sees
+// that the replicas differ.
 func (p *Pebble) exclude(d damage) {
 	p.recordDamage(d)
-	if d.block {
-		p.tree.askSalvage(d)
-	}
 	prefix := prefixOf(ring.ID([]byte(d.from[1:keyOverhead])))
 	_, at := p.tree.root.leaf(site{}, prefix)
 	known := p.tree.markCorrupt(at, d)

@@ -45,8 +45,10 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 	}
 }
 
-// scrubAlways scrubs continuously, with one pass per interval.
+// scrubAlways scrubs continuously, with one pass per interval. After a failure, it waits for a delay that doubles from
+// one second up to the interval.
 func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
+	var delay time.Duration
 	for ctx.Err() == nil {
 		began := time.Now()
 		r, err := p.scrub(ctx, interval)
@@ -55,8 +57,10 @@ func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 			return
 		case err != nil:
 			p.opts.Log.Error().Err(err).Msg("the disk scrub failed; it will be retried")
-			_ = sleep(ctx, interval)
+			delay = min(max(2*delay, time.Second), interval)
+			_ = sleep(ctx, delay)
 		default:
+			delay = 0
 			p.opts.Log.Debug().Int64("records", r.Records).Int64("corrupt", r.Corrupt).Dur("took", time.Since(began)).Msg("scrub finished")
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // Promise.Synced survives a restart. It is ignored if the promise was changed without updating its optional row.
 func TestSyncedIsStoredWithItsPromise(t *testing.T) {
-	opts := DefaultPebbleOptions()
+	opts := Manual(DefaultPebbleOptions())
 	opts.FS = vfs.NewMem()
 	reopen := func(p *Pebble, want kv.Promise) *Pebble {
 		t.Helper()

@@ -165,7 +165,7 @@ func (p *Pebble) openIndex() error {
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
-		p.tree.askSalvage(metaDamage)
+		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the index of tombstones and expiry times is corrupt; rebuilding it from the records")
 	default:
 		return err

@@ -52,8 +52,7 @@ type treeState struct {
 	toRecount  chan due      // leaves that have too many records or contain corrupt data
 	overflowed atomic.Bool   // a request was dropped because toRecount was full
 	// due signals that the journal is long enough for a checkpoint.
-	due       chan struct{}
-	toSalvage chan damage // corrupt table blocks
+	due chan struct{}
 
 	generation uint64 // of the current checkpoint; only one goroutine at a time writes checkpoints
 
@@ -73,10 +72,7 @@ type due struct {
 }
 
 // damage is an unreadable range of disk keys. It includes from and excludes after.
-type damage struct {
-	from, after string
-	block       bool // true for a corrupt table block, false for a single corrupt record
-}
+type damage struct{ from, after string }
 
 // lane is a lock that is padded to fill a cache line.
 type lane struct {
@@ -168,7 +164,7 @@ func (p *Pebble) openTree() error {
 	case known:
 		return nil
 	case errors.Is(err, errTree), isCorrupt(err):
-		p.tree.askSalvage(metaDamage)
+		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the hash tree is corrupt; rebuilding it from the records")
 	case err != nil:
 		return err

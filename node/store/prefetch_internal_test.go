@@ -15,7 +15,7 @@ func cursorOf(key string) kv.Cursor {
 }
 
 func TestPrefetchReportsWhetherReadsAreCached(t *testing.T) {
-	opts := DefaultPebbleOptions()
+	opts := Manual(DefaultPebbleOptions())
 	opts.FS, opts.BallastBytes = vfs.NewMem(), 0
 	p := must(OpenPebble("store", opts))
 	defer p.Close()

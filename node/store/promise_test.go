@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
@@ -192,9 +191,8 @@ func TestCorruptPromises(t *testing.T) {
 
 // If the promises become corrupt on disk while the store is running, the store rewrites them from memory.
 func TestPromisesCorruptedWhileOpen(t *testing.T) {
-	disk, opts := newCutDisk(), smallOptions()
-	var met atomic.Bool
-	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "removed a corrupt block", do: func() { met.Store(true) }})
+	disk, opts := newCutDisk(), manualOptions()
+	opts.FS, opts.CacheBytes = disk, 0
 	s := openPebble(t, "records", opts)
 	var promises []kv.Promise
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -210,11 +208,11 @@ func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	if err := errors.Join(s.SetBirth(8), s.SetDeeds(nil, promises), s.Compact()); err != nil {
 		t.Fatal(err)
 	}
-	spoilTables(t, s, disk, 50_000)
+	spoilTables(t, disk, 50_000)
 	if err := s.SetDeeds(nil, promises[:1]); err != nil { // otherwise there is nothing to compact
 		t.Fatal(err)
 	}
-	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })
+	salvageAfterCompaction(t, s)
 	wantPromises(t, s, 8, promises...)
 	opts.FS = disk.CrashClone(vfs.CrashCloneCfg{})
 	wantPromises(t, openPebble(t, "records", opts), 8, promises...)

@@ -9,14 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -26,7 +24,12 @@ import (
 // dataBlocks returns the locations of a table's data blocks in its file.
 func dataBlocks(t *testing.T, path string) []block.HandleWithProperties {
 	t.Helper()
-	file, err := vfs.Default.Open(path)
+	return layoutOf(t, vfs.Default, path).Data
+}
+
+func layoutOf(t *testing.T, disk vfs.FS, path string) *sstable.Layout {
+	t.Helper()
+	file, err := disk.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +48,7 @@ func dataBlocks(t *testing.T, path string) []block.HandleWithProperties {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return layout.Data
+	return layout
 }
 
 // spoilBlocks flips one byte in each of several blocks of a closed store's largest table.
@@ -80,7 +83,7 @@ func spoilBlocks(t *testing.T, dir string, which func(blocks int) []int) {
 // time.
 func TestBlocksAreJudged(t *testing.T) {
 	dir := t.TempDir()
-	s := openPebble(t, dir, smallOptions())
+	s := openPebble(t, dir, manualOptions())
 	apply(t, s, ringOrder(2000)...)
 	if err := errors.Join(s.Compact(), s.Close()); err != nil {
 		t.Fatal(err)
@@ -152,12 +155,7 @@ func TestDamagedBlockIsCutOut(t *testing.T) {
 		{"one record each", 20000, func(n int) []int { return []int{n / 3, n/3 + 2, n - 2} }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if !raced.Enabled { // the race detector gets one case in either tier
-				testtier.FullOnly(t)
-			}
-			if raced.Enabled && test.name != "in the middle" {
-				t.Skip("the others are no different to the race detector")
-			}
+			testtier.FullOnly(t)
 			testCutOut(t, test.value, test.blocks)
 		})
 	}
@@ -169,7 +167,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	for i := range records { // compressible values, because Pebble is slow to search for a flipped bit
 		records[i].Value = slices.Repeat([]byte{byte(i)}, bytes)
 	}
-	s := openPebble(t, dir, smallOptions())
+	s := openPebble(t, dir, manualOptions())
 	apply(t, s, records...)
 	if err := errors.Join(s.Compact(), s.Close()); err != nil {
 		t.Fatal(err)
@@ -187,7 +185,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 			want[string(r.Key)] = r
 		}
 	}
-	s = openPebble(t, dir, smallOptions())
+	s = openPebble(t, dir, manualOptions())
 	tombstones := 0
 	for i, r := range records {
 		if i%10 == 0 {
@@ -218,10 +216,14 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 		}
 		return -1
 	}
-	waitFor(t, func() bool {
-		time.Sleep(100 * time.Millisecond) // reading a corrupt block is CPU-intensive
-		return list() == len(want)
-	})
+	list()
+	if len(lost) == 0 && s.CorruptRecords() == 0 { // the block holds only deleted metadata
+		salvageAfterCompaction(t, s)
+	}
+	noError(t, s.Salvage(), s.Recount())
+	if n := list(); n != len(want) {
+		t.Fatalf("listed %d of %d after the salvage", n, len(want))
+	}
 	check := func() {
 		t.Helper()
 		for _, r := range want {
@@ -239,7 +241,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	if err := s.Abandon(); err != nil {
 		t.Fatal(err)
 	}
-	s = openPebble(t, dir, smallOptions())
+	s = openPebble(t, dir, manualOptions())
 	check()
 	if n := list(); n != len(want) {
 		t.Errorf("listed %d of %d after a crash", n, len(want))
@@ -256,7 +258,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	if n := list(); n != len(want)+len(back)-1 {
 		t.Errorf("listed %d of %d with those that came back", n, len(want)+len(back)-1)
 	}
-	if err := s.Compact(); err != nil && len(lost) > 0 { // otherwise the block may be one that is no longer read
+	if err := s.Compact(); err != nil {
 		t.Errorf("what is left of the table cannot be compacted: %v", err)
 	}
 	if n := s.CorruptRecords(); n != 0 {
@@ -274,7 +276,7 @@ func testCutOut(t *testing.T, bytes int, blocks func(n int) []int) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s = openPebble(t, dir, smallOptions())
+	s = openPebble(t, dir, manualOptions())
 	if n := s.Stats(); n.Tombstones != int64(tombstones) {
 		t.Errorf("%d tombstones, want %d", n.Tombstones, tombstones)
 	}

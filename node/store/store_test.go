@@ -16,12 +16,28 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// smallOptions returns the options for a store that a test fills.
+// smallOptions returns the options for a store that a test fills. The store flushes, compacts and maintains its hash
+// tree in the background, so the test must assert only what holds whenever that work runs.
 func smallOptions() store.PebbleOptions {
 	opts := store.DefaultPebbleOptions()
 	opts.CacheBytes, opts.MemTableBytes = 1<<20, 256<<10
-	opts.ReserveBytes, opts.BallastBytes = 0, 0
+	opts.ReserveBytes, opts.BallastBytes, opts.ScrubInterval = 0, 0, 0
 	return opts
+}
+
+// manualOptions returns the options for a store without background work. Use them if a test corrupts data, looks at
+// files, or counts or intercepts I/O. The store flushes by itself only after megabytes of writes.
+func manualOptions() store.PebbleOptions {
+	opts := smallOptions()
+	opts.MemTableBytes = 16 << 20
+	return store.Manual(opts)
+}
+
+func noError(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func openPebble(t testing.TB, dir string, opts store.PebbleOptions) *store.Pebble {

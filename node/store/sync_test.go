@@ -16,7 +16,7 @@ import (
 // A write syncs the log once, even if it needs several commits. A write that changes nothing does not sync.
 func TestOneSyncPerWrite(t *testing.T) {
 	var syncs atomic.Int64
-	opts := store.DefaultPebbleOptions()
+	opts := store.Manual(store.DefaultPebbleOptions())
 	opts.BallastBytes = 0
 	opts.FS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		isSync := op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData

@@ -1,0 +1,222 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/chordkv/chord/ring"
+)
+
+// This file removes a key range with corrupt blocks from the database. The readable records of the range are written to
+// a new table, which atomically replaces everything in the range.
+
+// maxCutKeys limits the keys in one range to a few hundred megabytes of memory. A range can be that large if its table
+// is unreadable as a whole, or spreads very few records over a large database.
+const maxCutKeys = 4_000_000
+
+// keySpan is a range of disk keys. It includes start and excludes end.
+type keySpan struct{ start, end []byte }
+
+func less(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
+
+// keyAfter returns the next possible key.
+func keyAfter(key []byte) []byte { return append(slices.Clip(key), 0) }
+
+// intersect returns the keys that are in both spans, and reports whether there are any.
+func (s keySpan) intersect(other keySpan) (keySpan, bool) {
+	if less(s.start, other.start) {
+		s.start = other.start
+	}
+	if less(other.end, s.end) {
+		s.end = other.end
+	}
+	return s, less(s.start, s.end)
+}
+
+// span returns the ring positions of the records that s can contain. It reports false if s contains only metadata.
+func (s keySpan) span() (ids span, ok bool) {
+	return span{idOf(s.start), idOf(s.end)}, s.end[0] > metaSpace && !bytes.Equal(s.end, []byte{recordSpace})
+}
+
+// idOf returns the ring position in a disk key. For a key that sorts before or after all records, it returns the lowest
+// or highest position.
+func idOf(diskKey []byte) (id ring.ID) {
+	switch {
+	case diskKey[0] > recordSpace:
+		return id.Prev()
+	case diskKey[0] == recordSpace:
+		copy(id[:], diskKey[1:])
+	}
+	return id
+}
+
+// cutOut adds a range to the list of lost spans, replaces it with its readable records, and updates the hash tree.
+func (p *Pebble) cutOut(ctx context.Context, gap keySpan) error {
+	began := time.Now()
+	if _, err := p.keysWithin(ctx, gap); err != nil { // an attempt that is bound to fail should not block writes
+		return err
+	}
+	ids, hasRecords := gap.span()
+	hasMeta := gap.start[0] == metaSpace
+	if hasRecords {
+		p.lost.beginCut()
+		defer p.lost.endCut(ids)
+		if err := p.recordLost(ids); err != nil {
+			return err
+		}
+	}
+	if hasMeta {
+		if err := p.invalidateMeta(); err != nil {
+			return err
+		}
+	}
+	kept, err := p.excise(ctx, gap)
+	if err != nil {
+		return err
+	}
+	p.opts.Log.Warn().Stringer("from", ids.first).Stringer("to", ids.last).Int("kept", kept).Dur("took", time.Since(began)).
+		Msg("removed a corrupt block from an SSTable; the block's records will be fetched from other replicas")
+	if hasRecords {
+		_, err = p.recountSpan(ids)
+	}
+	if hasMeta {
+		err = errors.Join(err, p.checkpoint())
+	}
+	return err
+}
+
+// excise replaces a range with its readable records while writes wait. It returns the number of records kept.
+func (p *Pebble) excise(ctx context.Context, gap keySpan) (kept int, err error) {
+	if err := p.db.Flush(); err != nil { // flush most of the data before blocking all writes
+		return 0, err
+	}
+	resume := p.stopWrites()
+	defer resume()
+	p.cache.clear()
+	if err := p.db.Flush(); err != nil {
+		return 0, err
+	}
+	keys, err := p.keysWithin(ctx, gap)
+	if err != nil {
+		return 0, err
+	}
+	return p.replaceWithin(gap.start, gap.end, keys)
+}
+
+// stopWrites blocks all changes to the database except checkpoints, which run on the same goroutine as salvage.
+func (p *Pebble) stopWrites() (resume func()) {
+	for i := range p.stripes { // in the order of lockStripes
+		p.stripes[i].mu.Lock()
+		p.stripes[i].epoch.Add(1)
+	}
+	p.tree.recounts.Lock()
+	p.lost.mu.Lock()
+	p.promises.mu.Lock()
+	return func() {
+		p.promises.mu.Unlock()
+		p.lost.mu.Unlock()
+		p.tree.recounts.Unlock()
+		for i := range p.stripes {
+			p.stripes[i].epoch.Add(1)
+			p.stripes[i].mu.Unlock()
+		}
+	}
+}
+
+// invalidateMeta durably prepares for the removal of a block that may hold metadata. It deletes the marker of the time
+// index and the tree's checkpoint, so that the next start rebuilds the index, and also the tree unless a new checkpoint
+// exists by then. The list of lost spans and the promises cannot be rebuilt from the records, so invalidateMeta
+// rewrites them from memory.
+func (p *Pebble) invalidateMeta() error {
+	p.lost.mu.Lock()
+	defer p.lost.mu.Unlock()
+	p.promises.mu.Lock()
+	defer p.promises.mu.Unlock()
+	b := p.db.NewBatch()
+	err := errors.Join(b.Delete(indexKey, nil), b.Delete(checkpointKey, nil), p.writePromises(b))
+	for _, s := range p.lost.all() {
+		err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
+	}
+	if err == nil {
+		err = b.Commit(pebble.Sync)
+	}
+	return errors.Join(err, b.Close())
+}
+
+// keysWithin returns the readable keys of all tables in a range. It fails if a table cannot be cut at the ends of the
+// range. That table becomes a suspect, so the next attempt extends the range over the table's corrupt blocks.
+func (p *Pebble) keysWithin(ctx context.Context, gap keySpan) (keys [][]byte, err error) {
+	overlaps := func(info *pebble.SSTableInfo) bool {
+		_, ok := gap.intersect(boundsOf(info))
+		return ok
+	}
+	err = p.eachTable(ctx, overlaps, func(t *tableFile) error {
+		if err := t.checkEdges(gap); err != nil {
+			p.suspects.add(t.name)
+			return fmt.Errorf("read the data next to the corrupt block: %w", err)
+		}
+		within, _ := gap.intersect(t.bounds)
+		_, err := t.scan(within, func(key []byte) error {
+			if len(keys) == maxCutKeys {
+				return fmt.Errorf("the corruption affects more than %d keys", maxCutKeys)
+			}
+			keys = append(keys, bytes.Clone(key))
+			return nil
+		})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	return slices.CompactFunc(keys, bytes.Equal), nil
+}
+
+// replaceWithin atomically replaces everything in the range from start to end with the readable records of the given
+// keys. It returns the number of records kept.
+func (p *Pebble) replaceWithin(start, end []byte, keys [][]byte) (kept int, err error) {
+	path := p.fs.PathJoin(p.dir, "salvage.sst")
+	file, err := p.fs.Create(path, compactionCategory)
+	if err != nil {
+		return 0, err
+	}
+	defer func() {
+		if failed := p.fs.Remove(path); !errors.Is(failed, fs.ErrNotExist) { // ingestion has removed the file, if it succeeded
+			err = errors.Join(err, failed)
+		}
+	}()
+	o := p.pebbleOptions()
+	o.EnsureDefaults()
+	table := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(0, p.db.TableFormat()))
+	for _, key := range keys {
+		raw, closer, err := p.db.Get(key)
+		if errors.Is(err, pebble.ErrNotFound) || isCorrupt(err) {
+			continue
+		}
+		if err == nil {
+			err = errors.Join(table.Set(key, raw), closer.Close())
+			kept++
+		}
+		if err != nil {
+			return kept, errors.Join(err, table.Close())
+		}
+	}
+	if err := table.Close(); err != nil {
+		return kept, err
+	}
+	within := pebble.KeyRange{Start: start, End: end}
+	if kept == 0 {
+		return kept, p.db.Excise(context.Background(), within)
+	}
+	_, err = p.db.IngestAndExcise(context.Background(), []string{path}, nil, nil, within)
+	return kept, err
+}
