@@ -21,7 +21,8 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// fill writes until the disk is completely full.
+// fill writes until the disk is completely full. It takes no more than was free at the start, so it leaves the space
+// that a store frees meanwhile by deleting its ballast file.
 func fill(t testing.TB, dir string) (free func()) {
 	t.Helper()
 	name := filepath.Join(dir, "filler")
@@ -30,12 +31,10 @@ func fill(t testing.TB, dir string) (free func()) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	for chunk := make([]byte, 1<<20); len(chunk) > 0; {
-		if _, err := f.Write(chunk); errors.Is(err, syscall.ENOSPC) {
-			chunk = chunk[:len(chunk)/2]
-		} else if err != nil {
-			t.Fatal(err)
-		}
+	usage, err := vfs.Default.GetDiskUsage(dir)
+	noError(t, err)
+	if _, err := f.Write(make([]byte, usage.AvailBytes)); !errors.Is(err, syscall.ENOSPC) {
+		noError(t, err)
 	}
 	return func() {
 		if err := os.Remove(name); err != nil {
@@ -144,6 +143,10 @@ func TestReserveIsKept(t *testing.T) {
 		}
 	}))
 	s := openPebble(t, filepath.Join(disk, "records"), opts)
+	hasResumed := func() bool {
+		s.Metrics() // waits for the lock under which the store resumes and then logs that
+		return resumed.Load()
+	}
 	rng := rand.NewChaCha8([32]byte{})
 	var keys []kv.Entry
 	fillStore := func() {
@@ -159,7 +162,7 @@ func TestReserveIsKept(t *testing.T) {
 				return
 			case err != nil:
 				t.Fatal(err)
-			case wasFull && !resumed.Load():
+			case wasFull && !hasResumed():
 				t.Fatal("a new record was stored in the reserve")
 			}
 			keys = append(keys, entry(key, 1))
@@ -172,7 +175,7 @@ func TestReserveIsKept(t *testing.T) {
 		full := errors.Is(s.Writable(), kv.ErrStoreFull)
 		moved = fmt.Sprint("moved-", rng.Uint64())
 		done, err := s.Replace([]kv.Record{put(moved, strings.Repeat("v", 64<<10), 1)}, []kv.Version{{}})
-		return err == nil && done[0] && full && !resumed.Load()
+		return err == nil && done[0] && full && !hasResumed()
 	})
 	dropped := 0
 	waitFor(t, func() bool {

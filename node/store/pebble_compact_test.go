@@ -5,10 +5,13 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -93,36 +96,27 @@ func TestCompactionsAreGranted(t *testing.T) {
 	}
 }
 
-// TestCompactionsKeepUp writes until tables accumulate, and waits until they are compacted.
+// Whenever tables accumulate, they are compacted without a timer or a further write.
 func TestCompactionsKeepUp(t *testing.T) {
-	opts := DefaultPebbleOptions()
-	opts.MemTableBytes = 256 << 10
-	opts.Sync = SyncNever
-	p, err := OpenPebble(t.TempDir(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	for i := range 200 {
-		batch := make([]kv.Record, 100)
-		for j := range batch {
-			key := fmt.Append(nil, i, j)
-			batch[j] = kv.Record{Place: ring.Hash(key), Key: key, Value: make([]byte, 100), Version: kv.Version{Time: 1, Origin: 1}}
+	raced.Bubble(t, func(t *testing.T) {
+		opts := DefaultPebbleOptions()
+		opts.FS, opts.Sync, opts.MemTableBytes, opts.BallastBytes = vfs.NewMem(), SyncNever, 256<<10, 0
+		p := must(OpenPebble("records", opts))
+		defer p.Close()
+		for round := range int64(3) {
+			for table := range 8 {
+				batch := make([]kv.Record, 100)
+				for i := range batch {
+					key := fmt.Append(nil, round, table, i)
+					batch[i] = kv.Record{Place: ring.Hash(key), Key: key, Value: make([]byte, 100), Version: kv.Version{Time: 1, Origin: 1}}
+				}
+				must(p.Apply(batch))
+				must(0, p.db.Flush())
+			}
+			synctest.Wait()
+			if m := p.db.Metrics(); m.Compact.Count <= round || m.Compact.NumInProgress > 0 || m.Levels[0].Sublevels >= 2 {
+				t.Fatalf("round %d: %d compactions, %d in progress, %d sublevels", round, m.Compact.Count, m.Compact.NumInProgress, m.Levels[0].Sublevels)
+			}
 		}
-		if _, err := p.Apply(batch); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := p.db.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		m := p.db.Metrics()
-		if m.Compact.Count > 2 && m.Compact.NumInProgress == 0 && m.Levels[0].Sublevels < 2 {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after a minute: %d compactions, %d in progress, %d sublevels", m.Compact.Count, m.Compact.NumInProgress, m.Levels[0].Sublevels)
-		}
-	}
+	})
 }

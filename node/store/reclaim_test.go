@@ -35,8 +35,8 @@ func TestDeletesFreeSpaceOnFullDisk(t *testing.T) {
 					})
 				}
 			}
-			waitFor(t, func() bool { return s.Writable() == nil })
-			apply(t, s, put("again", "v", 1))
+			// A compaction that is still running can make the store full again for a moment.
+			waitFor(t, func() bool { return s.Writable() == nil && last(s.Apply([]kv.Record{put("again", "v", 1)})) == nil })
 			if r, ok := get(t, s, "key-0"); !ok || len(r.Value) != size {
 				t.Errorf("what was not deleted has %d bytes, want %d", len(r.Value), size)
 			}
