@@ -155,7 +155,8 @@ func (w *Witness) Observe(request *chordv1.ObserveRequest) *chordv1.ObserveRespo
 	w.o.Static(m)
 	events, _, _ := w.o.Log.After(0)
 	now := w.o.Now()
-	m.Troubles = troubles(events, now.Add(-troubleFor).UnixMilli())
+	m.Troubles = append(m.Troubles, troubles(events, now.Add(-troubleFor).UnixMilli())...)
+	slices.SortStableFunc(m.Troubles, func(a, b *chordv1.Trouble) int { return cmp.Compare(b.LastMs, a.LastMs) })
 	for _, e := range events[max(0, len(events)-maxTold):] {
 		if e.Seq > request.GetAfter() {
 			m.Events = append(m.Events, eventToProto(e))

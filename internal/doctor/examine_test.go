@@ -166,6 +166,18 @@ func TestExamine(t *testing.T) {
 			"replaced by an empty one", func(v *View) { v.Processes[1].Repair = Repair{Held: 3, HeldMS: 90_000} },
 			"Some keys are under-replicated.", "few-copies soon : chord repair --server 10.0.0.2:7400", "re-replication starts in 2 minutes",
 		},
+		{
+			"salvage keeps failing", func(v *View) {
+				v.Processes[0].Counts = Counts{CorruptReads: 2}
+				v.Processes[0].Troubles = []Trouble{{Kind: SalvageTrouble, Text: "input/output error", Count: 3}}
+			}, "10.0.0.1:7400 cannot repair the corrupt data on its disk.", "corrupt soon id1: ", "3 attempts have failed, the last with: input/output error",
+		},
+		{
+			"refill fails", func(v *View) {
+				v.Processes[0].Counts = Counts{LostStretches: 1}
+				v.Processes[0].Troubles = []Trouble{{Kind: "compared", Addr: "10.0.0.2:7400", Text: "timed out", Count: 3}}
+			}, "Some keys cannot be read.", "lost now id1: ", "10.0.0.2:7400 failed: timed out",
+		},
 		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 key ranges"},
 		{
 			"wrong answer", func(v *View) {

@@ -24,8 +24,11 @@ func (x *exam) each(f func(p *Process) (Finding, bool)) (all []Finding) {
 
 func lost(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		return p.found("has lost records that no other replica has restored yet",
-			fmt.Sprintf("it discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range")),
+		why := fmt.Sprintf("it discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range"))
+		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "compared" }); i >= 0 {
+			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
+		}
+		return p.found("has lost records that no other replica has restored yet", why,
 			Step{Text: "start any servers that are down; if there is no other replica, restore a backup"}), p.Counts.LostStretches > 0
 	})
 }
@@ -204,10 +207,19 @@ func stuck(x *exam) []Finding {
 	})
 }
 
+// failedSalvages is the number of consecutive failures that are reported. Fewer are usually transient.
+const failedSalvages = 3
+
 func corrupt(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
+		i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == SalvageTrouble && t.Count >= failedSalvages })
+		if i >= 0 {
+			return p.found("cannot repair the corrupt data on its disk",
+				fmt.Sprintf("%d attempts have failed, the last with: %s", p.Troubles[i].Count, p.Troubles[i].Text),
+				Step{On: p.machine(), Text: "fix the cause of the error, or replace the disk"}), true
+		}
 		return p.found("has read corrupt data from its disk",
-			count(int(p.Counts.CorruptReads), "corrupt block")+" since the server started",
+			count(int(p.Counts.CorruptReads), "failed read")+" since the server started",
 			Step{On: p.machine(), Text: "if it happens again, replace the disk"}), p.Counts.CorruptReads > 0
 	})
 }

@@ -176,9 +176,12 @@ type Counts struct {
 	RefusedByClock int64 `json:"refused_by_clock,string"`
 }
 
+// SalvageTrouble is the kind of Trouble of a server that cannot remove a corrupt block from its disk.
+const SalvageTrouble = "salvage"
+
 // Trouble is what has failed at a process, of one kind and with one peer.
 type Trouble struct {
-	Kind  string `json:"kind"` // of the event: unreachable, clock, violation or compared
+	Kind  string `json:"kind"` // unreachable, clock, violation, compared or salvage
 	Addr  string `json:"addr"` // of the peer; empty: it has none
 	Text  string `json:"text"` // the last error
 	Count int    `json:"count"`
