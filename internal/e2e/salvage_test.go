@@ -12,13 +12,26 @@ import (
 	"time"
 )
 
-// "A server finds corruption when it reads or compacts its data [...]. It discards corrupt records and fetches them from
-// the other replicas within seconds." No client reads anything in this test.
+// "A server finds corruption when it reads or compacts its data [...]. It discards corrupt records and fetches them
+// from the other replicas within seconds." No client reads anything in this test.
 func TestCorruptTableIsRepairedWithoutReads(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
 	ring, d := stoppedWithCorruptTable(t, 100_000)
 	d.start("--cache-bytes", "1MiB") // with a larger cache, the server would read all records as it starts
+	waitReady(t, d)
+	// Overwrite the first and last keys, which are far from the corrupt block, until a compaction has become due.
+	c, value := dialRedis(t, ring[0]), strings.Repeat("v", 50_000)
+	writes := []string{"SELECT 16", "SET key0 " + value, "SET key99999 " + value}
+	eventually(t, time.Minute, "found to be corrupt", func() error {
+		for range 20 {
+			sendPipeline(t, c, writes)()
+		}
+		if !strings.Contains(d.tail(1<<20), "found a corrupt SSTable") {
+			return errors.New("nothing has read the block")
+		}
+		return nil
+	})
 	waitRepaired(t, ring, d, 100_000)
 	waitForDoctor(t, ring[0], d.listen+" has read corrupt data from its disk")
 }
@@ -40,8 +53,8 @@ func TestDoctorReportsFailingSalvage(t *testing.T) {
 	waitForDoctor(t, ring[0], d.listen+" has read corrupt data from its disk")
 }
 
-// stoppedWithCorruptTable fills a single-shard database on three servers. It then stops a replica that is not the owner,
-// and changes the byte in the middle of that replica's largest table.
+// stoppedWithCorruptTable fills a single-shard database on three servers. It then stops a replica that is not the
+// owner, and changes the byte in the middle of that replica's largest table.
 func stoppedWithCorruptTable(t *testing.T, keys int) (ring []*chordd, d *chordd) {
 	t.Helper()
 	ring = bootstrapRing(t, 3)
@@ -69,7 +82,7 @@ func stoppedWithCorruptTable(t *testing.T, keys int) (ring []*chordd, d *chordd)
 	d.terminate(30 * time.Second)
 	d.start() // writes the log to a table
 	waitInSync(t, ring...)
-	write(0, 1000) // the next start writes an overlapping table, which makes a compaction due
+	write(0, 1000) // the next start writes an overlapping table, which Pebble will compact
 	d.terminate(30 * time.Second)
 
 	tables, err := filepath.Glob(filepath.Join(d.data, "records", "*.sst"))

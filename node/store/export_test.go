@@ -144,8 +144,8 @@ func (p *Pebble) RejectCommits() (err error) {
 	return err
 }
 
-// Manual returns options for a store that compacts, scrubs, recounts, salvages and writes checkpoints only when the test
-// tells it to.
+// Manual returns options for a store that compacts, scrubs, recounts, salvages and writes checkpoints only when the
+// test tells it to.
 func Manual(opts PebbleOptions) PebbleOptions {
 	opts.manual = true
 	return opts

@@ -120,9 +120,9 @@ func (t *tableFile) close() {
 // copying the data between them is cheaper than a second cut.
 const nearbyBytes = 64 << 10
 
-// scan visits the readable keys in a part of the table's bounds, and returns the gaps, which are the ranges that contain
-// unreadable data. A gap includes the last readable key before a corrupt block, so that an iterator over the rest of the
-// table stops at that key without loading the block.
+// scan visits the readable keys in a part of the table's bounds, and returns the gaps, which are the ranges that
+// contain unreadable data. A gap includes the last readable key before a corrupt block, so that an iterator over the
+// rest of the table stops at that key without loading the block.
 func (t *tableFile) scan(within keySpan, visit func(key []byte) error) (gaps []keySpan, err error) {
 	if t.it == nil {
 		return []keySpan{within}, nil
