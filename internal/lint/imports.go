@@ -2,86 +2,89 @@ package lint
 
 import (
 	"go/ast"
+	"maps"
 	"slices"
 	"strings"
 )
 
 // ours lists the packages of this module that each directory, including its subdirectories, may import. It encodes the
-// dependency graph in docs/design.md. Every package must be covered by a row.
-var ours = []struct {
-	dir     string
-	imports []string
-}{
-	{"", []string{"ring", "node", "rpc", "internal/host", "internal/shardtable"}}, // the root package, which other programs import
-	{"ring", nil},
-	{"node/kv", []string{"ring", "internal/live", "internal/keyspace"}}, // the packages below node, lowest first
-	{"node/internal/mutant", nil},
-	{"node/internal/env", []string{"ring", "node/kv"}},
-	{"node/internal/hlc", []string{"node/kv", "node/internal/mutant"}},
-	{"node/internal/watch", []string{"node/kv"}},
-	{"node/internal/overlay", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "internal/errlike"}},
-	{"node/internal/replica", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "internal/errlike", "internal/redo", "internal/recycle", "internal/prefetch"}},
-	{"node/internal/reconcile", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/replica", "internal/errlike"}},
-	{"node/internal/owner", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/overlay", "node/internal/replica", "node/internal/reconcile", "internal/errlike"}},
-	{"node/internal/serve", []string{"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica", "node/internal/owner", "internal/errlike", "internal/redo", "internal/keyspace", "internal/recycle", "internal/burst", "internal/keyindex", "internal/live"}},
-	{"internal/dataformat", []string{"node/kv", "internal/redo"}},
-	{"node/store", []string{"ring", "node/kv", "node/store", "internal/errlike", "internal/redo", "internal/dataformat", "internal/recycle", "internal/prefetch"}},
-	{"node", []string{
-		"ring", "node/kv", "node/internal/mutant", "node/internal/env", "node/internal/hlc", "node/internal/watch", "node/internal/overlay", "node/internal/replica",
-		"node/internal/reconcile", "node/internal/owner", "node/internal/serve", "internal/errlike", "internal/scramble",
-	}},
-	{"proto", nil},
-	{"rpc/internal/wire", []string{"ring", "node", "proto", "rpc", "internal/errlike", "internal/keyspace", "internal/recycle"}},
-	{"rpc/internal/metrics", []string{"node", "internal/histogram", "rpc/internal/wire"}},
-	{"rpc/internal/self", []string{"ring", "node", "proto", "rpc/internal/wire", "internal/dataformat", "internal/errlike"}},
-	{"rpc/internal/rawio", nil},
-	{"rpc/internal/epoll", nil},
-	{"rpc/internal/keylock", nil},
-	{"rpc/internal/tunnel", []string{"proto", "rpc"}},
-	{"rpc/internal/frames", []string{"rpc/internal/wire"}},
-	{"rpc/internal/link", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/rawio", "internal/recycle", "internal/burst"}},
-	{"rpc/internal/client", []string{"rpc/internal/peers", "rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/errlike", "internal/retry", "internal/keyspace"}},
-	{"rpc/internal/peers", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "internal/reach", "internal/recycle"}},
-	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio", "internal/keyspace"}},
-	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis", "internal/dataformat", "internal/recycle"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/epoll", "rpc/internal/keylock", "internal/histogram", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/deadline", "internal/errlike", "internal/retry", "internal/reach", "internal/keyspace", "internal/redo", "internal/dataformat", "internal/recycle", "internal/burst"}},
-	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach", "internal/redo"}},
-	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
-	{"internal/activity", []string{"ring"}},
-	{"internal/burst", nil},
-	{"internal/deadline", nil},
-	{"internal/errlike", nil},
-	{"internal/retry", []string{"node/kv", "internal/errlike"}},
-	{"internal/keyspace", nil},
-	{"internal/redo", nil},
-	{"internal/histogram", nil},
-	{"internal/hugepages", nil},
-	{"internal/keyindex", nil},
-	{"internal/prefetch", nil},
-	{"internal/recycle", []string{"node/kv"}},
-	{"internal/live", nil},
-	{"internal/scramble", []string{"ring"}},
-	{"internal/outfile", nil},
-	{"internal/plaintext", nil},
-	{"internal/proof", nil},
-	{"internal/shardtable", nil},
-	{"internal/shell", nil},
-	{"internal/redisfloat", nil},
-	{"internal/rdb", nil},
-	{"internal/reach", []string{"ring"}},
-	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat", "internal/keyspace", "internal/redo", "internal/recycle", "internal/keyindex"}},
-	{"internal/typed", nil},
-	{"internal/yamlfile", []string{"internal/typed"}},
-	{"internal/survey", []string{"proto"}},
-	{"internal/doctor", []string{"internal/shell"}},
-	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
-	{"internal/journal", []string{"ring", "node"}},
-	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat", "internal/keyspace"}},
-	{"internal/evict", []string{"ring", "node", "rpc", "internal/errlike", "internal/keyspace", "internal/redis", "internal/typed"}},
-	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach", "internal/keyspace", "internal/redo", "internal/dataformat"}},
-	{"internal/kube", []string{"proto", "internal/host"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/kube", "internal/hugepages", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry", "internal/keyspace", "internal/redo", "internal/dataformat"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry", "internal/keyspace", "internal/redo", "internal/dataformat"}},
+// dependency graph in docs/design.md, and the first matching row applies. A row omits its own directory and the helpers
+// that mayImportHelper allows.
+var ours = []struct{ dir, imports string }{
+	{"", "ring node rpc internal/host"}, // the root package, which other programs import
+	{"ring", ""},
+	{"proto", ""},
+
+	{"node/kv", "ring"},
+	{"node/internal/env", "ring node/kv"},
+	{"node/internal/hlc", "node/kv"},
+	{"node/internal/watch", "node/kv"},
+	{"node/internal/overlay", nodeBase},
+	{"node/internal/replica", nodeBase},
+	{"node/internal/reconcile", nodeBase + " node/internal/replica"},
+	{"node/internal/owner", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile"},
+	{"node/internal/serve", nodeBase + " node/internal/replica node/internal/overlay node/internal/owner"},
+	{"node/store", "ring node/kv internal/dataformat"},
+	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
+
+	{"internal/activity", "ring"},
+	{"internal/dataformat", "node/kv"},
+	{"internal/reach", "ring"},
+	{"internal/recycle", "node/kv"},
+	{"internal/retry", "node/kv"},
+	{"internal/scramble", "ring"},
+	{"internal/redis", "ring node node/kv"},
+	{"internal/cli", ""},
+	{"internal/doctor", ""},
+	{"internal/yamlfile", ""},
+
+	{"rpc", belowRPC},
+	{"sim", belowRPC + " node/store internal/yamlfile"},
+
+	{"internal/host", aboveRPC},
+	{"internal", aboveRPC + " internal/host"},
+	{"cmd", aboveRPC + " internal/host internal/cli internal/yamlfile sim"},
+}
+
+const (
+	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/reach internal/retry internal/redis"
+	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
+)
+
+// nodeHelpers lists the helpers that node may import. They are listed by name, because another helper could bring a
+// clock, randomness or I/O into the code that the simulator runs.
+var nodeHelpers = []string{
+	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
+	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/scramble",
+}
+
+// leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.
+func (m *Module) leaves() []string {
+	var leaves []string
+	for _, pkg := range m.pkgs {
+		if pkg.Module == nil || !within(below(pkg), "internal") {
+			continue
+		}
+		isOurs := func(path string) bool { return within(path, pkg.Module.Path) }
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(pkg.Imports)), isOurs) {
+			leaves = append(leaves, below(pkg))
+		}
+	}
+	return leaves
+}
+
+// mayImportHelper reports whether the package may import pkg without an entry in its row of ours.
+func (p *pass) mayImportHelper(pkg string) bool {
+	switch {
+	case within(p.name, "ring"):
+		return false
+	case slices.Contains(nodeHelpers, pkg):
+		return true
+	case within(p.name, "node"):
+		return false
+	}
+	return slices.Contains(p.leaves, pkg)
 }
 
 // pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,
@@ -106,7 +109,7 @@ func imports(p *pass) {
 // checkOurs checks an import from this module against the table in ours.
 func (p *pass) checkOurs(spec *ast.ImportSpec, path string) {
 	rel, ok := strings.CutPrefix(path, p.module+"/")
-	if !ok {
+	if !ok || p.mayImportHelper(rel) {
 		return
 	}
 	for _, row := range ours {
@@ -114,7 +117,7 @@ func (p *pass) checkOurs(spec *ast.ImportSpec, path string) {
 			continue
 		}
 		// The import's own row must be listed. For example, allowing "node" does not allow "node/store".
-		if !slices.Contains(row.imports, folder(rel)) {
+		if dir := folder(rel); dir != row.dir && !slices.Contains(strings.Fields(row.imports), dir) {
 			p.ban(spec.Pos(), 4, rel, "only the lower layers of ring <- node <- {rpc, sim} <- cmd")
 		}
 		return

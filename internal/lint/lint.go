@@ -38,12 +38,12 @@ var rules = []rule{
 	{nodeCore, locks},          // 5
 	{nodeCore, boundedLoops},   // 6
 	{core, doneChannel},        // 10
-	{sized, size},
 	{outsideRetry, retryRule},
 	{outsideKeyspace, reservedPrefixes},
 	{outsideFrontends, frontendImports},
 	{library, printing},
 	{library, documentation},
+	{anywhere, packageComment},
 }
 
 // core reports whether pkg runs in virtual time. That is true of ring and node, but not of the stores.
@@ -75,6 +75,7 @@ type pass struct {
 	module string      // the module's path
 	files  []*ast.File // excludes generated files
 	graph  *callGraph  // covers all nodeCore packages
+	leaves []string    // see Module.leaves
 	report func(pos token.Pos, format string, args ...any)
 }
 
@@ -145,7 +146,8 @@ func (m *Module) Check() ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings = slices.Concat(findings, m.applyRules(), tagged.applyRules())
+	leaves := m.leaves()
+	findings = slices.Concat(findings, m.applyRules(leaves), tagged.applyRules(leaves))
 	slices.SortFunc(findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Text, b.Text))
 	})
@@ -153,7 +155,7 @@ func (m *Module) Check() ([]Finding, error) {
 }
 
 // applyRules applies the rules that need syntax trees and types.
-func (m *Module) applyRules() []Finding {
+func (m *Module) applyRules(leaves []string) []Finding {
 	var findings []Finding
 	graph := &callGraph{}
 	for _, pkg := range m.pkgs {
@@ -166,7 +168,7 @@ func (m *Module) applyRules() []Finding {
 			findings = append(findings, Finding{pkg.PkgPath, 0, fmt.Sprintf("cannot be checked: %v", pkg.Errors[0])})
 			continue
 		}
-		p := &pass{Package: pkg, module: pkg.Module.Path, name: below(pkg), graph: graph}
+		p := &pass{Package: pkg, module: pkg.Module.Path, name: below(pkg), graph: graph, leaves: leaves}
 		p.report = func(pos token.Pos, format string, args ...any) {
 			at := m.fset.Position(pos)
 			findings = append(findings, Finding{relative(m.dir, at.Filename), at.Line, fmt.Sprintf(format, args...)})

@@ -91,7 +91,6 @@ func TestText(t *testing.T) {
 		"node/doc.go":       "// Package node is fine.\npackage node\n",
 		"ring/ring_test.go": "package ring\n\nfunc Test(t *testing.T) { synctest.Test(t, f) }\n",
 		"README.md":         "Fine.\n\nTO" + "DO: finish.\n",
-		"run.sh":            "# " + strings.Repeat("wide ", 24) + "\n: " + strings.Repeat("wide ", 24) + "\n",
 		".hidden.md":        "mktemp -d /tmp/chord.XX" + "XXXX\n",
 	})
 	got, err := load(t, dir).Check()
@@ -101,7 +100,6 @@ func TestText(t *testing.T) {
 	want := []lint.Finding{
 		{File: "README.md", Line: 3, Text: "TO" + "DO is banned; finish the work or file an issue"},
 		{File: "ring/ring_test.go", Line: 3, Text: "do not call synctest.Test directly; use raced.Bubble"},
-		{File: "run.sh", Line: 1, Text: "comment line has 122 characters, want at most 120"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("Check = %v, want %v", got, want)

@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // leftover matches markers of unfinished work. Each marker is split in two so that this file does not match.
@@ -22,16 +21,11 @@ var leftover = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 // bare matches a direct call of synctest.Test, which can break the race detector.
 var bare = regexp.MustCompile(`^[^/]*\bsynctest\.Test\(`)
 
-// textual maps the extensions of handwritten files to their comment prefix. The prefix is empty if comment width is not
-// checked. That includes YAML, because users also write scenarios and settings in it.
-var textual = map[string]string{".go": "// ", ".md": "", ".proto": "// ", ".sh": "# ", ".yaml": "", ".yml": ""}
+// textual lists the extensions of handwritten files.
+var textual = []string{".go", ".md", ".proto", ".sh", ".yaml", ".yml"}
 
-// widest is the maximum length of a comment line in characters, including indentation.
-const widest = 120
-
-// checkText runs the checks that need only text: no markers of unfinished work, no overlong comment lines, no direct
-// calls of synctest.Test, and a doc.go in every package. Walking the tree also makes `go test` discard its cached
-// result when a file is added, removed or changed.
+// checkText runs the checks that need only text: no markers of unfinished work, and no direct calls of synctest.Test.
+// Walking the tree also makes `go test` discard its cached result when a file is added, removed or changed.
 func checkText(dir string) ([]Finding, error) {
 	var findings []Finding
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -43,12 +37,9 @@ func checkText(dir string) ([]Finding, error) {
 			if path != dir && skipped(d.Name()) {
 				return fs.SkipDir
 			}
-			found, err := packageDoc(path, rel)
-			findings = append(findings, found...)
-			return err
+			return nil
 		}
-		comment, ok := textual[filepath.Ext(path)]
-		if !ok || strings.HasSuffix(path, ".pb.go") {
+		if !slices.Contains(textual, filepath.Ext(path)) || strings.HasSuffix(path, ".pb.go") {
 			return nil
 		}
 		text, err := os.ReadFile(path)
@@ -65,9 +56,6 @@ func checkText(dir string) ([]Finding, error) {
 			if bare.MatchString(line) && !strings.HasPrefix(rel, "internal/raced/") {
 				findings = append(findings, Finding{rel, n, "do not call synctest.Test directly; use raced.Bubble"})
 			}
-			if width := utf8.RuneCountInString(line); width > widest && comment != "" && strings.HasPrefix(strings.TrimSpace(line), comment) {
-				findings = append(findings, Finding{rel, n, fmt.Sprintf("comment line has %d characters, want at most %d", width, widest)})
-			}
 		}
 		return lines.Err()
 	})
@@ -80,33 +68,12 @@ func skipped(name string) bool {
 	return strings.HasPrefix(name, ".") && name != ".ci" || name == "testdata" || name == "bin" || name == "chord-data"
 }
 
-// packageDoc reports a directory that has Go files but no doc.go. Files with the build tag "ignore" do not count.
-func packageDoc(path, rel string) ([]Finding, error) {
-	entries, err := os.ReadDir(path)
-	if err != nil {
-		return nil, err
+// packageComment checks that one of a package's files describes the package.
+func packageComment(p *pass) {
+	described := slices.ContainsFunc(p.files, func(f *ast.File) bool { return f.Doc != nil })
+	if len(p.files) > 0 && !described {
+		p.report(p.files[0].Package, "the package has no comment; describe its purpose and scope")
 	}
-	var files []string
-	for _, e := range entries {
-		name := e.Name()
-		if name == "doc.go" {
-			return nil, nil
-		}
-		if !strings.HasSuffix(name, ".go") {
-			continue
-		}
-		text, err := os.ReadFile(filepath.Join(path, name))
-		if err != nil {
-			return nil, err
-		}
-		if !bytes.HasPrefix(text, []byte("//go:build ignore\n")) {
-			files = append(files, name)
-		}
-	}
-	if len(files) == 0 {
-		return nil, nil
-	}
-	return []Finding{{rel + "/" + files[0], 0, "the package has no doc.go; add one that describes its purpose and scope"}}, nil
 }
 
 // printing checks that libraries do not print. They must return information or report it through Events.

@@ -1,4 +1,4 @@
-package rpc // want "the package has no doc.go; add one that describes its purpose and scope"
+package rpc // want "the package has no comment; describe its purpose and scope"
 
 import (
 	"fmt"

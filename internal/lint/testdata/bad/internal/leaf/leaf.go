@@ -1,0 +1,2 @@
+// Package leaf imports nothing, so every package outside ring and node may import it.
+package leaf
