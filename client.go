@@ -25,7 +25,7 @@ import (
 // never applies a write twice.
 type Client struct {
 	ring  *rpc.Client
-	locks lockQueues
+	locks *lockQueues // a pointer keeps Client comparable, as it was released
 }
 
 // Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,
@@ -65,7 +65,7 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{ring: c}, nil
+	return &Client{ring: c, locks: new(lockQueues)}, nil
 }
 
 // Close cancels the operations in flight and closes all connections.

@@ -31,7 +31,7 @@ type Memory struct {
 
 	reads *quota.Pool
 
-	commands commandBudget
+	commands *commandBudget // a pointer keeps Memory comparable, as it was released
 
 	maxAhead int64
 	ahead    atomic.Int64 // bytes that paused connections have read ahead
@@ -50,7 +50,7 @@ func NewMemory(limit int64) *Memory {
 // NewMemoryWithReads is like [NewMemory], but also sets the size in bytes of the budget for reads. Both sizes must be
 // positive.
 func NewMemoryWithReads(limit, reads int64) *Memory {
-	return &Memory{most: limit, commands: commandBudget{size: int(min(limit, math.MaxInt))}, maxAhead: reads / 2, reads: quota.NewPool(int(reads))}
+	return &Memory{most: limit, commands: &commandBudget{size: int(min(limit, math.MaxInt))}, maxAhead: reads / 2, reads: quota.NewPool(int(reads))}
 }
 
 // Reads returns the budget for reads, or nil if m is nil.

@@ -71,7 +71,7 @@ func NewServer(cfg Config) *Server {
 	if cfg.MaxConns == 0 {
 		cfg.MaxConns = DefaultMaxConns
 	}
-	if cfg.Memory == nil {
+	if cfg.Memory == nil || cfg.Memory.commands == nil { // the zero Memory has no budgets
 		cfg.Memory = NewMemory(0)
 	}
 	s := &Server{cfg: cfg, listeners: make(map[net.Listener]struct{}), open: make(map[*conn]struct{})}
