@@ -114,6 +114,7 @@ func gather(t *testing.T, all *prometheus.Registry, metrics map[string]*dto.Metr
 func TestMetrics(t *testing.T) {
 	metrics := metricsOf(t)
 	t.Run("page", func(t *testing.T) { checkMetricsPage(t, metrics) })
+	t.Run("released", func(t *testing.T) { checkReleasedMetrics(t, metrics) })
 	t.Run("exist", func(t *testing.T) { checkMetricsExist(t, metrics) })
 }
 
