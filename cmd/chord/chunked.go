@@ -192,14 +192,14 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 			return false, cli.Usagef("get %s: the value (%s) is too large for JSON output; write it to a file with --to", format.QuoteKey(key), cli.Plural(v.Size, "byte"))
 		}
 		if v.Size > maxBufferedValue {
-			return false, chunkedError("get", key, v.Download(ctx, a.Stdout, 0))
+			err := a.streamValue(func(w io.Writer) error { return v.Download(ctx, w, 0) })
+			return false, chunkedError("get", key, err)
 		}
 		var held bytes.Buffer
 		if err := v.Download(ctx, &held, 0); err != nil {
 			return errors.Is(err, chunk.ErrReplaced), chunkedError("get", key, err)
 		}
-		_, err = a.Stdout.Write(held.Bytes())
-		return false, err
+		return false, a.printValue(held.Bytes())
 	}
 	bar := a.startProgress("get", "KiB", t.gauge)
 	start := time.Now()

@@ -104,7 +104,7 @@ func (a *app) showPair(p format.Pair, large bool) (j format.JSONPair) {
 		} else if encoded {
 			value = fmt.Sprintf("%v in base64 %s", p.Form, cut(text))
 		} else if text != nil {
-			value = fmt.Sprintf("%v %s", p.Form, cut(text))
+			value = fmt.Sprintf("%v %s", p.Form, cut(cli.EscapeJSON(text)))
 		}
 		fmt.Fprintf(a.Page(), "  %s = %s%s\n", format.QuoteKey(p.Key), value, until)
 	}

@@ -152,7 +152,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	}
 	summary := a.Stderr // where it is out of the way of the data
 	if path == "-" {
-		x.out = bufio.NewWriterSize(a.Stdout, exportBuffer)
+		x.out, x.terminal = bufio.NewWriterSize(a.Stdout, exportBuffer), a.StdoutTTY
 	} else {
 		if err := x.openFile(path, f, hello); err != nil {
 			return err
@@ -245,6 +245,7 @@ const exportBuffer = 256 << 10
 type exporter struct {
 	level    node.Level
 	out      *bufio.Writer
+	terminal bool          // out writes to a terminal
 	file     *outfile.File // nil on standard output
 	to       string        // where file belongs, behind all symbolic links
 	path     string        // of the checkpoint
@@ -323,6 +324,9 @@ func (x *exporter) add(r node.Record) error {
 		_, p.Key = format.SplitKey(p.Key)
 	}
 	x.line = x.state.Format.AppendLine(x.line[:0], p)
+	if x.terminal && x.state.Format == format.JSON { // TSV is always escaped
+		x.line = cli.EscapeJSON(x.line)
+	}
 	if r.Expires != 0 {
 		x.expiring++
 	}

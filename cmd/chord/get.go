@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,8 +23,8 @@ func newGet(a *app) *cobra.Command {
 		Use:        "get KEY",
 		Short:      "Print the value of a key",
 		SuggestFor: []string{"read", "cat", "show", "exists", "has"},
-		Long: `Print the exact bytes of a key's value. On a terminal, a final newline is added if the value lacks
-one. If the key does not exist, the exit code is 3.
+		Long: `Print the exact bytes of a key's value. On a terminal, control characters are escaped, and a
+final newline is added if the value lacks one. If the key does not exist, the exit code is 3.
 
 A chunked value is one that was stored in blocks by "chord put --chunked". If it is 64 MiB or
 smaller, it is downloaded completely before it is printed. A larger value is streamed, and each
@@ -125,10 +126,32 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.
 		if a.StdoutTTY && !bytes.HasSuffix(value, []byte("\n")) {
 			value = append(bytes.Clone(value), '\n')
 		}
-		_, err = a.Stdout.Write(value)
-		return err
+		if a.StdoutTTY && r.Form != node.Plain {
+			value = cli.EscapeJSON(value) // the escapes of printValue are not all valid JSON
+		}
+		return a.printValue(value)
 	})
 	return again, err
+}
+
+// printValue is like streamValue, for a value in memory.
+func (a *app) printValue(value []byte) error {
+	return a.streamValue(func(w io.Writer) error {
+		_, err := w.Write(value)
+		return err
+	})
+}
+
+// streamValue lets write print a stored value. Any client can have chosen the value, so a terminal gets it escaped.
+func (a *app) streamValue(write func(io.Writer) error) error {
+	if !a.StdoutTTY {
+		return write(a.Stdout)
+	}
+	escaper := &cli.TextEscaper{Terminal: a.Stdout}
+	if err := write(escaper); err != nil {
+		return err
+	}
+	return escaper.Flush()
 }
 
 // notPlain refuses to print a collection where that would be taken for text, or that another program has made.

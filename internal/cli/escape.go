@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -42,4 +43,45 @@ func EscapeJSON(text []byte) []byte {
 		return text
 	}
 	return append(escaped, text[done:]...)
+}
+
+// TextEscaper passes text on to a terminal. It escapes invalid UTF-8 and the characters that a terminal would obey,
+// except for newlines and tabs. Call Flush after the last Write.
+type TextEscaper struct {
+	Terminal io.Writer
+	partial  []byte // the start of a character that the next Write may complete
+}
+
+// Write implements io.Writer.
+func (e *TextEscaper) Write(p []byte) (int, error) {
+	var out []byte
+	text := append(e.partial, p...)
+	for utf8.FullRune(text) {
+		r, size := utf8.DecodeRune(text)
+		invalid := r == utf8.RuneError && size == 1
+		obeyed := r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+		if invalid || obeyed {
+			out = appendEscaped(out, text[:size])
+		} else {
+			out = append(out, text[:size]...)
+		}
+		text = text[size:]
+	}
+	e.partial = text
+	if _, err := e.Terminal.Write(out); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// Flush writes an incomplete last character.
+func (e *TextEscaper) Flush() error {
+	_, err := e.Terminal.Write(appendEscaped(nil, e.partial))
+	e.partial = nil
+	return err
+}
+
+func appendEscaped(dst, text []byte) []byte {
+	quoted := strconv.Quote(string(text))
+	return append(dst, quoted[1:len(quoted)-1]...)
 }
