@@ -24,7 +24,7 @@ var ours = []struct{ dir, imports string }{
 	{"node/internal/reconcile", nodeBase + " node/internal/replica"},
 	{"node/internal/owner", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile"},
 	{"node/internal/serve", nodeBase + " node/internal/replica node/internal/overlay node/internal/owner"},
-	{"node/store", "ring node/kv internal/dataformat"},
+	{"node/store", "ring node/kv internal/dataformat internal/salvage"},
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
 	{"internal/activity", "ring"},
@@ -32,6 +32,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
 	{"internal/retry", "node/kv"},
+	{"internal/salvage", ""},
 	{"internal/scramble", "ring"},
 	{"internal/redis", "ring node node/kv"},
 	{"internal/cli", ""},
