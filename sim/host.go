@@ -23,7 +23,7 @@ type Host struct {
 	rand    Rand
 	id      [16]byte // of the process
 
-	sendQueues map[lane]*sendQueue // of the process
+	sendQueues *sendQueues // of the process; a pointer keeps Host comparable, as it was released
 
 	number      int32
 	incarnation uint32 // how often a process was started, whoever it was
@@ -95,6 +95,7 @@ func (h *Host) init(w *World, number int, addr string) {
 	h.w, h.number, h.addr = w, int32(number), addr
 	h.rand = stream(w.options.Seed, "node", number)
 	h.draw()
+	h.sendQueues = new(sendQueues)
 }
 
 // draw gives the host an identity.

@@ -63,7 +63,7 @@ func (h *Host) end(state machineState) {
 		h.traits.remembers, h.traits.assembly = false, nil
 	}
 	h.w.gossip.gone(h)
-	h.process, h.routes, h.sendQueues = nil, nil, nil
+	h.process, h.routes, h.sendQueues.byLane = nil, nil, nil
 	h.w.running--
 	p.Stop()
 	h.Resume()

@@ -56,6 +56,9 @@ type started struct {
 	merged []*started // later exchanges in the same message
 }
 
+// sendQueues holds the queues of one server.
+type sendQueues struct{ byLane map[lane]*sendQueue }
+
 // sendQueue holds the calls of one lane that are not due yet. A host keeps it only while it has or awaits calls.
 type sendQueue struct {
 	h         *Host
@@ -77,13 +80,13 @@ func (h *Host) startCall(l lane, s *started) {
 		h.launch(s)
 		return
 	}
-	q := h.sendQueues[l]
+	q := h.sendQueues.byLane[l]
 	if q == nil {
-		if h.sendQueues == nil {
-			h.sendQueues = make(map[lane]*sendQueue)
+		if h.sendQueues.byLane == nil {
+			h.sendQueues.byLane = make(map[lane]*sendQueue)
 		}
 		q = &sendQueue{h: h, lane: l}
-		h.sendQueues[l] = q
+		h.sendQueues.byLane[l] = q
 	}
 	needsTimer := len(q.calls) == 0 || s.pace > q.pace
 	s.queue = q
@@ -156,14 +159,14 @@ func (q *sendQueue) send() {
 	}
 	q.calls, q.bytes, q.pace = nil, 0, paceLazy
 	if q.awaited == nil {
-		delete(q.h.sendQueues, q.lane)
+		delete(q.h.sendQueues.byLane, q.lane)
 	}
 }
 
 // sendHeld sends the calls that the message of a blocking call takes along.
 func (h *Host) sendHeld(m Method, addr string) {
 	batched := m == MethodDo || m == MethodApply || m == MethodFetch
-	if q := h.sendQueues[laneOf(m, addr)]; batched && q != nil {
+	if q := h.sendQueues.byLane[laneOf(m, addr)]; batched && q != nil {
 		q.send()
 	}
 }

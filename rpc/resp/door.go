@@ -27,6 +27,7 @@ type Config struct {
 	AllowFlush bool          // enables FLUSHALL, and FLUSHDB in databases without an allkeys eviction policy
 	Version    string        // the server version that INFO reports
 	Ring       Ring          // the topology for Redis Cluster clients; if nil, only this server is reported
+	Host       string        // if Ring is nil, the host that CLUSTER reports; "" means the address that the client dialed
 
 	Status   func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
 	Metrics  *door.Metrics      // nil disables metrics
@@ -97,7 +98,7 @@ func New(cfg Config) *Door {
 		cfg.Channels = channels.New(channels.Setup{})
 	}
 	if cfg.Ring == nil {
-		cfg.Ring = alone{}
+		cfg.Ring = alone{cfg.Host}
 	}
 	limits := collection.SizesFor(cfg.MaxValue)
 	limits.Upgrade = cfg.Upgrade

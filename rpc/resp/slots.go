@@ -30,9 +30,9 @@ type Process struct {
 func (p *Process) id() string { return p.Nodes[0].String() }
 
 // alone is the Ring of a server that knows no other servers.
-type alone struct{}
+type alone struct{ host string }
 
-func (alone) Processes() []Process      { return []Process{{Nodes: make([]ring.ID, 1)}} }
+func (a alone) Processes() []Process    { return []Process{{Host: a.host, Nodes: make([]ring.ID, 1)}} }
 func (alone) Changes() uint64           { return 0 }
 func (alone) Placement() ring.Placement { return ring.BySHA256 }
 

@@ -158,3 +158,12 @@ func TestMovedEnds(t *testing.T) {
 		t.Fatal("a client is sent to and fro")
 	})
 }
+
+func TestHostWithoutRing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := New(Config{Keys: localKeys(doortest.New(t)), MaxValue: 1 << 20, Host: "db.example"})
+		if got := d.talk(t).say("cluster nodes\r\n"); !strings.Contains(got, " db.example:") {
+			t.Errorf("got %s, want the configured host", got)
+		}
+	})
+}
