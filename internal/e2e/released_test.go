@@ -23,6 +23,8 @@ import (
 //	format6-backup.tar.gz       commit a0ab3395
 //	format7-ring.tar.gz         commit 2c016d55
 //	format7-backup.tar.gz       commit 2c016d55
+//	format8-ring.tar.gz         commit ec927ce1
+//	format8-backup.tar.gz       commit ec927ce1
 //
 // Leave the file records/ballast out of an archive. It is large, and a server creates it again.
 
@@ -218,6 +220,39 @@ func TestFormat7Ring(t *testing.T) {
 	}
 }
 
+// TestFormat8Ring opens the data directories of commit ec927ce1, whose servers were killed during transactions. They
+// contain journals, and paged collections whose latest changes are still in the logs of their heads.
+func TestFormat8Ring(t *testing.T) {
+	quickTier(t)
+	t.Parallel()
+	dir := unpack(t, "format8-ring.tar.gz")
+	ring := startArchivedRing(t, dir)
+	checkReleased(t, dir, ring[1])
+	waitForSingleShard(t, ring)
+
+	// Each paged collection got 800 elements, and the element "logged" just before the kill.
+	for _, db := range []string{"0", "16"} {
+		for i, c := range [][2]string{
+			{"HGET paged:hash logged", "last"},
+			{"HDEL paged:hash field-500 field-900", ":1"},
+			{"RPOP paged:list", "logged"},
+			{"LLEN paged:list", ":800"},
+			{"SREM paged:set logged", ":1"},
+			{"ZRANK paged:zset logged", ":800"},
+			{"XADD paged:stream 801-* n next", "801-1"},
+			{"XACK paged:stream workers 1-0 2-0 3-0 4-0", ":3"},
+			{"PFCOUNT visitors", ":3"},
+			{"INCR {busy0}a", ":2"},
+			{"EXPIRETIME expiring", ":4102444800"},
+			{"EXISTS deleted", ":0"},
+		} {
+			if got, err := ring[i%len(ring)].redis("SELECT "+db, c[0]); err != nil || got != c[1] {
+				t.Errorf("database %s: %s = %q, %v; want %q", db, c[0], got, err, c[1])
+			}
+		}
+	}
+}
+
 // waitForSingleShard waits until every server knows that its peers support single-shard databases and streams.
 func waitForSingleShard(t *testing.T, ring []*chordd) {
 	t.Helper()
@@ -256,12 +291,12 @@ func TestReleasedBackup(t *testing.T) {
 	checkReleased(t, dir, ring[1])
 }
 
-// TestBackupsWithCollections restores the backups that commits a0ab3395 and 2c016d55 took of rings with paged
-// collections.
+// TestBackupsWithCollections restores the backups that commits a0ab3395, 2c016d55 and ec927ce1 took of rings with
+// paged collections.
 func TestBackupsWithCollections(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
-	for _, archive := range []string{"format6-backup.tar.gz", "format7-backup.tar.gz"} {
+	for _, archive := range []string{"format6-backup.tar.gz", "format7-backup.tar.gz", "format8-backup.tar.gz"} {
 		t.Run(archive, func(t *testing.T) {
 			t.Parallel()
 			dir := unpack(t, archive)

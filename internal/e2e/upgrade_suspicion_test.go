@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// TestUpgradeFromLastRelease upgrades a ring of commit 2c016d55 under load, one server at a time. The ring must
+// TestUpgradeFromFormat7 upgrades a ring of commit 2c016d55 under load, one server at a time. The ring must
 // switch to data format 8 and refuse an old server. Then the test downgrades one server, and in plaintext the others as
 // well. No write may be lost or applied twice. A server must not suspect a running peer because the two have different
 // releases, but it must still notice when such a peer hangs, and when the peer returns.
-func TestUpgradeFromLastRelease(t *testing.T) {
+func TestUpgradeFromFormat7(t *testing.T) {
 	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
 	was := chorddOf(t, "2c016d55")
 	for _, name := range []string{"plaintext", "TLS"} {
