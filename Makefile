@@ -1,8 +1,9 @@
-# The stages of CI. `make ci` runs all except slow, failover and kubernetes, and `.ci/run --help` describes each.
-.PHONY: ci lint quick models full race packages slow failover kubernetes
+# `make ci` runs the gate, and `make release` all other tests. `.ci/run --help` describes their stages.
+stages = release lint quick mutants race rings models full e2e tools packages failover kubernetes
+.PHONY: ci $(stages)
 ci:
 	.ci/run
-lint quick models full race packages slow failover kubernetes:
+$(stages):
 	.ci/run $@
 
 # Runs the papers' experiments at full size, into docs/data. It takes hours. After an interruption it resumes, and it

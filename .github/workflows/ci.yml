@@ -4,36 +4,58 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
-  stage:
+  gate:
     name: ${{ matrix.stage }}
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, quick, models, full, race, packages, slow]
+        stage: [lint, quick, mutants, race, rings]
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade test builds released commits
+          fetch-depth: 0 # the API check and the upgrade test build released commits
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
       - name: Run the stage
-        if: matrix.stage != 'full' && matrix.stage != 'packages'
+        if: matrix.stage != 'rings'
         run: .ci/run ${{ matrix.stage }}
-      # These stages install packages, create network namespaces and mount file systems.
+      # This stage installs packages and creates network namespaces.
       - name: Run the stage as root
-        if: matrix.stage == 'full' || matrix.stage == 'packages'
+        if: matrix.stage == 'rings'
         run: |
           sudo git config --system --add safe.directory '*'
           sudo env "PATH=$PATH" .ci/run ${{ matrix.stage }}
+
+  release:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build released commits
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2 # for Valkey and Kubernetes
+      # Some stages install packages, create network namespaces and mount file systems.
+      - name: Run as root
+        run: |
+          sudo git config --system --add safe.directory '*'
+          sudo env "PATH=$PATH" .ci/run release
