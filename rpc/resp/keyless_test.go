@@ -123,5 +123,11 @@ func TestLoginInTransaction(t *testing.T) {
 				t.Errorf("case %d: got %s, want %s", i, got, test[2])
 			}
 		}
+		// SET is not a program, so this server checks the permission instead of the owner.
+		for i, test := range [][3]string{{writer, reader, "*3 +OK +OK -NOPERM"}, {reader, writer, " +OK +OK +PONG"}} {
+			if got := c.say(test[0] + inMulti("set a 1\r\n", test[1], "set b 1\r\n") + "ping\r\n"); !strings.Contains(got, test[2]) {
+				t.Errorf("SET, case %d: got %s, want %s", i, got, test[2])
+			}
+		}
 	})
 }

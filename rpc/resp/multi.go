@@ -226,7 +226,7 @@ type execution struct {
 // exec runs the queued commands as an atomic pipeline.
 func exec(ctx context.Context, s *session, _ [][]byte) {
 	if begun := s.beginExec(ctx); begun {
-		s.pipeline.flush(ctx, s)
+		s.pipeline.flush(s.visitor.Context(ctx), s) // a queued command may have logged in
 		s.endExec()
 	}
 }
@@ -254,6 +254,9 @@ func (s *session) beginExec(ctx context.Context) bool {
 		x.rest = x.tx.queued()[i+1:]
 		cmd, err := s.door.commands.resolve(args)
 		s.do(ctx, cmd, args, err)
+		if err == nil && cmd.changesProtocol() {
+			ctx = s.visitor.Context(ctx)
+		}
 		if n := len(p.calls); n > 0 {
 			p.calls[n-1].resp3 = s.RESP3
 		}
