@@ -23,6 +23,9 @@ const (
 	// take an element that arrives later, and the latter expects a reply to each command that does not block. The end of
 	// the input therefore cancels a command only once it is blocked.
 	blockedAfter = time.Second
+	// halfCloseWithin is how soon after a command the input must end for blockedAfter to apply. A client closes its
+	// sending side right after its last command. One that first waits for the reply has most likely left.
+	halfCloseWithin = 2 * watchDelay
 )
 
 // await runs a blocking command (see Run.Wait), and reports whether the connection stays open.
@@ -118,11 +121,28 @@ func (c *conn) mayBeHalfClosed(err error) bool {
 // noteEnd records the end of the client's input, and cancels the command as soon as it is blocked.
 func (w *watcher) noteEnd() {
 	w.ended.Store(true)
-	if left := blockedAfter - time.Since(w.began); left > 0 && !w.blocked.Load() {
+	w.conn.noteInputEnd()
+	if left := w.conn.halfCloseGrace(w.began); left > 0 && !w.blocked.Load() {
 		time.AfterFunc(left, w.gone)
 	} else {
 		w.gone()
 	}
+}
+
+// noteInputEnd records when the end of the client's input was first noticed.
+func (c *conn) noteInputEnd() {
+	now := time.Now()
+	c.inputEnd.CompareAndSwap(nil, &now)
+}
+
+// halfCloseGrace returns how much longer a command that is not known to be blocked may run. It must follow
+// noteInputEnd.
+func (c *conn) halfCloseGrace(began time.Time) time.Duration {
+	t := tunnelOf(c)
+	if certain := t != nil && t.InputEnded(); !certain && c.inputEnd.Load().Sub(began) > halfCloseWithin {
+		return 0
+	}
+	return blockedAfter - time.Since(began)
 }
 
 // stopWatching returns when the watcher no longer uses the connection.

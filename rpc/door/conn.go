@@ -48,6 +48,8 @@ type conn struct {
 	blocked   atomic.Bool     // in await
 	watcher   *watcher        // set during await
 
+	inputEnd atomic.Pointer[time.Time] // see noteInputEnd
+
 	readFD  func(fd uintptr) bool
 	readErr error
 

@@ -152,7 +152,7 @@ func (d *deferredOps) stopTimer() {
 func (c *conn) abandonBlocking() {
 	r := c.deferred.request.Load()
 	r.mu.Lock()
-	if left := blockedAfter - time.Since(r.began); r.blocking && r.pending > 0 && left > 0 && !c.closing() {
+	if left := c.halfCloseGrace(r.began); r.blocking && r.pending > 0 && left > 0 && !c.closing() {
 		r.mu.Unlock()
 		time.AfterFunc(left, c.abandonBlocking)
 		return

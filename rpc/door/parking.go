@@ -144,6 +144,7 @@ func (p *parking) claim(whenIdle, whenBusy uint32) bool {
 // interrupt makes a parked goroutine notice that the connection has been closed or stopped. The run in progress, if
 // any, is completed first.
 func (c *conn) interrupt() {
+	c.noteInputEnd()
 	claimed := c.parking.claim(interrupted, interrupted)
 	if claimed {
 		c.resume()

@@ -42,9 +42,9 @@ type Run struct {
 	// The context passed to Wait ends if the client disconnects, or after Server.Stop or Server.Disconnect. The Server
 	// then closes the connection without executing any later commands.
 	//
-	// A client that has only closed its sending side looks like one that has disconnected. After the end of the input,
-	// the context therefore lasts until the command is a second old, and later commands run unless Wait returns nil after
-	// the context has ended.
+	// A client that has only closed its sending side looks like one that has disconnected. If the input ends right
+	// after the command, the context therefore lasts until the command is a second old. After the end of the input, later
+	// commands run unless Wait returns nil after the context has ended.
 	Wait func(ctx context.Context) (reply []byte)
 
 	// OwnTimeout is set by the session if a command has run past the deadline of the Serve call. This can happen to

@@ -88,3 +88,33 @@ func TestClientLeavesBeforeFirstResponse(t *testing.T) {
 		producer.want(":1", "llen", "l")
 	})
 }
+
+// A worker that gives up on a stalled pop does not take a job that is pushed afterward.
+func TestClientLeavesDuringStall(t *testing.T) {
+	for _, pop := range []string{"brpop l 0", "brpop urgent l 0"} { // an event loop starts only the first
+		t.Run(pop, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				var stalls atomic.Bool
+				c, producer := withFaults(t, func(op *node.Op) error {
+					if op.Kind != node.OpProgram {
+						return nil
+					}
+					if first := stalls.Swap(false); first {
+						time.Sleep(500 * time.Millisecond)
+					}
+					return nil
+				})
+				stalls.Store(true)
+				c.waits(pop)
+				time.Sleep(100 * time.Millisecond)
+				_ = c.wire.client.Close() // on purpose
+				time.Sleep(100 * time.Millisecond)
+				producer.ask("rpush", "l", "job")
+				time.Sleep(time.Minute)
+				if got := producer.ask("llen", "l"); got != ":1" {
+					t.Errorf("LLEN returned %s, want :1", got)
+				}
+			})
+		})
+	}
+}
