@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/salvage"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -65,5 +66,28 @@ func testDamagedLog(t *testing.T) {
 	err = Run(t.Context(), t.Context(), cfg, Options{})
 	if err == nil || !strings.Contains(err.Error(), "move the directory "+filepath.Join(killed, "records")) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The store may discard an unreadable table only while the ring has another replica.
+func TestStoreLearnsOfOtherReplicas(t *testing.T) {
+	for _, replicas := range []int{1, 3} {
+		memnet.Run(t, fmt.Sprint(replicas), func(t *testing.T) {
+			var replicated func() bool
+			original := salvage.SetReplicated
+			defer func() { salvage.SetReplicated = original }()
+			salvage.SetReplicated = func(_ any, f func() bool) { replicated = f }
+			one, two := onDisk(t), inMemory()
+			one.Replicas, two.Replicas = replicas, replicas
+			two.Join = []string{mustStart(t, one).addr}
+			if replicated() {
+				t.Error("a single server reports another replica")
+			}
+			mustStart(t, two)
+			time.Sleep(5 * time.Second)
+			if got, want := replicated(), replicas > 1; got != want {
+				t.Errorf("with two servers: got %v, want %v", got, want)
+			}
+		})
 	}
 }

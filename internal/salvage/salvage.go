@@ -1,5 +1,5 @@
-// Package salvage lets a server ask its store whether the removal of corrupt blocks is failing, without adding to the
-// public API of node/store.
+// Package salvage lets a server monitor and control how its store removes corrupt blocks, without adding to the public
+// API of node/store.
 package salvage
 
 import "time"
@@ -13,3 +13,7 @@ type Failures struct {
 
 // FailuresOf returns the failures of a *store.Pebble. Package store sets it during initialization.
 var FailuresOf func(store any) Failures
+
+// SetReplicated gives a *store.Pebble a function that reports whether other servers replicate its records. Until then,
+// the store assumes that it has the only copy. Package store sets SetReplicated during initialization.
+var SetReplicated func(store any, replicated func() bool)

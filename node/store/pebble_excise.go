@@ -23,6 +23,11 @@ import (
 // is unreadable as a whole, or spreads very few records over a large database.
 const maxCutKeys = 4_000_000
 
+// errOnlyCopy keeps one flipped bit from erasing a store. Without its index, a table hides its own intact blocks and all
+// older records within its bounds, and the bounds of a recently flushed table contain nearly all keys.
+var errOnlyCopy = errors.New("the table's index or metadata is corrupt, and removing it would discard intact records " +
+	"that have no other replica; start any servers that are down, or restore a backup")
+
 // keySpan is a range of disk keys. It includes start and excludes end.
 type keySpan struct{ start, end []byte }
 
@@ -61,8 +66,8 @@ func idOf(diskKey []byte) (id ring.ID) {
 
 // cutOut adds a range to the list of lost spans, replaces it with its readable records, and updates the hash tree.
 func (p *Pebble) cutOut(ctx context.Context, gap keySpan) error {
-	began := time.Now()
-	if _, err := p.keysWithin(ctx, gap); err != nil { // an attempt that is bound to fail should not block writes
+	began, onlyCopy := time.Now(), p.suspects.onlyCopy()
+	if _, err := p.keysWithin(ctx, gap, onlyCopy); err != nil { // an attempt that is bound to fail should not block writes
 		return err
 	}
 	ids, hasRecords := gap.span()
@@ -79,7 +84,7 @@ func (p *Pebble) cutOut(ctx context.Context, gap keySpan) error {
 			return err
 		}
 	}
-	kept, err := p.excise(ctx, gap)
+	kept, err := p.excise(ctx, gap, onlyCopy)
 	if err != nil {
 		return err
 	}
@@ -95,7 +100,7 @@ func (p *Pebble) cutOut(ctx context.Context, gap keySpan) error {
 }
 
 // excise replaces a range with its readable records while writes wait. It returns the number of records kept.
-func (p *Pebble) excise(ctx context.Context, gap keySpan) (kept int, err error) {
+func (p *Pebble) excise(ctx context.Context, gap keySpan, onlyCopy bool) (kept int, err error) {
 	if err := p.db.Flush(); err != nil { // flush most of the data before blocking all writes
 		return 0, err
 	}
@@ -105,7 +110,7 @@ func (p *Pebble) excise(ctx context.Context, gap keySpan) (kept int, err error) 
 	if err := p.db.Flush(); err != nil {
 		return 0, err
 	}
-	keys, err := p.keysWithin(ctx, gap)
+	keys, err := p.keysWithin(ctx, gap, onlyCopy)
 	if err != nil {
 		return 0, err
 	}
@@ -153,8 +158,9 @@ func (p *Pebble) invalidateMeta() error {
 }
 
 // keysWithin returns the readable keys of all tables in a range. It fails if a table cannot be cut at the ends of the
-// range. That table becomes a suspect, so the next attempt extends the range over the table's corrupt blocks.
-func (p *Pebble) keysWithin(ctx context.Context, gap keySpan) (keys [][]byte, err error) {
+// range. That table becomes a suspect, so the next attempt extends the range over the table's corrupt blocks. If
+// onlyCopy is set, it also fails if the range has intact blocks that cannot be located.
+func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (keys [][]byte, err error) {
 	overlaps := func(info *pebble.SSTableInfo) bool {
 		_, ok := gap.intersect(boundsOf(info))
 		return ok
@@ -172,6 +178,9 @@ func (p *Pebble) keysWithin(ctx context.Context, gap keySpan) (keys [][]byte, er
 			keys = append(keys, bytes.Clone(key))
 			return nil
 		})
+		if err == nil && onlyCopy && t.skippedIntact {
+			return errOnlyCopy
+		}
 		return err
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -36,7 +37,8 @@ const anyTable = "*"
 // suspects holds the tables that await salvage. A table stays a suspect until a salvage has succeeded, because nothing
 // may ever read the corrupt block again.
 type suspects struct {
-	added chan struct{} // signals that names is not empty; has a capacity of one
+	added      chan struct{}               // signals that names is not empty; has a capacity of one
+	replicated atomic.Pointer[func() bool] // see salvage.SetReplicated
 
 	mu       sync.Mutex
 	names    map[string]bool // file names
@@ -50,6 +52,13 @@ func init() {
 		defer s.mu.Unlock()
 		return s.failures
 	}
+	salvage.SetReplicated = func(store any, replicated func() bool) { store.(*Pebble).suspects.replicated.Store(&replicated) }
+}
+
+// onlyCopy reports whether discarded records would be lost for good. The caller must hold none of the store's locks.
+func (s *suspects) onlyCopy() bool {
+	replicated := s.replicated.Load()
+	return replicated == nil || !(*replicated)()
 }
 
 // add requests the salvage of tables. It does not block, so Pebble may call it with its own locks held.

@@ -21,6 +21,8 @@ type tableFile struct {
 	bounds keySpan // a table that has been cut uses only a part of its file
 	reader *sstable.Reader
 	it     sstable.Iterator // nil if a block that the whole table depends on is corrupt
+
+	skippedIntact bool // a scan could not use the index, so its gaps may contain intact data blocks
 }
 
 func fileOf(info *pebble.SSTableInfo) string { return info.BackingSSTNum.String() + ".sst" }
@@ -125,6 +127,7 @@ const nearbyBytes = 64 << 10
 // rest of the table stops at that key without loading the block.
 func (t *tableFile) scan(within keySpan, visit func(key []byte) error) (gaps []keySpan, err error) {
 	if t.it == nil {
+		t.skippedIntact = true
 		return []keySpan{within}, nil
 	}
 	last, sinceGap := bytes.Clone(within.start), 0
@@ -167,6 +170,7 @@ func (t *tableFile) scan(within keySpan, visit func(key []byte) error) (gaps []k
 func (t *tableFile) firstAfterGap(last, end []byte) ([]byte, error) {
 	separators, err := t.separators()
 	if isCorrupt(err) || errors.Is(err, errors.ErrUnsupported) {
+		t.skippedIntact = true
 		return t.firstOfTail(last, end)
 	}
 	if err != nil {

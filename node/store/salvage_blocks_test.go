@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 
+	"github.com/chordkv/chord/internal/salvage"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -96,10 +97,44 @@ func TestEveryKindOfBlockIsSalvaged(t *testing.T) {
 			path := tablesOf(t, opts.FS)[0]
 			flipBit(t, opts.FS, path, test.block(layoutOf(t, opts.FS, path)))
 			s := openPebble(t, "records", opts)
+			salvage.SetReplicated(s, func() bool { return true })
 			if lost := readAndSalvage(t, s, records); lost > test.maxLost {
 				t.Errorf("%d records are lost, want at most %d", lost, test.maxLost)
 			}
 			wantRepaired(t, s, records)
+		})
+	}
+}
+
+// One bit makes a small table unreadable, which hides the intact table beneath it. Without another replica, both must
+// stay on disk, so that all records are back once the disk returns the right bit.
+func TestSalvageKeepsTheOnlyCopy(t *testing.T) {
+	for name, blockOf := range map[string]func(*sstable.Layout) block.Handle{
+		"index":      func(l *sstable.Layout) block.Handle { return l.Index[0] },
+		"properties": func(l *sstable.Layout) block.Handle { return l.Properties },
+		"footer":     func(l *sstable.Layout) block.Handle { return l.Footer },
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts, records := inMemory(manualOptions()), sampleRecords(100)
+			writeTables(t, opts, records, 1)
+			s := openPebble(t, "records", opts)
+			flushOverlapping(t, s, records)
+			tables := tablesOf(t, opts.FS)
+			noError(t, s.Close())
+			path := tables[len(tables)-1]
+			corrupt := blockOf(layoutOf(t, opts.FS, path))
+			flipBit(t, opts.FS, path, corrupt)
+
+			s = openPebble(t, "records", opts)
+			if err := s.Salvage(); err == nil {
+				t.Fatalf("the salvage has succeeded, and left %d of %d records", s.Stats().Records, len(records))
+			}
+			noError(t, s.Close())
+			flipBit(t, opts.FS, path, corrupt)
+			s = openPebble(t, "records", opts)
+			for _, r := range records {
+				wantRecord(t, s, r)
+			}
 		})
 	}
 }
