@@ -179,7 +179,7 @@ func TestBatchWithASilentReplica(t *testing.T) {
 	inCluster(t, 3, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
 		c.converge(30 * time.Second)
-		keys := c.ownKeys(procs[0], 10)
+		keys := c.ownKeys(procs[0], 20)
 		for _, o := range c.batch(procs[0], puts(keys)) {
 			if o.Err != nil {
 				c.t.Fatal(o.Err)
@@ -187,7 +187,8 @@ func TestBatchWithASilentReplica(t *testing.T) {
 		}
 		for _, silent := range procs[1:] {
 			c.setFault(silent.addr, errSilent)
-			ops := append(gets(keys), puts(keys)...)
+			// The keys differ, because a get that starts after a put of its key also waits for that put.
+			ops := append(gets(keys[:10]), puts(keys[10:])...)
 			ops[0].Level, ops[10].Level = node.LevelAll, node.LevelAll
 			for i, o := range c.batch(procs[0], ops) {
 				op, limit := ops[i], 3*delay
