@@ -18,7 +18,6 @@ concurrency:
 jobs:
   gate:
     name: ${{ matrix.stage }}
-    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     strategy:
