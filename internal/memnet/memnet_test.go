@@ -14,15 +14,15 @@ import (
 
 func TestPooledValuesDoNotCrossBubbles(t *testing.T) {
 	var pool sync.Pool
-	pool.Put("outside")
+	pool.Put(new(int))
 	Bubble(t, func(t *testing.T) {
 		if got := pool.Get(); got != nil {
-			t.Errorf("the bubble got a value from %s", got)
+			t.Error("the bubble got a value from outside")
 		}
-		pool.Put("inside")
+		pool.Put(new(int))
 	})
 	if got := pool.Get(); got != nil {
-		t.Errorf("got a value from %s the bubble", got)
+		t.Error("got a value from inside the bubble")
 	}
 }
 
