@@ -28,7 +28,8 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 		}
 		apply(t, p, records...)
 	}
-	if err := p.Flush(); err != nil {
+	// A compaction that ended during the reads would evict the blocks of the tables that it replaces.
+	if err := errors.Join(p.Flush(), p.Compact()); err != nil {
 		t.Fatal(err)
 	}
 	for round := range 20 {
