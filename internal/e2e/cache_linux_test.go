@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -60,12 +58,6 @@ func flood(t *testing.T, d *chordd, keys int, pair func(i int) (key, value strin
 		t.FailNow()
 	}
 	return time.Since(began)
-}
-
-func randomHex(length int) string {
-	b := make([]byte, length/2)
-	_, _ = rand.Read(b) // never fails
-	return hex.EncodeToString(b)
 }
 
 // A cache takes twenty times its bound without an error, at half or more of the rate of a server that does not evict.

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -141,4 +143,10 @@ func waitForDoctor(t *testing.T, d *chordd, texts ...string) {
 		}
 		return nil
 	})
+}
+
+func randomHex(length int) string {
+	b := make([]byte, length/2)
+	_, _ = rand.Read(b) // never fails
+	return hex.EncodeToString(b)
 }
