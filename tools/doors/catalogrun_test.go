@@ -215,13 +215,9 @@ func (c *comparison) receive(l line) {
 
 // scanAll follows the cursor of SCAN to its end, and returns the distinct keys in sorted order.
 func (c *comparison) scanAll(server endpoint) string {
-	var keys []string
 	scan := goRedis(c.t, server).Scan(c.t.Context(), 0, "", 1000).Iterator()
-	for scan.Next(c.t.Context()) {
-		keys = append(keys, scan.Val())
-	}
+	keys := slices.Sorted(scan.Vals(c.t.Context()))
 	must(c.t, scan.Err())
-	slices.Sort(keys)
 	return strings.Join(slices.Compact(keys), " ")
 }
 
