@@ -44,7 +44,23 @@ func startKubelet(t *testing.T, api *controlPlane) *kubelet {
 	t.Cleanup(k.tasks.Wait)
 	every(t, 3*time.Second, k.heartbeat)
 	every(t, 500*time.Millisecond, k.sync)
+	eventually(t, "the nodes to accept pods", k.checkUntainted)
 	return k
+}
+
+// checkUntainted returns an error while a node has the taint with which every node starts. The spread constraint ignores
+// tainted nodes, so two pods could get their volumes on the same node, and could not be scheduled there again.
+func (k *kubelet) checkUntainted() error {
+	var list corev1.NodeList
+	if err := k.api.get("/api/v1/nodes", &list); err != nil {
+		return err
+	}
+	for _, node := range list.Items {
+		if len(node.Spec.Taints) > 0 {
+			return fmt.Errorf("%s has the taint %s", node.Name, node.Spec.Taints[0].Key)
+		}
+	}
+	return nil
 }
 
 func nodeName(i int) string { return fmt.Sprint("node-", i) }
