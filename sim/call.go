@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -50,6 +51,7 @@ type dataRequest struct {
 	arc     ring.Arc
 	cursor  node.Cursor
 	limit   int
+	short   bool // see treediff.WithShortPages
 	op      node.Op
 	batch   *opBatch    // of a DoAll
 	parts   []node.Part // of an Exchange
@@ -58,6 +60,7 @@ type dataRequest struct {
 	ballot   node.Ballot // the ballot that the owner acts under, or asks to be granted
 	replaces []node.Version
 	promises []node.Promise
+	handover *handover.Request
 	ranges   []node.OwnedRange // that are to be confirmed
 
 	said *node.Hello // of who says hello while it waits to start a ring, or has started one
@@ -82,6 +85,7 @@ type dataAnswer struct {
 	parts    []node.PartAnswer
 	hello    *node.Hello
 	granted  node.Granted
+	handover handover.State
 	refused  []bool // ranges
 }
 
@@ -295,7 +299,7 @@ func (w *World) admit(h *Host, c *call) {
 	switch {
 	case !admitted:
 		w.turnAway(c, wait)
-	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency > 0:
+	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency+w.options.recordLatency > 0:
 		w.serve(h, c)
 		return
 	default:

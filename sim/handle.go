@@ -1,6 +1,11 @@
 package sim
 
-import "context"
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/treediff"
+)
 
 // handle executes a request at the process of the host and writes the answer down.
 func (h *Host) handle(c *call, a *answer) {
@@ -51,6 +56,9 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	case MethodGrant:
 		d.granted, a.err = p.Grant(ctx, q.member, q.ballot, q.arcs)
 		d.granted.Member.Addr = h.addr
+		if a.err == nil && q.handover != nil {
+			d.handover = handover.Handle(p, *q.handover)
+		}
 	case MethodSettle:
 		a.err = p.Settle(ctx, q.member, q.promises)
 	case MethodApply:
@@ -68,6 +76,9 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	case MethodName:
 		d.entries, a.err = p.Name(ctx, q.unnamed)
 	case MethodList:
+		if q.short {
+			ctx = treediff.WithShortPages(ctx)
+		}
 		d.entries, a.err = p.List(ctx, q.arc, q.cursor, q.limit)
 	case MethodDo:
 		d.result, a.err = p.Serve(ctx, q.op)

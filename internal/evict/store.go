@@ -4,7 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
@@ -32,6 +35,8 @@ type strainingStore struct {
 
 func (s strainingStore) Strained() error { return s.strainer.Strained() }
 
+func (s indexedStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
+
 func (s indexedStore) Prompt() bool {
 	p, ok := s.Store.(node.Prompter)
 	return ok && p.Prompt()
@@ -40,6 +45,10 @@ func (s indexedStore) Prompt() bool {
 func (s indexedStore) Prefetch(keys []node.Cursor) (cached bool) {
 	p, ok := s.Store.(interface{ Prefetch([]node.Cursor) bool })
 	return ok && p.Prefetch(keys)
+}
+
+func (s indexedStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	return bulk.Read(s.Store, arc, from, limit)
 }
 
 func (s indexedStore) Apply(records []node.Record) ([]node.Version, error) {
@@ -64,6 +73,8 @@ func (s indexedStore) Drop(entries []node.Entry) (int, error) {
 	}
 	return n, err
 }
+
+func (s indexedStore) Census() census.Store { return census.Of(s.Store) }
 
 func (s indexedStore) Expire(before int64, limit int) ([][]byte, error) {
 	keys, err := s.Store.Expire(before, limit)
@@ -108,9 +119,13 @@ const loadBatch = 4096
 
 // load adds the records from earlier runs to the index.
 func (c *Cache) load(ctx context.Context) {
+	charged := census.Pages
+	for _, d := range c.databases {
+		charged |= census.Database(d.DB)
+	}
 	for _, arc := range c.arcsToLoad() {
 		for from, more := (node.Cursor{}), true; more && ctx.Err() == nil; {
-			entries, err := c.store.List(arc, from, loadBatch)
+			entries, err := census.List(c.store, charged, arc, from, loadBatch)
 			if err != nil {
 				c.log.Warn().Err(err).Msg("cannot list the stored keys, so some of them are not evicted; retrying")
 				pause(ctx, time.Minute, nil)

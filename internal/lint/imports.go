@@ -24,16 +24,22 @@ var ours = []struct{ dir, imports string }{
 	{"node/internal/reconcile", nodeBase + " node/internal/replica"},
 	{"node/internal/owner", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile"},
 	{"node/internal/serve", nodeBase + " node/internal/replica node/internal/overlay node/internal/owner"},
-	{"node/store", "ring node/kv internal/dataformat internal/salvage"},
+	{"node/store", "ring node/kv internal/dataformat internal/salvage internal/storework"},
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
 	{"internal/activity", "ring"},
+	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
+	{"internal/census", "ring node/kv"},
+	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
+	{"internal/replication", "ring"},
 	{"internal/retry", "node/kv"},
 	{"internal/salvage", ""},
 	{"internal/scramble", "ring"},
+	{"internal/treediff", "ring"},
+	{"internal/storework", ""},
 	{"internal/redis", "ring node node/kv"},
 	{"internal/cli", ""},
 	{"internal/doctor", ""},
@@ -49,15 +55,16 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/activity internal/dataformat internal/reach internal/retry internal/redis"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/handover internal/reach internal/retry internal/redis"
 	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
 )
 
 // nodeHelpers lists the helpers that node may import. They are listed by name, because another helper could bring a
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
-	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
-	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/scramble",
+	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
+	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
+	"internal/bulk", "internal/census", "internal/headroom", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

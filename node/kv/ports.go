@@ -73,7 +73,8 @@ type Peers interface {
 	// To bring a replica in sync, pass one expected version per record as the last argument. Each write is then a
 	// compare-and-swap: the replica stores records[i] only if its current version of the key equals replaces[i]. An
 	// expected version of zero means that the replica must have no record for the key. The new record may be older than
-	// the record that it replaces. If records[i] has a key but no version, the replica removes its record instead.
+	// the record that it replaces. If records[i] has a key but no version, the replica removes its record instead. A
+	// record that is newer than its expected version also replaces any other older record.
 	//
 	// If the replica rejects the ballot for any record, the error is a SupersededError or ErrNotFilled, and nothing is
 	// stored. The errors ErrAnother and ErrClockSkew also mean that nothing was stored. Apply can also fail with
@@ -91,7 +92,8 @@ type Peers interface {
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
 	// Outline returns hashes of the server's records in each key range. The caller compares the hashes with its own to
 	// find where the two replicas differ; see the type Outline. One call may ask for at most OutlineArcs ranges, and for
-	// at most OutlineHashes record hashes in total.
+	// at most OutlineHashes record hashes in total. If the Detail comes unchanged from a Process, the result may cover
+	// only a prefix of the ranges, and must be returned unchanged.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
 	// Name translates record hashes into the keys and versions of those records. The hashes come from an earlier call
 	// of Peers.Outline. One call accepts at most OutlineHashes hashes in total. The result omits records that are no

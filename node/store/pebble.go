@@ -31,6 +31,7 @@ type Pebble struct {
 	compactions *compactions
 
 	stripes [stripeCount]stripe
+	fence   fence
 	unsynced
 	broken atomic.Pointer[error] // the fatal error, once one has occurred
 
@@ -38,6 +39,10 @@ type Pebble struct {
 	lost     lost
 	suspects suspects
 	promises promiseTable
+
+	census      censusState
+	expiryFloor expiryFloor
+	snapshots   snapshots
 
 	lifecycle
 	counts
@@ -67,6 +72,8 @@ type counts struct {
 	treeErrors   atomic.Int64
 	slowWrites   atomic.Int64
 	stalls       atomic.Int64
+
+	recountingIndex sync.Mutex // keeps two scrubs from making the same correction
 }
 
 // logs holds rate-limited loggers for events that can be very frequent.
@@ -121,10 +128,10 @@ func (p *Pebble) open() error {
 		return err
 	}
 	p.db = db
-	if err := p.space.opened(); err != nil {
+	if err := errors.Join(p.removeUningested(), p.space.opened()); err != nil {
 		return errors.Join(err, db.Close())
 	}
-	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree(), p.openIndex()); err != nil {
+	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	p.loadVersions()
@@ -134,6 +141,7 @@ func (p *Pebble) open() error {
 		return nil
 	}
 	p.helpers.Go(func() { p.maintainTree(ctx) })
+	p.helpers.Go(func() { p.maintainCensus(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
 	p.helpers.Go(func() { p.reclaimAlways(ctx) })
 	if p.opts.ScrubInterval > 0 {
@@ -305,7 +313,7 @@ func (p *Pebble) Close() error {
 	p.helpers.Wait()
 	var err error
 	journalHasEntries := p.tree.number.Load() != p.tree.saved.Load()
-	if p.Writable() == nil && journalHasEntries {
+	if p.Writable() == nil && (journalHasEntries || p.census.unsaved.Load()) {
 		err = p.checkpoint()
 	}
 	p.space.close()

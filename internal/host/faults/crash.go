@@ -7,6 +7,10 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -38,6 +42,10 @@ func Peers(p *rpc.Peers) node.Peers { return crashingPeers{p} }
 
 func (p crashingPeers) Grant(ctx context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error) {
 	return between(func() (node.Granted, error) { return p.Peers.Grant(ctx, to, title, arcs) })
+}
+
+func (p crashingPeers) Handover(ctx context.Context, to node.Member, req handover.Request) (handover.State, error) {
+	return between(func() (handover.State, error) { return p.Callbacks(p.Peers).(handover.Caller).Handover(ctx, to, req) })
 }
 
 func (p crashingPeers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
@@ -74,11 +82,19 @@ func (s crashingStore) Strained() error {
 	return s.Writable()
 }
 
+func (s crashingStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	return bulk.Read(s.Store, arc, from, limit)
+}
+
 func (s crashingStore) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 	_, err := between(func() (struct{}, error) { return struct{}{}, s.Store.SetDeeds(gone, promises) })
 	return err
 }
 
+func (s crashingStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
+
 func (s crashingStore) Drop(entries []node.Entry) (int, error) {
 	return between(func() (int, error) { return s.Store.Drop(entries) })
 }
+
+func (s crashingStore) Census() census.Store { return census.Of(s.Store) }

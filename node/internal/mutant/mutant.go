@@ -145,6 +145,22 @@ const (
 	TxnAnew
 	// MessagesOverlap: an owner executes several attempts of one request at the same time.
 	MessagesOverlap
+	// HandoverNever: a candidate copies the records under its own ballot, although the owner could fill it.
+	HandoverNever
+	// InterimNever: after its owner has failed, a key range stays unavailable until the candidate has copied it.
+	InterimNever
+	// FeedNever: an owner does not forward new writes to a server that it is filling.
+	FeedNever
+	// FeedUncommitted: an owner also forwards the writes that have failed.
+	FeedUncommitted
+	// FillOverwrites: a copy replaces a newer record that the owner has forwarded since.
+	FillOverwrites
+	// FillUncompared: an owner reports a replica as in sync without comparing it again after the copy.
+	FillUncompared
+	// MissedUncounted: an owner does not count the writes that a replica has missed.
+	MissedUncounted
+	// RenewBehind: an owner has itself re-elected for a purge although a replica is far behind.
+	RenewBehind
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced
 	// ReceiptsIgnored: an owner runs a program again although it has a receipt.
@@ -181,6 +197,34 @@ const (
 	NearSelfTwice
 	// WitnessesUnasked: a new owner asks only a quorum about a first attempt, even if that quorum consists of newcomers.
 	WitnessesUnasked
+	// DropUnthreatened: an owner drops a replica that is down although the stores have room for its tombstones.
+	DropUnthreatened
+	// DropForOwnerOnly: an owner ignores that tombstones are filling the store of another replica.
+	DropForOwnerOnly
+	// DropInVain: an owner drops a replica although no tombstone of the key range is due to be purged.
+	DropInVain
+	// DropTooMany: an owner drops replicas even if too few remain.
+	DropTooMany
+	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
+	RefillBlocksPurge
+	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.
+	LearnerUnpurged
+	// PurgeRestartsFill: a candidate that was filled under an earlier ballot of the same owner is not ready.
+	PurgeRestartsFill
+	// DroppedWitness: a replica that has missed a purge still counts as a witness for earlier requests.
+	DroppedWitness
+	// BackupUnrefilled: a backup does not wait for the refill of a replica that has missed a purge.
+	BackupUnrefilled
+	// OneUnfilled: a read at level one uses the local store while that is being refilled.
+	OneUnfilled
+	// OneDropped: without a quorum, a server that was dropped from the replica set answers reads at level one itself.
+	OneDropped
+	// DiskUnchecked: an owner commits a large transaction although a disk has no room to finish it.
+	DiskUnchecked
+	// DiskCheckedOnce: an owner does not check the disks again after it has staged a journal.
+	DiskCheckedOnce
+	// ClaimsIgnored: concurrent large transactions count on the same disk space.
+	ClaimsIgnored
 	// TurnsOverlap: the turn of a key or a hash tag starts before the previous one has ended.
 	TurnsOverlap
 	// UnstoredKept: an owner keeps its ballot although its store lacks a record that other replicas may have.

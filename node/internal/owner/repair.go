@@ -18,8 +18,8 @@ import (
 // prescribes. It runs soon after the ring or the owner changes, and every Config.RepairInterval. Without it, a replica
 // that has missed writes, or has failed for good, would leave keys with too few copies (mutant RepairNever).
 //
-// A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records so that
-// clients have priority (Env.Rest).
+// A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records if it
+// delays clients (Env.Rest).
 
 // repairAfter schedules a repair to run after d, unless one is already scheduled to run earlier.
 func (n *Node) repairAfter(d time.Duration) { n.owner.After(&n.nextRepair, d, n.repair) }
@@ -56,6 +56,7 @@ func (n *Node) repairNow(ctx context.Context) {
 	then := n.state(snap)
 	doubts := n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
+	n.repairOutgoing(ctx, snap.Arc)
 	left, err := n.maintainGroup(ctx, snap, then, nil)
 	renewed = errors.Is(err, errRenewed)
 	if renewed {
@@ -158,6 +159,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			}
 			n.noteAbsent(m, gone, since)
 			if gone {
+				o.watchTombstones()
 				awaited = max(awaited, grace-n.absent(m, o.Steady()))
 			} else {
 				errs = append(errs, err)
@@ -207,8 +209,8 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	if n.state(n.Snap.Load()) != then { // The ring or the ballot has changed, so the targets are obsolete.
 		return 0, ErrElecting
 	}
-	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) error {
-		return n.copyRangeTo(ctx, rng, m, progress, report)
+	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) (*feed, error) {
+		return n.fillLearner(ctx, rng, m, progress, report)
 	})
 	return left, cmp.Or(err, full)
 }

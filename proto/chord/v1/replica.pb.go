@@ -239,10 +239,16 @@ func (x *Deed) GetSyncedMembers() []*Member {
 }
 
 type GrantRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	To            *Member                `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
-	Title         *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // if unset, the replica reports its state and promises nothing
-	Arcs          []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	To    *Member                `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	Title *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // if unset, the replica reports its state and promises nothing
+	Arcs  []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	// If this field is set, the caller is a candidate for the key range "wanted". It asks the recipient to serve that
+	// range until it has copied the records to the caller. Older versions ignore this field and the next three.
+	Candidate     *Member `protobuf:"bytes,4,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	Wanted        *Arc    `protobuf:"bytes,5,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	InSync        *Title  `protobuf:"bytes,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"` // the ballot under which the candidate is in sync, if any
+	Replaces      *Title  `protobuf:"bytes,7,opt,name=replaces,proto3" json:"replaces,omitempty"`           // if set, the recipient should first take the range over from the owner with this ballot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +300,34 @@ func (x *GrantRequest) GetTitle() *Title {
 func (x *GrantRequest) GetArcs() []*Arc {
 	if x != nil {
 		return x.Arcs
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetCandidate() *Member {
+	if x != nil {
+		return x.Candidate
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetWanted() *Arc {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetInSync() *Title {
+	if x != nil {
+		return x.InSync
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetReplaces() *Title {
+	if x != nil {
+		return x.Replaces
 	}
 	return nil
 }
@@ -362,8 +396,15 @@ type GrantResponse struct {
 	// by older versions.
 	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
 	Repairing        bool  `protobuf:"varint,8,opt,name=repairing,proto3" json:"repairing,omitempty"` // it owns a key range whose replicas are not all in sync; never set by older versions
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The response to a candidate. 0: declined. 1: the recipient does not serve the range. 2: it is copying, but wants to
+	// give up the range soon. 3: it is copying. 4: the candidate has the records, and should run its election.
+	Handover uint32 `protobuf:"varint,9,opt,name=handover,proto3" json:"handover,omitempty"`
+	// The next three fields are set only if the request has no key ranges, and never by older versions.
+	Threatened    bool  `protobuf:"varint,12,opt,name=threatened,proto3" json:"threatened,omitempty"`                         // tombstones will soon stop its writes
+	FreeBytes     int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`          // on its disk; 0 if it has none, or if unknown
+	ClaimedBytes  int64 `protobuf:"varint,14,opt,name=claimed_bytes,json=claimedBytes,proto3" json:"claimed_bytes,omitempty"` // disk space that the transactions which it is committing need on each replica
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantResponse) Reset() {
@@ -450,6 +491,34 @@ func (x *GrantResponse) GetRepairing() bool {
 		return x.Repairing
 	}
 	return false
+}
+
+func (x *GrantResponse) GetHandover() uint32 {
+	if x != nil {
+		return x.Handover
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetThreatened() bool {
+	if x != nil {
+		return x.Threatened
+	}
+	return false
+}
+
+func (x *GrantResponse) GetFreeBytes() int64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetClaimedBytes() int64 {
+	if x != nil {
+		return x.ClaimedBytes
+	}
+	return 0
 }
 
 type SettleRequest struct {
@@ -899,10 +968,13 @@ type OutlineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key ranges, in a compact encoding with one entry per range. A range that consists of all IDs with a common
 	// prefix is encoded as a 1 bit followed by that prefix. An entry of 0 stands for the next range in the "arcs" field.
-	Blocks        []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
-	Arcs          []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
-	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
-	Records       uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // a range with more records than this is split
+	Blocks  []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
+	Arcs    []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	Bits    uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
+	Records uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // a range with more records than this is split
+	// The caller's hash of each key range. If this field is set, the replica may answer only a prefix of the ranges, may
+	// choose itself which of them to split, and may return changes instead of hashes. Older versions ignore it.
+	Hashes        []uint64 `protobuf:"fixed64,5,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,12 +1037,25 @@ func (x *OutlineRequest) GetRecords() uint32 {
 	return 0
 }
 
+func (x *OutlineRequest) GetHashes() []uint64 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 type OutlineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One entry per key range. The entry is twice the number of hashes for that range. Its lowest bit is set if the
 	// hashes cover subranges instead of single records.
-	Counts        []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	Hashes        []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
+	Counts []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	Hashes []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
+	// One entry per key range, if the replica has used the request's hashes. The entry is 0 if the differing keys are
+	// unknown. Otherwise it is one more than the number of those keys. Older versions leave this empty.
+	Explained     []uint32   `protobuf:"varint,3,rep,packed,name=explained,proto3" json:"explained,omitempty"`
+	Changes       []*Entry   `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`                    // the differing keys of all ranges with the replica's versions, concatenated
+	Replaces      []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`                  // for each of those keys, the caller's version
+	InMemory      bool       `protobuf:"varint,6,opt,name=in_memory,json=inMemory,proto3" json:"in_memory,omitempty"` // the replica reads no disk, and ignores the request's hashes; never set by older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1017,6 +1102,34 @@ func (x *OutlineResponse) GetHashes() []uint64 {
 		return x.Hashes
 	}
 	return nil
+}
+
+func (x *OutlineResponse) GetExplained() []uint32 {
+	if x != nil {
+		return x.Explained
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetChanges() []*Entry {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetReplaces() []*Version {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetInMemory() bool {
+	if x != nil {
+		return x.InMemory
+	}
+	return false
 }
 
 type NameRequest struct {
@@ -1138,7 +1251,14 @@ type ListRequest struct {
 	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Asks the replica to omit tombstones. If it stops before it has found `limit` keys, the last entry is the last
 	// record that it has read, even if that is a tombstone. Servers of earlier releases ignore this field.
-	Sparse        bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	Sparse bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	// Set by a server that compares records, and that continues until it gets an empty page. The replica may return fewer
+	// entries than the limit in order to read fewer bytes, and sets no other field. Older versions ignore this field.
+	ShortPages bool `protobuf:"varint,9,opt,name=short_pages,json=shortPages,proto3" json:"short_pages,omitempty"`
+	// These fields ask the replica to omit the keys of other Redis databases, and those without the prefix. As in a sparse
+	// request, the last entry may be any record. Servers of earlier releases ignore both fields.
+	Databases     uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
+	Prefix        []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1199,6 +1319,27 @@ func (x *ListRequest) GetSparse() bool {
 		return x.Sparse
 	}
 	return false
+}
+
+func (x *ListRequest) GetShortPages() bool {
+	if x != nil {
+		return x.ShortPages
+	}
+	return false
+}
+
+func (x *ListRequest) GetDatabases() uint32 {
+	if x != nil {
+		return x.Databases
+	}
+	return 0
+}
+
+func (x *ListRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
 }
 
 type Entry struct {
@@ -1263,7 +1404,7 @@ type ListResponse struct {
 	// For each entry, whether it is a tombstone. Servers of earlier releases leave this empty.
 	Tombstones    []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
 	Omitted       uint64 `protobuf:"fixed64,5,opt,name=omitted,proto3" json:"omitted,omitempty"` // for a sparse request, the sum of the hashes of the omitted tombstones
-	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse request: the range may continue, even if there are fewer entries than the limit
+	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse or filtered request: the range may continue, even if there are fewer entries than the limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1353,7 +1494,8 @@ type ReplicaCall struct {
 	Terms []byte `protobuf:"bytes,6,opt,name=terms,proto3" json:"terms,omitempty"`
 	// Set only while the owner brings a replica in sync. The list has one version per record. Each record replaces the
 	// stored record that has the listed version, even if the stored record is newer. If a record has no version of its
-	// own, the stored record is removed instead.
+	// own, the stored record is removed instead. A record that is newer than the listed version also replaces any other
+	// older record, except on older versions of the server.
 	Replaces []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
 	// If this field is set, the call asks whether the replica still recognizes the owners of these key ranges, and
 	// carries no records or keys. Each entry holds the owner's epoch (8 bytes), the owner's node ID (20) and both ends of
@@ -1649,14 +1791,18 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06before\x18\x05 \x03(\v2\x10.chord.v1.MemberR\x06before\x12'\n" +
 	"\x06filled\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06filled\x12'\n" +
 	"\x06synced\x18\a \x01(\v2\x0f.chord.v1.TitleR\x06synced\x127\n" +
-	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"z\n" +
+	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"\xa8\x02\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +
-	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
+	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12.\n" +
+	"\tcandidate\x18\x04 \x01(\v2\x10.chord.v1.MemberR\tcandidate\x12%\n" +
+	"\x06wanted\x18\x05 \x01(\v2\r.chord.v1.ArcR\x06wanted\x12(\n" +
+	"\ain_sync\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06inSync\x12+\n" +
+	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x02\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x03\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1665,7 +1811,14 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
 	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
 	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\x12\x1c\n" +
-	"\trepairing\x18\b \x01(\bR\trepairing\"W\n" +
+	"\trepairing\x18\b \x01(\bR\trepairing\x12\x1a\n" +
+	"\bhandover\x18\t \x01(\rR\bhandover\x12\x1e\n" +
+	"\n" +
+	"threatened\x18\f \x01(\bR\n" +
+	"threatened\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\r \x01(\x03R\tfreeBytes\x12#\n" +
+	"\rclaimed_bytes\x18\x0e \x01(\x03R\fclaimedBytes\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
@@ -1697,27 +1850,37 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\x06R\x04hash\"A\n" +
 	"\x0eDigestResponse\x12/\n" +
-	"\tsummaries\x18\x01 \x03(\v2\x11.chord.v1.SummaryR\tsummaries\"y\n" +
+	"\tsummaries\x18\x01 \x03(\v2\x11.chord.v1.SummaryR\tsummaries\"\x91\x01\n" +
 	"\x0eOutlineRequest\x12\x16\n" +
 	"\x06blocks\x18\x01 \x03(\x04R\x06blocks\x12!\n" +
 	"\x04arcs\x18\x02 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x12\n" +
 	"\x04bits\x18\x03 \x01(\rR\x04bits\x12\x18\n" +
-	"\arecords\x18\x04 \x01(\rR\arecords\"A\n" +
+	"\arecords\x18\x04 \x01(\rR\arecords\x12\x16\n" +
+	"\x06hashes\x18\x05 \x03(\x06R\x06hashes\"\xd6\x01\n" +
 	"\x0fOutlineResponse\x12\x16\n" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x16\n" +
-	"\x06hashes\x18\x02 \x03(\x06R\x06hashes\"x\n" +
+	"\x06hashes\x18\x02 \x03(\x06R\x06hashes\x12\x1c\n" +
+	"\texplained\x18\x03 \x03(\rR\texplained\x12)\n" +
+	"\achanges\x18\x04 \x03(\v2\x0f.chord.v1.EntryR\achanges\x12-\n" +
+	"\breplaces\x18\x05 \x03(\v2\x11.chord.v1.VersionR\breplaces\x12\x1b\n" +
+	"\tin_memory\x18\x06 \x01(\bR\binMemory\"x\n" +
 	"\vNameRequest\x12\x16\n" +
 	"\x06blocks\x18\x01 \x03(\x04R\x06blocks\x12!\n" +
 	"\x04arcs\x18\x02 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x16\n" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"w\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xce\x01\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06sparse\x18\x04 \x01(\bR\x06sparse\"F\n" +
+	"\x06sparse\x18\x04 \x01(\bR\x06sparse\x12\x1f\n" +
+	"\vshort_pages\x18\t \x01(\bR\n" +
+	"shortPages\x12\x1c\n" +
+	"\tdatabases\x18\n" +
+	" \x01(\aR\tdatabases\x12\x16\n" +
+	"\x06prefix\x18\v \x01(\fR\x06prefix\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xc1\x01\n" +
@@ -1815,55 +1978,61 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	1,  // 8: chord.v1.GrantRequest.to:type_name -> chord.v1.Member
 	0,  // 9: chord.v1.GrantRequest.title:type_name -> chord.v1.Title
 	24, // 10: chord.v1.GrantRequest.arcs:type_name -> chord.v1.Arc
-	2,  // 11: chord.v1.Holding.deed:type_name -> chord.v1.Deed
-	11, // 12: chord.v1.Holding.summary:type_name -> chord.v1.Summary
-	1,  // 13: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
-	4,  // 14: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
-	1,  // 15: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
-	2,  // 16: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
-	25, // 17: chord.v1.Want.have:type_name -> chord.v1.Version
-	25, // 18: chord.v1.Want.trace_from:type_name -> chord.v1.Version
-	25, // 19: chord.v1.Found.version:type_name -> chord.v1.Version
-	26, // 20: chord.v1.Found.record:type_name -> chord.v1.Record
-	25, // 21: chord.v1.Found.given:type_name -> chord.v1.Version
-	24, // 22: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
-	11, // 23: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
-	24, // 24: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
-	24, // 25: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
-	18, // 26: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
-	24, // 27: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
-	25, // 28: chord.v1.Entry.version:type_name -> chord.v1.Version
-	18, // 29: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
-	2,  // 30: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
-	26, // 31: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
-	8,  // 32: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
-	25, // 33: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	26, // 34: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
-	25, // 35: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 36: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 37: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	27, // 38: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
-	20, // 39: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 40: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 41: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 42: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 43: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 44: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 45: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 46: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 47: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 48: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 49: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 50: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 51: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 52: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 53: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 54: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	48, // [48:55] is the sub-list for method output_type
-	41, // [41:48] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	1,  // 11: chord.v1.GrantRequest.candidate:type_name -> chord.v1.Member
+	24, // 12: chord.v1.GrantRequest.wanted:type_name -> chord.v1.Arc
+	0,  // 13: chord.v1.GrantRequest.in_sync:type_name -> chord.v1.Title
+	0,  // 14: chord.v1.GrantRequest.replaces:type_name -> chord.v1.Title
+	2,  // 15: chord.v1.Holding.deed:type_name -> chord.v1.Deed
+	11, // 16: chord.v1.Holding.summary:type_name -> chord.v1.Summary
+	1,  // 17: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
+	4,  // 18: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
+	1,  // 19: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
+	2,  // 20: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
+	25, // 21: chord.v1.Want.have:type_name -> chord.v1.Version
+	25, // 22: chord.v1.Want.trace_from:type_name -> chord.v1.Version
+	25, // 23: chord.v1.Found.version:type_name -> chord.v1.Version
+	26, // 24: chord.v1.Found.record:type_name -> chord.v1.Record
+	25, // 25: chord.v1.Found.given:type_name -> chord.v1.Version
+	24, // 26: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
+	11, // 27: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
+	24, // 28: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
+	18, // 29: chord.v1.OutlineResponse.changes:type_name -> chord.v1.Entry
+	25, // 30: chord.v1.OutlineResponse.replaces:type_name -> chord.v1.Version
+	24, // 31: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
+	18, // 32: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
+	24, // 33: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
+	25, // 34: chord.v1.Entry.version:type_name -> chord.v1.Version
+	18, // 35: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
+	2,  // 36: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
+	26, // 37: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
+	8,  // 38: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
+	25, // 39: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
+	26, // 40: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
+	25, // 41: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 42: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 43: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	27, // 44: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
+	20, // 45: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 46: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 47: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 48: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 49: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 50: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 51: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 52: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 53: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 54: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 55: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 56: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 57: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 58: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 59: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 60: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	54, // [54:61] is the sub-list for method output_type
+	47, // [47:54] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

@@ -3,8 +3,11 @@ package server
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -31,7 +34,19 @@ func (r replicaService) Grant(ctx context.Context, m *chordv1.GrantRequest) (*ch
 	if err != nil {
 		return nil, err
 	}
-	return wire.GrantedToProto(granted), nil
+	resp := wire.GrantedToProto(granted)
+	if m.GetCandidate() == nil {
+		return resp, nil
+	}
+	req, err := wire.HandoverFromProto(m)
+	if err != nil {
+		return nil, wire.Invalid(err)
+	}
+	if err := gate.SpeaksFor(ctx, req.Candidate.Process); err != nil {
+		return nil, err
+	}
+	resp.Handover = uint32(handover.Handle(p, req))
+	return resp, nil
 }
 
 func (r replicaService) Settle(ctx context.Context, m *chordv1.SettleRequest) (*chordv1.SettleResponse, error) {
@@ -106,6 +121,13 @@ func (r replicaService) Name(ctx context.Context, m *chordv1.NameRequest) (*chor
 	return &chordv1.NameResponse{Entries: wire.EntriesToProto(entries)}, nil
 }
 
+// entryLister is not part of Processor, because that interface is released.
+type entryLister interface {
+	List(ctx context.Context, arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error)
+}
+
+var _ entryLister = (*node.Process)(nil)
+
 func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chordv1.ListResponse, error) {
 	if err := r.s.gate.Caller(ctx).AllowRead(nil); err != nil { // a key range has keys of every prefix, so the caller needs access to all keys
 		return nil, err
@@ -126,8 +148,15 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	if n := m.GetLimit(); n < 1 || n > wire.MaxPage {
 		return nil, wire.Invalid(wire.BadField("limit", "the value must be between 1 and %d, but is %d", wire.MaxPage, n))
 	}
-	if m.GetSparse() {
-		return listSparse(ctx, p, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
+	if process, ok := p.(entryLister); ok && m.GetShortPages() {
+		entries, err := process.List(treediff.WithShortPages(ctx), arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
+		if err != nil {
+			return nil, err
+		}
+		return &chordv1.ListResponse{Entries: wire.EntriesToProto(entries)}, nil
+	}
+	if m.GetSparse() || m.GetDatabases() != 0 || len(m.GetPrefix()) > 0 {
+		return listSelected(ctx, p, arc, m)
 	}
 	l, err := p.ListKept(ctx, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
 	if err != nil {
