@@ -34,6 +34,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/retry", "node/kv"},
 	{"internal/salvage", ""},
 	{"internal/scramble", "ring"},
+	{"internal/treediff", "ring"},
 	{"internal/redis", "ring node node/kv"},
 	{"internal/cli", ""},
 	{"internal/doctor", ""},
@@ -58,6 +59,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/scramble",
+	"internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

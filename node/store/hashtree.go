@@ -3,9 +3,11 @@ package store
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 	"slices"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -16,17 +18,19 @@ import (
 // writes, so a write changes only the blocks on the path from the root to its leaf. A digest takes the sums of whole
 // blocks from the tree, and reads records only where the key range covers part of a leaf.
 //
-// The tree grows with the data. A leaf with more than splitAt records is split, which requires reading its records. The
+// The tree grows with the data. A leaf with too many records or bytes is split, which requires reading its records. The
 // shape of the tree is private to the store: replicas whose trees have different shapes still compute the same digest
 // for a key range.
 const (
-	splitAt = 256
+	splitAt = treediff.LeafRecords
+	// maxLeafBytes limits a leaf with more than one record, and thus what a digest reads at each end of its key range.
+	maxLeafBytes = 1 << 20
 	// joinAt is the record count at which a block's children are merged into one leaf. It is well below splitAt, so
 	// that a block does not alternate between splitting and merging.
 	joinAt = splitAt / 4
 	// maxDepth is the maximum depth of a leaf, in hexadecimal digits of the position. A delta carries one more digit,
 	// which selects a child of the leaf.
-	maxDepth = 15
+	maxDepth = 2*digitsBytes - 1
 )
 
 // block is a node of the hash tree. Many goroutines may add to the sums concurrently. Changing kids requires exclusive
@@ -35,62 +39,40 @@ type block struct {
 	count atomic.Int64
 	hash  atomic.Uint64
 	kids  atomic.Pointer[[16]block] // nil for a leaf
+	// largest is the highest sizeClass in a leaf since its last recount. An exact total is not available, because a write
+	// does not know the size of the record that it replaces.
+	largest atomic.Uint32
+}
+
+// sizeClass n stands for a record of at most smallRecord<<n bytes. Memory uses only class 0, because it can list
+// records without reading their values.
+type sizeClass uint8
+
+const smallRecord = 512
+
+func classOf(bytes int) sizeClass { return sizeClass(bits.Len(uint(bytes / smallRecord))) }
+
+// bytes returns an upper bound on the size of a leaf's records.
+func (b *block) bytes() int64 { return b.count.Load() * smallRecord << b.largest.Load() }
+
+func (b *block) summary() kv.Summary {
+	return kv.Summary{Count: uint64(b.count.Load()), Hash: b.hash.Load()}
 }
 
 // delta is the change that one write makes to the sums of the blocks that contain its key.
 type delta struct {
-	prefix uint64 // the first 16 hexadecimal digits of the key's ring position
+	prefix digits
 	count  int64
 	hash   uint64
+	size   sizeClass // of the new record
 }
 
-// deltaOf returns the delta of a write that replaces one version of a key with another. A zero version means that there
-// is no record.
-func deltaOf(id ring.ID, key []byte, old, new kv.Version) delta {
-	d := delta{prefix: prefixOf(id)}
-	if !old.IsZero() {
-		d.count--
-		d.hash -= EntryHash(key, old)
-	}
-	if !new.IsZero() {
-		d.count++
-		d.hash += EntryHash(key, new)
-	}
-	return d
+// deltaOfNew returns the delta that adds a record of the given size.
+func deltaOfNew(id ring.ID, key []byte, v kv.Version, bytes int) delta {
+	return delta{digitsOf(id), 1, EntryHash(key, v), classOf(bytes)}
 }
 
 func prefixOf(id ring.ID) uint64 { return binary.BigEndian.Uint64(id[:8]) }
-
-// site is the location of a block in the tree. The block covers the positions that start with the first depth
-// hexadecimal digits of prefix.
-type site struct {
-	prefix uint64
-	depth  int
-}
-
-// kid returns the site of a block's i-th child.
-func (s site) kid(i int) site {
-	return site{s.prefix | uint64(i)<<(60-4*s.depth), s.depth + 1}
-}
-
-// digit returns the index of the child that contains prefix.
-func (s site) digit(prefix uint64) int { return int(prefix >> (60 - 4*s.depth) & 15) }
-
-// of returns the site that has the same depth as s and contains prefix.
-func (s site) of(prefix uint64) site { return site{prefix &^ s.rest(), s.depth} }
-
-// rest returns a mask of the prefix bits that the site does not fix.
-func (s site) rest() uint64 { return 1<<(64-4*s.depth) - 1 }
-
-func (s site) holds(prefix uint64) bool { return prefix&^s.rest() == s.prefix }
-
-// span returns the ring positions that the site covers.
-func (s site) span() span {
-	all := span{last: ring.ID{}.Prev()}
-	binary.BigEndian.PutUint64(all.first[:8], s.prefix)
-	binary.BigEndian.PutUint64(all.last[:8], s.prefix|s.rest())
-	return all
-}
 
 // add applies a delta to block b, and to each descendant that contains the delta's prefix. The site argument is the
 // location of b. add returns the leaf at the end of that path.
@@ -102,6 +84,9 @@ func (b *block) add(at site, d delta) (*block, site) {
 		b.hash.Add(d.hash)
 		kids := b.kids.Load()
 		if kids == nil {
+			for was := b.largest.Load(); was < uint32(d.size); was = b.largest.Load() {
+				b.largest.CompareAndSwap(was, uint32(d.size))
+			}
 			return b, at.of(d.prefix)
 		}
 		b = &kids[at.digit(d.prefix)]
@@ -115,10 +100,11 @@ func (b *block) addShared(at site, deltas []delta) (*block, site) {
 	if len(deltas) < 2 {
 		return b, at
 	}
-	sum, differing := deltas[0], uint64(0)
+	sum, differing := deltas[0], digits{}
 	for _, d := range deltas[1:] {
 		sum.count, sum.hash = sum.count+d.count, sum.hash+d.hash
-		differing |= d.prefix ^ sum.prefix
+		differing.hi |= d.prefix.hi ^ sum.prefix.hi
+		differing.lo |= d.prefix.lo ^ sum.prefix.lo
 	}
 	for kids := b.kids.Load(); kids != nil && at.digit(differing) == 0; kids = b.kids.Load() {
 		b.count.Add(sum.count)
@@ -130,7 +116,7 @@ func (b *block) addShared(at site, deltas []delta) (*block, site) {
 }
 
 // leaf returns the leaf that contains prefix, searching from block b. The site argument is the location of b.
-func (b *block) leaf(at site, prefix uint64) (*block, site) {
+func (b *block) leaf(at site, prefix digits) (*block, site) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {
 		b = &kids[at.digit(prefix)]
 		at.depth++
@@ -138,15 +124,30 @@ func (b *block) leaf(at site, prefix uint64) (*block, site) {
 	return b, at.of(prefix)
 }
 
-// crowded reports whether a leaf should be split.
-func (b *block) crowded(at site) bool { return b.count.Load() > splitAt && at.depth < maxDepth }
+// find returns the block at a site of the tree whose root is b, or nil if the tree is not that deep there.
+func (b *block) find(at site) *block {
+	for depth := range at.depth {
+		kids := b.kids.Load()
+		if kids == nil {
+			return nil
+		}
+		b = &kids[site{depth: depth}.digit(at.prefix)]
+	}
+	return b
+}
 
-// crowdedLeaves appends to found the prefix of each leaf under b that should be split.
-func (b *block) crowdedLeaves(at site, found []uint64) []uint64 {
+// crowded reports whether a leaf should be split.
+func (b *block) crowded(at site) bool {
+	n := b.count.Load()
+	return (n > splitAt || n > 1 && b.bytes() > maxLeafBytes) && at.depth < maxDepth
+}
+
+// crowdedLeaves appends to found the site of each leaf under b that should be split.
+func (b *block) crowdedLeaves(at site, found []site) []site {
 	kids := b.kids.Load()
 	if kids == nil {
 		if b.crowded(at) {
-			found = append(found, at.prefix)
+			found = append(found, at)
 		}
 		return found
 	}
@@ -156,24 +157,21 @@ func (b *block) crowdedLeaves(at site, found []uint64) []uint64 {
 	return found
 }
 
-// split gives a leaf 16 children. The caller has computed their sums by reading the leaf's records.
-func (b *block) split(sums *[16]kv.Summary) {
-	kids := new([16]block)
-	for i := range kids {
-		kids[i].count.Store(int64(sums[i].Count))
-		kids[i].hash.Store(sums[i].Hash)
-	}
-	b.kids.Store(kids)
+// reshape gives b the children and the size class of another block, which covers the same records.
+func (b *block) reshape(like *block) {
+	b.largest.Store(like.largest.Load())
+	b.kids.Store(like.kids.Load())
 }
 
-// treeBuilder builds a tree in one pass over the records, which must be added in the store's order.
+// treeBuilder builds a tree or a subtree in one pass over its records, which must be added in the store's order.
 type treeBuilder struct {
+	at     site // of root
 	root   block
 	recent []delta // the records of the most recently used leaf, kept for splitting it
 }
 
 func (t *treeBuilder) add(d delta) {
-	leaf, at := t.root.add(site{}, d)
+	leaf, at := t.root.add(t.at, d)
 	t.recent = append(t.recent, d)
 	for {
 		// The deltas are sorted, so if any of them belongs to an earlier leaf, the first one does.
@@ -183,19 +181,19 @@ func (t *treeBuilder) add(d delta) {
 		if !leaf.crowded(at) {
 			return
 		}
-		var kids [16]kv.Summary
+		kids := new([16]block)
 		for _, d := range t.recent {
-			kid := &kids[at.digit(d.prefix)]
-			kid.Count++
-			kid.Hash += d.hash
+			i := at.digit(d.prefix)
+			kids[i].add(at.kid(i), d)
 		}
-		leaf.split(&kids)
+		leaf.kids.Store(kids)
 		leaf, at = leaf.leaf(at, d.prefix)
 	}
 }
 
-// join finds the highest block on the path to prefix that has at most joinAt records, and turns it into a leaf.
-func (b *block) join(at site, prefix uint64) {
+// join finds the highest block on the path to prefix that has at most joinAt records, and turns it into a leaf. It ignores
+// size classes.
+func (b *block) join(at site, prefix digits) {
 	for kids := b.kids.Load(); kids != nil; kids = b.kids.Load() {
 		if b.count.Load() <= joinAt {
 			b.kids.Store(nil)
@@ -206,47 +204,56 @@ func (b *block) join(at site, prefix uint64) {
 	}
 }
 
-// joinAll turns every block that has at most joinAt records into a leaf.
-func (b *block) joinAll() {
+// joinAll turns every block that has few records and bytes into a leaf. It returns the highest size class in b.
+func (b *block) joinAll() (largest uint32) {
 	kids := b.kids.Load()
 	if kids == nil {
-		return
-	}
-	if b.count.Load() <= joinAt {
-		b.kids.Store(nil)
-		return
+		if b.count.Load() == 0 {
+			return 0
+		}
+		return b.largest.Load()
 	}
 	for i := range kids {
-		kids[i].joinAll()
+		largest = max(largest, kids[i].joinAll())
 	}
+	b.largest.Store(largest)
+	if b.count.Load() <= joinAt && b.bytes() <= maxLeafBytes/4 {
+		b.kids.Store(nil)
+	}
+	return largest
 }
 
 // digest adds to sum the records that are in both block b and the given span. If the span covers only part of a leaf,
 // digest calls read, which must add the records of that part to sum.
 func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error) error {
 	whole := at.span()
-	disjoint := whole.last.Less(in.first) || in.last.Less(whole.first)
-	if disjoint || b.count.Load() == 0 {
+	if in.first.Less(whole.first) {
+		in.first = whole.first
+	}
+	if whole.last.Less(in.last) {
+		in.last = whole.last
+	}
+	if in.last.Less(in.first) {
 		return nil
 	}
-	coversFirst := !whole.first.Less(in.first)
-	coversLast := !in.last.Less(whole.last)
-	if coversFirst && coversLast {
+	first, last := digitsOf(in.first), digitsOf(in.last)
+	kids := b.kids.Load()
+	for ; kids != nil && at.digit(first) == at.digit(last); kids = b.kids.Load() {
+		b = &kids[at.digit(first)]
+		at.depth++
+	}
+	at = at.of(first)
+	switch {
+	case b.count.Load() == 0:
+		return nil
+	case in == at.span():
 		sum.Count += uint64(b.count.Load())
 		sum.Hash += b.hash.Load()
 		return nil
+	case kids == nil:
+		return read(in)
 	}
-	kids := b.kids.Load()
-	if kids == nil {
-		if !coversFirst {
-			whole.first = in.first
-		}
-		if !coversLast {
-			whole.last = in.last
-		}
-		return read(whole)
-	}
-	for i := range kids {
+	for i := at.digit(first); i <= at.digit(last); i++ {
 		if err := kids[i].digest(at.kid(i), in, sum, read); err != nil {
 			return err
 		}
@@ -256,12 +263,9 @@ func (b *block) digest(at site, in span, sum *kv.Summary, read func(span) error)
 
 // The stored form of a tree lists its blocks in ring order, each parent before its children:
 //
-//	0 | number of records (varint) | sum (8), omitted if there are no records
+//	2 * size class | number of records (varint) | sum (8), omitted if there are no records
 //	1 | the 16 children
-const (
-	storedLeaf   = 0
-	storedParent = 1
-)
+const storedParent = 1
 
 // append appends the stored form of a block.
 func (b *block) append(dst []byte) []byte {
@@ -273,7 +277,7 @@ func (b *block) append(dst []byte) []byte {
 		return dst
 	}
 	count := b.count.Load()
-	dst = binary.AppendVarint(append(dst, storedLeaf), count)
+	dst = binary.AppendVarint(append(dst, byte(2*b.largest.Load())), count)
 	if count != 0 {
 		dst = binary.BigEndian.AppendUint64(dst, b.hash.Load())
 	}
@@ -301,11 +305,12 @@ func (b *block) load(raw []byte, depth int) (rest []byte, err error) {
 		return raw, nil
 	}
 	count, n := binary.Varint(raw)
-	if kind != storedLeaf || n <= 0 {
+	if kind%2 != 0 || n <= 0 {
 		return nil, errTree
 	}
 	raw = raw[n:]
 	b.count.Store(count)
+	b.largest.Store(uint32(kind / 2))
 	if count != 0 {
 		if len(raw) < 8 {
 			return nil, errTree

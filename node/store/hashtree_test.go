@@ -136,7 +136,7 @@ func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 		var log strings.Builder
 		opts.FS, opts.Log = kept, zerolog.New(&log).Level(zerolog.InfoLevel)
 		after := openPebble(t, "records", store.Manual(opts))
-		if err := errors.Join(treeError(after), indexError(after)); err != nil {
+		if err := errors.Join(indexError(after), treeError(after)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 		if strings.Contains(log.String(), "built the missing hash tree") {
@@ -192,7 +192,7 @@ func TestTreeSurvivesRestart(t *testing.T) {
 		{"damaged page", func(s *store.Pebble) error {
 			return errors.Join(s.Checkpoint(), s.SpoilTree('t'), s.Abandon())
 		}, "its checksum does not match"},
-		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('c'), s.Abandon()) }, "is corrupt"},
+		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('j'), s.Abandon()) }, "is corrupt"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			opts := manualOptions()

@@ -123,7 +123,8 @@ func (r *Inspection) readAll(ctx context.Context, p *Pebble, read *atomic.Int64)
 	if err := p.openLost(); err != nil {
 		return err
 	}
-	known, err := p.readTree()
+	format, err := p.readTree()
+	known := err == nil && format != noTree
 	if err != nil && !errors.Is(err, errTree) && !isCorrupt(err) {
 		return err
 	}

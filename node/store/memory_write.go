@@ -36,7 +36,7 @@ func (m *Memory) write(records []kv.Record, choose func(same []slot, was kv.Vers
 	for len(slots) > 0 {
 		s := m.lock(slots[0].id(records))
 		before := s.tree.n
-		for deltas = deltas[:0]; len(slots) > 0 && len(deltas) < lockedWrites && s.site.holds(slots[0].prefix); {
+		for deltas = deltas[:0]; len(slots) > 0 && len(deltas) < lockedWrites && s.site.holds(digits{hi: slots[0].prefix}); {
 			same := slots[:sameKey(records, slots)]
 			slots = slots[len(same):]
 			id := same[0].id(records)
@@ -89,7 +89,11 @@ func (m *Memory) set(s *shard, id ring.ID, there *leaf, now *item) delta {
 			m.weighTombstones(now.weight())
 		}
 	}
-	return deltaOf(id, key.key(), before.version, after.version)
+	w := keyWrite{prefix: digitsOf(id), key: key.key(), old: before.version, new: after.version}
+	if m.recent != nil && w.old != w.new {
+		m.recent.add(0, appendWrite(nil, &w), m.records.Load())
+	}
+	return w.delta()
 }
 
 // Drop implements kv.Store.
@@ -137,12 +141,17 @@ func (s *shard) count(deltas ...delta) {
 }
 
 // split splits the leaf of the hash tree that contains prefix, if that leaf is crowded.
-func (s *shard) split(prefix uint64) {
+func (s *shard) split(prefix digits) {
 	leaf, at := s.sums.leaf(s.site, prefix)
 	for leaf.crowded(at) {
 		var sums [16]kv.Summary
-		s.sum(at.span(), func(prefix uint64) *kv.Summary { return &sums[at.digit(prefix)] })
-		leaf.split(&sums)
+		s.sum(at.span(), func(prefix digits) *kv.Summary { return &sums[at.digit(prefix)] })
+		kids := new([16]block)
+		for i := range kids {
+			kids[i].count.Store(int64(sums[i].Count))
+			kids[i].hash.Store(sums[i].Hash)
+		}
+		leaf.kids.Store(kids)
 		leaf, at = leaf.leaf(at, prefix) // nearby records may all go to one child, which is then crowded too
 	}
 }

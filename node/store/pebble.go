@@ -67,6 +67,8 @@ type counts struct {
 	treeErrors   atomic.Int64
 	slowWrites   atomic.Int64
 	stalls       atomic.Int64
+
+	recountingIndex sync.Mutex // keeps two scrubs from making the same correction
 }
 
 // logs holds rate-limited loggers for events that can be very frequent.
@@ -124,7 +126,7 @@ func (p *Pebble) open() error {
 	if err := p.space.opened(); err != nil {
 		return errors.Join(err, db.Close())
 	}
-	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree(), p.openIndex()); err != nil {
+	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	p.loadVersions()

@@ -34,8 +34,7 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 		case <-delay:
 			suspects = p.suspects.added
 		case <-p.tree.due:
-			journalLength := p.tree.number.Load() - p.tree.saved.Load()
-			if !p.space.full.Load() && journalLength >= p.tree.journalLimit() {
+			if !p.space.full.Load() && p.tree.checkpointDue() {
 				err = p.checkpoint()
 			}
 		}
@@ -52,34 +51,19 @@ func (p *Pebble) splitOverflowed(ctx context.Context) (err error) {
 	if !dropped {
 		return nil
 	}
-	for _, prefix := range p.tree.root.crowdedLeaves(site{}, nil) {
-		err = errors.Join(err, p.splitCrowded(ctx, prefix))
+	for _, at := range p.tree.root.crowdedLeaves(site{}, nil) {
+		err = errors.Join(err, p.splitCrowded(ctx, at.prefix))
 	}
 	return err
 }
 
-// splitCrowded recounts the leaf that contains prefix, if that leaf is crowded (has too many records) or contains
-// corrupt data. It splits a crowded leaf, and repeats this for the new leaves until none is crowded.
-func (p *Pebble) splitCrowded(ctx context.Context, prefix uint64) error {
-	// Bound: a leaf is split no deeper than maxDepth.
-	for open := []uint64{prefix}; len(open) > 0 && ctx.Err() == nil; {
-		prefix, open = open[len(open)-1], open[:len(open)-1]
-		leaf, at := p.tree.root.leaf(site{}, prefix)
-		if !leaf.crowded(at) && !p.tree.isUnsure(at) {
-			continue
-		}
-		if _, err := p.recount(prefix); err != nil {
-			return err
-		}
-		if kids := leaf.kids.Load(); kids != nil {
-			for i := range kids {
-				if kid := at.kid(i); kids[i].crowded(kid) {
-					open = append(open, kid.prefix)
-				}
-			}
-		}
+// splitCrowded recounts the leaf that contains prefix, if that leaf is crowded or contains corrupt data.
+func (p *Pebble) splitCrowded(ctx context.Context, prefix digits) (err error) {
+	leaf, at := p.tree.root.leaf(site{}, prefix)
+	if ctx.Err() == nil && (leaf.crowded(at) || p.tree.isUnsure(at)) {
+		_, err = p.recount(prefix)
 	}
-	return nil
+	return err
 }
 
 // recounted is the result of recounting a leaf.
@@ -96,7 +80,7 @@ type recounted struct {
 // Writes continue during the read. recount pauses commits only twice. During the first pause, it opens an iterator,
 // which sees a snapshot, and starts to collect the deltas of later commits. During the second pause, it adds those
 // deltas to the sums of the snapshot, and compares the result with the tree.
-func (p *Pebble) recount(prefix uint64) (recounted, error) {
+func (p *Pebble) recount(prefix digits) (recounted, error) {
 	t := &p.tree
 	t.recounts.Lock()
 	defer t.recounts.Unlock()
@@ -112,18 +96,12 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	if err != nil {
 		return found, err
 	}
-	var kids [16]kv.Summary
+	build := treeBuilder{at: at}
 	var unsound []damage
-	err = p.walk(it, lower, found.span.last, func(id ring.ID, key []byte, h head) bool {
-		sum := &kids[at.digit(prefixOf(id))]
-		sum.Count++
-		sum.Hash += EntryHash(key, h.version)
-		return true
-	}, func(d damage) {
+	err = p.build(&build, it, func(d damage) {
 		unsound = append(unsound, d)
 		p.recordDamage(d)
 	})
-	err = errors.Join(err, closeWalked(it))
 
 	t.pause()
 	defer t.resume()
@@ -133,14 +111,9 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 		return found, err
 	}
 	for _, d := range written {
-		sum := &kids[at.digit(d.prefix)]
-		sum.Count += uint64(d.count)
-		sum.Hash += d.hash
+		build.root.add(at, d)
 	}
-	for _, kid := range kids {
-		found.sum.Count += kid.Count
-		found.sum.Hash += kid.Hash
-	}
+	found.sum = build.root.summary()
 	found.corrupt = len(unsound)
 	t.setUnsure(at, unsound)
 	if len(unsound) > 0 && len(written) > 0 {
@@ -149,46 +122,57 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 		// the leaf is now listed in treeState.unsure.
 		t.ask(due{prefix, at})
 	}
-	found.off = delta{prefix, int64(found.sum.Count) - leaf.count.Load(), found.sum.Hash - leaf.hash.Load()}
+	var entry []byte
+	found.off = delta{prefix: prefix, count: int64(found.sum.Count) - leaf.count.Load(), hash: found.sum.Hash - leaf.hash.Load()}
 	if found.off.count != 0 || found.off.hash != 0 {
-		if err := p.correct(found.off); err != nil {
-			return found, err
+		t.root.add(site{}, found.off)
+		entry = appendDelta(entry, found.off)
+	}
+	if len(unsound) == 0 {
+		if build.root.kids.Load() != nil || build.root.largest.Load() != leaf.largest.Load() {
+			leaf.reshape(&build.root)
+			entry = appendShape(entry, at, leaf)
 		}
+		t.askCrowded(leaf, at) // by the writes since the snapshot
 	}
-	if leaf.crowded(at) && len(unsound) == 0 {
-		leaf.split(&kids)
-	}
-	return found, nil
+	return found, p.journalCorrection(entry)
 }
 
 // recountSpan recounts the leaves that overlap a span, and reports whether any of them needed a correction.
 func (p *Pebble) recountSpan(s span) (corrected bool, err error) {
 	// Bound: each iteration advances to the next leaf.
-	for prefix, last := prefixOf(s.first), prefixOf(s.last); ; {
+	for prefix := digitsOf(s.first); ; {
 		r, err := p.recount(prefix)
 		if err != nil {
 			return corrected, err
 		}
 		corrected = corrected || r.off.count != 0 || r.off.hash != 0
-		prefix = prefixOf(r.span.last) + 1
-		if prefix == 0 || prefix > last {
+		if !r.span.last.Less(s.last) {
 			return corrected, nil
 		}
+		prefix = digitsOf(r.span.last.Next())
 	}
 }
 
-// correct applies a correction to the tree and to its journal. The caller holds all lanes.
-func (p *Pebble) correct(off delta) error {
-	p.tree.root.add(site{}, off)
-	if p.space.full.Load() {
-		return nil // no space for the journal; after a restart, the correction may have to be made again
+// journalCorrection stores a journal entry that belongs to no write. The caller holds all lanes. If the disk is full,
+// the entry is dropped, so the correction may have to be made again after a restart.
+func (p *Pebble) journalCorrection(entry []byte) error {
+	if len(entry) == 0 || p.space.full.Load() {
+		return nil
 	}
 	b := p.db.NewBatch()
-	err := p.tree.journal(b, []delta{off})
+	err := p.tree.journal(b, entry)
 	if err == nil {
 		err = b.Commit(pebble.NoSync)
 	}
 	return errors.Join(err, b.Close())
+}
+
+// askCrowded queues the crowded leaves under a block for a recount.
+func (t *treeState) askCrowded(b *block, at site) {
+	for _, leaf := range b.crowdedLeaves(at, nil) {
+		t.ask(due{leaf.prefix, leaf})
+	}
 }
 
 // ask queues a leaf for a recount, unless the leaf is already queued.
@@ -251,7 +235,7 @@ func (t *treeState) markCorrupt(at site, d damage) bool {
 // that the replicas differ.
 func (p *Pebble) exclude(d damage) {
 	p.recordDamage(d)
-	prefix := prefixOf(ring.ID([]byte(d.from[1:keyOverhead])))
+	prefix := digitsOf(ring.ID([]byte(d.from[1:keyOverhead])))
 	_, at := p.tree.root.leaf(site{}, prefix)
 	known := p.tree.markCorrupt(at, d)
 	if known {

@@ -21,7 +21,7 @@ func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scru
 
 // scrub is like Scrub, but sleeps after each leaf so that the whole pass takes about the given duration.
 func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, err error) {
-	for prefix := uint64(0); ; {
+	for prefix := (digits{}); ; {
 		found, err := p.recount(prefix)
 		if err != nil {
 			return r, storeError("check the records for corruption", err)
@@ -38,11 +38,15 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 		if err := sleep(ctx, time.Duration(share*float64(take))); err != nil {
 			return r, err
 		}
-		prefix = prefixOf(found.span.last) + 1
-		if prefix == 0 {
-			return r, nil
+		if found.span.last == lastID {
+			break
 		}
+		prefix = digitsOf(found.span.last.Next())
 	}
+	if err := p.recountIndex(ctx); err != nil {
+		return r, storeError("count the tombstones and expiring records", err)
+	}
+	return r, nil
 }
 
 // scrubAlways scrubs continuously, with one pass per interval. After a failure, it waits for a delay that doubles from

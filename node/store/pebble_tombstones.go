@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -70,17 +71,6 @@ func (c *change) index(diskKey []byte, was, now head) error {
 	return nil
 }
 
-func (c *change) counted(entry []byte, n int64) {
-	if entry[1] == expirySpace {
-		c.leases += n
-	} else {
-		c.tombstones += n
-		// The estimate uses only the index entry, so that opening a store need not read the tombstones. The key is stored
-		// twice: in the entry and in the record.
-		c.tombstoneBytes += n * int64(2*len(entry)-indexOverhead+recordOverhead)
-	}
-}
-
 // Tombstones implements kv.Store.
 func (p *Pebble) Tombstones(before uint64, after kv.Entry, limit int) (entries []kv.Entry, err error) {
 	if err := p.usable(); err != nil {
@@ -138,10 +128,17 @@ func (p *Pebble) forgetEntry(entry []byte) error {
 		return err
 	}
 	c.counted(entry, -1)
-	p.deleted.Add(c.tombstones)
-	p.deletedBytes.Add(c.tombstoneBytes)
-	p.expiring.Add(c.leases)
-	return p.db.Delete(entry, pebble.NoSync)
+	c.latch.RLock()
+	defer c.latch.RUnlock()
+	b := p.db.NewBatch()
+	err = errors.Join(b.Delete(entry, nil), p.tree.journal(b, appendCounts(nil, c.indexCounts)))
+	if err == nil {
+		err = b.Commit(pebble.NoSync)
+	}
+	if err == nil {
+		p.addCounts(c.indexCounts)
+	}
+	return errors.Join(err, b.Close())
 }
 
 // indexed reports whether an entry is still in the time index. A write since the entry was listed may have deleted the
@@ -158,41 +155,28 @@ func (p *Pebble) indexed(entry []byte) (bool, error) {
 	return true, closer.Close()
 }
 
-// openIndex counts the entries of the time index. If the index is missing or corrupt, openIndex rebuilds it from the
-// records. A corrupt index is rebuilt at every start until salvage has removed the corrupt block.
-func (p *Pebble) openIndex() error {
-	err := p.countIndex()
+// openIndex counts the entries of the time index, unless the tree's checkpoint has supplied the counters. If it finds
+// the index missing or corrupt, it rebuilds the index from the records. It reports whether it has set the counters.
+func (p *Pebble) openIndex(haveCounts bool) (counted bool, err error) {
+	exists, err := p.indexed(indexKey)
+	if exists && err == nil && !haveCounts {
+		var off indexCounts
+		off, err = p.countIndex(context.Background())
+		p.addCounts(off)
+	}
 	switch {
-	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
 		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the index of tombstones and expiry times is corrupt; rebuilding it from the records")
-	default:
-		return err
+	case err != nil || exists:
+		return !haveCounts, err
 	}
-	return p.buildIndex()
-}
-
-// countIndex initializes the counters from the time index. It returns pebble.ErrNotFound if there is no index.
-func (p *Pebble) countIndex() error {
-	_, closer, err := p.db.Get(indexKey)
-	if err != nil {
-		return err
-	}
-	var c change
-	err = p.eachMeta(appendIndexKey(nil, tombstoneSpace, 0, nil), []byte{metaSpace, expirySpace + 1}, func(entry, _ []byte) error {
-		c.counted(entry, 1)
-		return nil
-	})
-	p.deleted.Store(c.tombstones)
-	p.deletedBytes.Store(c.tombstoneBytes)
-	p.expiring.Store(c.leases)
-	return errors.Join(err, closer.Close())
+	return true, p.buildIndex()
 }
 
 // buildIndex builds the time index from the records. It runs only while the store opens, without concurrent access.
 func (p *Pebble) buildIndex() error {
-	began, found := time.Now(), change{}
+	began, found := time.Now(), indexCounts{}
 	if err := p.db.DeleteRange(indexKey, []byte{metaSpace, expirySpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}
@@ -221,9 +205,7 @@ func (p *Pebble) buildIndex() error {
 	if err = errors.Join(err, b.Close()); err != nil {
 		return fmt.Errorf("cannot build the index of tombstones and expiry times: %w", err)
 	}
-	p.deleted.Store(found.tombstones)
-	p.deletedBytes.Store(found.tombstoneBytes)
-	p.expiring.Store(found.leases)
+	p.addCounts(found.minus(p.loadCounts()))
 	if found.tombstones+found.leases > 0 {
 		p.opts.Log.Info().Int64("tombstones", found.tombstones).Int64("expiring", found.leases).Dur("took", time.Since(began)).Str("dir", p.dir).
 			Msg("built the missing index of tombstones and expiry times")

@@ -11,28 +11,29 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// A Pebble store keeps its hash tree in memory. The disk holds a checkpoint of the tree, and a journal of the deltas
+// A Pebble store keeps its hash tree in memory. The disk holds a checkpoint of the tree, and a journal of the changes
 // since that checkpoint. Each commit adds one journal entry in the same batch as its records, so the journal and the
 // records agree after a crash. See docs/decisions/0007-hash-tree.md for the rejected alternatives.
 //
-//	0x00 'c'                          checkpoint: treeFormat | generation (8) | journal number (8) | CRC-32C of that and the tree (4)
+//	0x00 'j' 0 (8)                    checkpoint: treeFormat | generation (8) | journal number (8) | indexCounts | CRC-32C of that and the tree (4)
+//	0x00 'j' number (8)               a journal entry; see journal.go
 //	0x00 't' generation (8) page (4)  the stored form of the tree, in pages
-//	0x00 'j' number (8)               the deltas of a commit, each: first digits of the identifier (8) | sum (8) | count (4)
 //
 // All integers are big endian. The current tree is the checkpoint plus all journal entries with a higher number.
-var checkpointKey = []byte{metaSpace, 'c'}
+// Earlier entries are kept only to restore recentWrites. pebble_oldtree.go explains the checkpoint's key.
+var checkpointKey = appendMetaKey(nil, entrySpace, 0)
 
 const (
-	treeFormat byte = 1
-	pageSpace  byte = 't'
-	entrySpace byte = 'j'
-	pageBytes       = 64 << 10
-	// minJournal is the minimum number of commits between two periodic checkpoints. See journalLimit.
-	minJournal = 1 << 16
+	treeFormat      byte = 2
+	pageSpace       byte = 't'
+	entrySpace      byte = 'j'
+	pageBytes            = 64 << 10
+	noteHeaderBytes      = 1 + 8 + 8
+	// minJournal is the minimum number of journal bytes between two periodic checkpoints. See checkpointDue.
+	minJournal = 8 << 20
 	// laneCount is the number of lanes. Commits are spread over several locks so that they do not contend for one.
 	laneCount = 16
 )
@@ -47,10 +48,12 @@ type treeState struct {
 	lanes      [laneCount]lane
 	number     atomic.Uint64 // number of the latest journal entry
 	saved      atomic.Uint64 // number of the latest journal entry that the checkpoint includes
-	recounts   sync.Mutex    // serializes recounts
-	watch      *watch        // collects the deltas of the leaf being recounted; changed with all lanes held
-	toRecount  chan due      // leaves that have too many records or contain corrupt data
-	overflowed atomic.Bool   // a request was dropped because toRecount was full
+	unsaved    atomic.Int64  // bytes of the journal entries after that one
+	recent     recentWrites
+	recounts   sync.Mutex  // serializes recounts
+	watch      *watch      // collects the deltas of the leaf being recounted; changed with all lanes held
+	toRecount  chan due    // leaves that have too many records or contain corrupt data
+	overflowed atomic.Bool // a request was dropped because toRecount was full
 	// due signals that the journal is long enough for a checkpoint.
 	due chan struct{}
 
@@ -67,7 +70,7 @@ type treeState struct {
 
 // due is a request to recount a leaf.
 type due struct {
-	prefix uint64 // any prefix within the leaf
+	prefix digits // any prefix within the leaf
 	at     site
 }
 
@@ -117,7 +120,7 @@ func (t *treeState) add(deltas []delta) {
 			t.ask(due{d.prefix, at})
 		}
 	}
-	if t.number.Load()-t.saved.Load() >= t.journalLimit() {
+	if t.checkpointDue() {
 		select {
 		case t.due <- struct{}{}:
 		default:
@@ -125,76 +128,111 @@ func (t *treeState) add(deltas []delta) {
 	}
 }
 
-// journalLimit returns the journal length at which a checkpoint is due. The limit is proportional to the size of a
-// checkpoint. Checkpoints therefore cost only a few bytes per write, and replaying the journal after a crash takes a
-// fraction of the time of reading all records.
-func (t *treeState) journalLimit() uint64 { return max(minJournal, uint64(t.root.count.Load())/8) }
+// checkpointDue reports whether the journal has reached its limit, which is proportional to the size of a checkpoint.
+// Checkpoints therefore cost only a few bytes per write, and a restart replays about one write for every 16 records.
+func (t *treeState) checkpointDue() bool {
+	return t.unsaved.Load() >= max(minJournal, 4*t.root.count.Load())
+}
 
-// journal adds a journal entry with the given deltas to a batch.
-func (t *treeState) journal(b *pebble.Batch, deltas []delta) error {
-	op := b.SetDeferred(len(checkpointKey)+8, len(deltas)*deltaBytes)
-	appendMetaKey(op.Key[:0], entrySpace, t.number.Add(1))
-	for i, d := range deltas {
-		at := op.Value[i*deltaBytes:]
-		binary.BigEndian.PutUint64(at, d.prefix)
-		binary.BigEndian.PutUint64(at[8:], d.hash)
-		binary.BigEndian.PutUint32(at[16:], uint32(int32(d.count)))
+// journal adds a journal entry to a batch, unless the entry is empty. The caller holds a lane.
+func (t *treeState) journal(b *pebble.Batch, entry []byte) error {
+	if len(entry) == 0 {
+		return nil
 	}
+	op := b.SetDeferred(len(checkpointKey), len(entry))
+	appendMetaKey(op.Key[:0], entrySpace, t.register(entry))
+	copy(op.Value, entry)
 	return op.Finish()
 }
 
-const deltaBytes = 8 + 8 + 4
-
-func decodeDelta(raw []byte) delta {
-	return delta{
-		prefix: binary.BigEndian.Uint64(raw), hash: binary.BigEndian.Uint64(raw[8:]), count: int64(int32(binary.BigEndian.Uint32(raw[16:]))),
-	}
+// register accounts for a new journal entry, and returns the number under which the caller must store it.
+func (t *treeState) register(entry []byte) uint64 {
+	number := t.number.Add(1)
+	t.unsaved.Add(int64(len(entry)))
+	t.recent.add(number, entry, t.root.count.Load())
+	return number
 }
 
 func appendMetaKey(dst []byte, space byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, metaSpace, space), number)
 }
 
-// openTree loads the tree from disk. If the stored tree is missing or corrupt, openTree rebuilds it from the records.
+// openTree loads the tree and the counters of the time index. It reads the records or the index only to rebuild what is
+// missing or corrupt.
 func (p *Pebble) openTree() error {
-	p.tree.toRecount, p.tree.due = make(chan due, 1024), make(chan struct{}, 1)
-	p.tree.asked, p.tree.unsure = make(map[site]bool), make(map[site][]damage)
-	known, err := p.readTree()
-	switch {
-	case known:
-		return nil
-	case errors.Is(err, errTree), isCorrupt(err):
+	t := &p.tree
+	t.toRecount, t.due = make(chan due, 1024), make(chan struct{}, 1)
+	t.asked, t.unsure = make(map[site]bool), make(map[site][]damage)
+	t.recent.maxBytes = int(min(max(p.opts.CacheBytes/4, minRecentBytes), maxRecentBytes))
+	format, err := p.readTree()
+	if errors.Is(err, errTree) || isCorrupt(err) {
 		p.countCorrupt(err)
 		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the hash tree is corrupt; rebuilding it from the records")
-	case err != nil:
+	} else if err != nil {
 		return err
 	}
-	return p.buildTree()
+	if err != nil || format == noTree {
+		format = noTree
+		if err := p.buildTree(); err != nil {
+			return err
+		}
+	}
+	counted, err := p.openIndex(format == treeFormat)
+	if err == nil && counted {
+		err = p.checkpoint()
+	}
+	t.askCrowded(t.root, site{}) // the previous run may have ended before it split them
+	return err
 }
 
-// readTree loads the checkpoint and replays the journal. The boolean result is false if the checkpoint is missing or
-// unreadable. A missing checkpoint is not an error.
-func (p *Pebble) readTree() (known bool, err error) {
+// noTree is the format of a missing checkpoint.
+const noTree byte = 0
+
+// readTree loads the checkpoint, replays the journal, and returns their format. A missing checkpoint is not an error.
+func (p *Pebble) readTree() (format byte, err error) {
 	p.tree.root = new(block)
+	format, read := treeFormat, p.readCurrentTree
 	note, closer, err := p.db.Get(checkpointKey)
-	switch {
-	case err == nil:
-		err = errors.Join(p.loadTree(note), closer.Close())
-		known = err == nil
-	case errors.Is(err, pebble.ErrNotFound):
-		err = nil
+	if errors.Is(err, pebble.ErrNotFound) {
+		format, read = oldTreeFormat, p.readOldTree
+		note, closer, err = p.db.Get(oldCheckpointKey)
 	}
-	if failed := p.replayJournal(known); failed != nil {
-		return false, failed
+	if errors.Is(err, pebble.ErrNotFound) {
+		return noTree, nil
 	}
-	return known, err
+	if err != nil {
+		return noTree, err
+	}
+	return format, errors.Join(read(note), closer.Close())
 }
 
-// loadTree loads a checkpoint. The argument is the value of checkpointKey, which describes that checkpoint.
-func (p *Pebble) loadTree(note []byte) error {
-	if len(note) != 1+8+8+4 || note[0] != treeFormat {
+// readCurrentTree is readTree for the given value of checkpointKey.
+func (p *Pebble) readCurrentTree(note []byte) error {
+	if len(note) != noteHeaderBytes+indexCountsBytes+checksumBytes || note[0] != treeFormat {
 		return fmt.Errorf("%w: its checkpoint %x is invalid", errTree, note)
 	}
+	if err := p.loadTree(note); err != nil {
+		return err
+	}
+	t := &p.tree
+	err := p.eachMeta(appendMetaKey(nil, entrySpace, 1), appendMetaKey(nil, entrySpace, t.saved.Load()+1), func(key, entry []byte) error {
+		t.recent.add(binary.BigEndian.Uint64(key[2:]), entry, t.root.count.Load())
+		return nil
+	})
+	if err != nil && !isCorrupt(err) { // the tree does not depend on these entries
+		return err
+	}
+	counts := decodeIndexCounts(note[noteHeaderBytes:])
+	err = p.replayJournal(func(number uint64, entry []byte) error {
+		t.recent.add(number, entry, t.root.count.Load())
+		return replay(entry, t.root, &counts)
+	})
+	p.addCounts(counts)
+	return err
+}
+
+// loadTree loads the pages of the checkpoint that a note describes.
+func (p *Pebble) loadTree(note []byte) error {
 	p.tree.generation = binary.BigEndian.Uint64(note[1:])
 	p.tree.saved.Store(binary.BigEndian.Uint64(note[9:]))
 	p.tree.number.Store(p.tree.saved.Load())
@@ -207,7 +245,7 @@ func (p *Pebble) loadTree(note []byte) error {
 	if err != nil {
 		return err
 	}
-	if checksum(note[:17], stored) != binary.BigEndian.Uint32(note[17:]) {
+	if end := len(note) - checksumBytes; checksum(note[:end], stored) != binary.BigEndian.Uint32(note[end:]) {
 		return fmt.Errorf("%w: its checksum does not match", errTree)
 	}
 	rest, err := p.tree.root.load(stored, 0)
@@ -217,21 +255,15 @@ func (p *Pebble) loadTree(note []byte) error {
 	return err
 }
 
-// replayJournal finds the number of the latest journal entry. If a checkpoint has been loaded (known), it also applies
-// the entries after the checkpoint to the tree.
-func (p *Pebble) replayJournal(known bool) error {
+// replayJournal calls apply for each journal entry after the checkpoint.
+func (p *Pebble) replayJournal(apply func(number uint64, entry []byte) error) error {
 	began, entries := time.Now(), 0
-	err := p.eachMeta(appendMetaKey(nil, entrySpace, 0), []byte{metaSpace, entrySpace + 1}, func(key, value []byte) error {
+	err := p.eachMeta(appendMetaKey(nil, entrySpace, p.tree.saved.Load()+1), []byte{metaSpace, entrySpace + 1}, func(key, entry []byte) error {
 		number := binary.BigEndian.Uint64(key[2:])
-		p.tree.number.Store(max(number, p.tree.number.Load()))
-		if !known || number <= p.tree.saved.Load() {
-			return nil
-		}
+		p.tree.number.Store(number)
+		p.tree.unsaved.Add(int64(len(entry)))
 		entries++
-		for ; len(value) >= deltaBytes; value = value[deltaBytes:] {
-			p.tree.root.add(site{}, decodeDelta(value))
-		}
-		return nil
+		return apply(number, entry)
 	})
 	if entries > 0 {
 		p.opts.Log.Info().Int("commits", entries).Dur("took", time.Since(began)).Msg("brought the hash tree up to date after a crash")
@@ -258,38 +290,54 @@ func (p *Pebble) eachMeta(lower, upper []byte, visit func(key, value []byte) err
 func (p *Pebble) buildTree() error {
 	began := time.Now()
 	var build treeBuilder
-	err := p.scan(place{}, ring.ID{}.Prev(), func(id ring.ID, key []byte, h head) bool {
-		build.add(deltaOf(id, key, kv.Version{}, h.version))
-		return true
-	}, p.recordDamage) // the next read of the corrupt data triggers a recount of its leaf
+	lower, upper := diskBounds(place{}, lastID)
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}
+	// The next read of corrupt data triggers a recount of its leaf.
+	if err := p.build(&build, it, p.recordDamage); err != nil {
+		return err
+	}
 	p.tree.root = &build.root
-	// Delete the whole journal, which belongs to the previous tree. The checkpoint below deletes only the entries up to
-	// the latest known number, and a corrupt journal may contain entries with higher numbers.
-	if err := p.db.DeleteRange(appendMetaKey(nil, entrySpace, 0), []byte{metaSpace, entrySpace + 1}, pebble.NoSync); err != nil {
+	// Delete the previous tree's checkpoint and its whole journal. The next checkpoint deletes only the entries up to the
+	// latest known number, and the journal may contain entries with higher numbers.
+	if err := p.db.Delete(oldCheckpointKey, pebble.NoSync); err != nil {
+		return err
+	}
+	if err := p.db.DeleteRange(checkpointKey, []byte{metaSpace, entrySpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}
 	if n := build.root.count.Load(); n > 0 {
 		p.opts.Log.Info().Int64("records", n).Dur("took", time.Since(began)).Str("dir", p.dir).Msg("built the missing hash tree")
 	}
-	return p.checkpoint()
+	return nil
 }
 
-// checkpoint writes the tree to disk, and deletes the previous checkpoint and the journal entries that the new one
-// includes.
+// build adds the records of the builder's site to the builder. It closes the iterator, which must cover that site.
+func (p *Pebble) build(b *treeBuilder, it *pebble.Iterator, corrupt func(damage)) error {
+	s := b.at.span()
+	err := p.walk(it, appendDiskKey(nil, s.first, nil), s.last, func(id ring.ID, key []byte, h head) bool {
+		raw, _ := it.ValueAndErr() // walk has verified the value
+		b.add(deltaOfNew(id, key, h.version, len(key)+len(raw)))
+		return true
+	}, corrupt)
+	return errors.Join(err, closeWalked(it))
+}
+
+// checkpoint writes the tree to disk. It deletes the previous checkpoint, and the journal entries that neither the tree
+// nor recentWrites needs anymore.
 func (p *Pebble) checkpoint() error {
 	t := &p.tree
 	t.recounts.Lock() // joinAll must not merge a leaf that is being recounted
 	t.pause()
 	t.root.joinAll()
-	stored, number := t.root.append(nil), t.number.Load()
+	stored, number, unsaved, counts := t.root.append(nil), t.number.Load(), t.unsaved.Load(), p.loadCounts()
 	t.resume()
 	t.recounts.Unlock()
 	generation := t.generation + 1
 	note := binary.BigEndian.AppendUint64([]byte{treeFormat}, generation)
-	note = binary.BigEndian.AppendUint64(note, number)
+	note = counts.append(binary.BigEndian.AppendUint64(note, number))
 	note = binary.BigEndian.AppendUint32(note, checksum(note, stored))
 	// Delete any pages that a crash during an earlier checkpoint has left behind.
 	if err := p.db.DeleteRange(appendMetaKey(nil, pageSpace, generation), []byte{metaSpace, pageSpace + 1}, pebble.NoSync); err != nil {
@@ -305,9 +353,10 @@ func (p *Pebble) checkpoint() error {
 	}
 	b := p.db.NewBatch()
 	err := errors.Join(
-		b.Set(checkpointKey, note, nil),
 		b.DeleteRange([]byte{metaSpace, pageSpace}, appendMetaKey(nil, pageSpace, generation), nil),
-		b.DeleteRange([]byte{metaSpace, entrySpace}, appendMetaKey(nil, entrySpace, number+1), nil),
+		b.DeleteRange([]byte{metaSpace, entrySpace}, appendMetaKey(nil, entrySpace, min(number+1, t.recent.oldest())), nil),
+		b.Set(checkpointKey, note, nil), // after the deletion of the range that contains it
+		b.Delete(oldCheckpointKey, nil),
 		b.Delete(oldCountKey, nil),
 	)
 	if err == nil {
@@ -319,8 +368,6 @@ func (p *Pebble) checkpoint() error {
 	}
 	t.generation = generation
 	t.saved.Store(number)
+	t.unsaved.Add(-unsaved)
 	return nil
 }
-
-// oldCountKey holds the number of records in data format 1, which has no hash tree.
-var oldCountKey = []byte{metaSpace, 'n'}

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// Older builds store a hash tree of at most 15 levels, without the counters of the time index:
+//
+//	0x00 'c'             checkpoint: 1 | generation (8) | journal number (8) | CRC-32C of that and the tree (4)
+//	0x00 'j' number (8)  the deltas of a commit, each: first digits of the identifier (8) | sum (8) | count (4)
+//
+// This build converts such a tree when it opens the store, and deletes the old checkpoint. An older build that then
+// opens the store finds no checkpoint, and rebuilds its tree from the records. Before it writes anything else, it
+// deletes the whole journal, which includes checkpointKey. Neither build can therefore load a stale tree.
+var oldCheckpointKey = []byte{metaSpace, 'c'}
+
+// oldCountKey holds the number of records in data format 1, which has no hash tree.
+var oldCountKey = []byte{metaSpace, 'n'}
+
+const (
+	oldTreeFormat byte = 1
+	oldDeltaBytes      = 8 + 8 + 4
+)
+
+// readOldTree loads the checkpoint of an older build, and replays its journal.
+func (p *Pebble) readOldTree(note []byte) error {
+	if len(note) != noteHeaderBytes+checksumBytes || note[0] != oldTreeFormat {
+		return fmt.Errorf("%w: its checkpoint %x is invalid", errTree, note)
+	}
+	if err := p.loadTree(note); err != nil {
+		return err
+	}
+	return p.replayJournal(func(_ uint64, entry []byte) error {
+		for ; len(entry) >= oldDeltaBytes; entry = entry[oldDeltaBytes:] {
+			p.tree.root.add(site{}, delta{
+				prefix: digits{hi: binary.BigEndian.Uint64(entry)},
+				hash:   binary.BigEndian.Uint64(entry[8:]),
+				count:  int64(int32(binary.BigEndian.Uint32(entry[16:]))),
+			})
+		}
+		return nil
+	})
+}

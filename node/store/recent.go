@@ -1,0 +1,205 @@
+package store
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+
+	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/ring"
+)
+
+// recentWrites keeps the writes of the newest journal entries in memory. They usually reveal which keys of a leaf
+// another replica has missed, so that neither replica has to read the leaf.
+//
+// The list is only a hint, and may have gaps or writes that failed. A set of changes is accepted only if it accounts
+// exactly for the difference between the two replicas' hashes, which is as reliable as comparing those hashes.
+type recentWrites struct {
+	maxBytes int
+
+	mu       sync.Mutex
+	segments []segment // oldest first
+	writes   int
+	bytes    int
+}
+
+// segment holds the writes of consecutive journal entries. It only grows, so a copy can be read without the lock.
+type segment struct {
+	first uint64 // the number of its first journal entry
+	bytes int    // of its index and its journal entries, including the items that are not writes
+	data  []byte // the writes, as in the journal
+	index []indexedWrite
+}
+
+// indexedWrite lets a search skip the writes of other key ranges without decoding them.
+type indexedWrite struct {
+	hi     uint64 // hi and lo are the write's digits, whose own type would add padding
+	lo     uint32
+	offset uint32 // in segment.data
+}
+
+const (
+	indexedWriteBytes = 16
+	segmentBytes      = 64 << 10
+)
+
+// add appends the writes of a journal entry. The store has the given number of records.
+func (r *recentWrites) add(number uint64, entry []byte, records int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := len(r.segments); n == 0 {
+		r.segments = []segment{{first: number}}
+	} else if last := r.segments[n-1]; last.bytes >= segmentBytes {
+		r.trim(records)
+		r.segments = append(r.segments, segment{
+			first: number, data: make([]byte, 0, len(last.data)*17/16), index: make([]indexedWrite, 0, len(last.index)*17/16),
+		})
+	}
+	s := &r.segments[len(r.segments)-1]
+	var w keyWrite
+	end, size := 0, len(entry)
+	for n := w.decode(entry); n > 0; n = w.decode(entry[end:]) {
+		s.index = append(s.index, indexedWrite{w.prefix.hi, w.prefix.lo, uint32(len(s.data) + end)})
+		end += n
+		size += indexedWriteBytes
+		r.writes++
+	}
+	s.data = append(s.data, entry[:end]...)
+	s.bytes += size
+	r.bytes += size
+}
+
+// trim drops the oldest segments. It keeps about one write for every two records, so that a small store needs little
+// memory. For a replica that has missed more, reading all records costs no more than the missed writes did.
+func (r *recentWrites) trim(records int64) {
+	for len(r.segments) > 0 {
+		oldest := &r.segments[0]
+		if r.bytes <= r.maxBytes && int64(r.writes-len(oldest.index)) <= records/2 {
+			return
+		}
+		r.writes -= len(oldest.index)
+		r.bytes -= oldest.bytes
+		*oldest = segment{}
+		r.segments = r.segments[1:]
+	}
+}
+
+// oldest returns the number of the first journal entry that a restart needs in order to restore the list.
+func (r *recentWrites) oldest() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.segments) == 0 {
+		return math.MaxUint64
+	}
+	return r.segments[0].first
+}
+
+// Explain implements treediff.Store.
+func (r *recentWrites) Explain(arcs []ring.Arc, excess []uint64) []treediff.Explanation {
+	r.mu.Lock()
+	segments := slices.Clone(r.segments)
+	r.mu.Unlock()
+	found := make([]treediff.Explanation, len(arcs))
+	histories := make([]history, len(arcs))
+	// Most replicas have missed far fewer writes than the list holds, so the search goes back in growing steps.
+	for step := 8; ; step *= 4 {
+		var open []wantedSpan
+		for i, h := range histories {
+			if !found[i].Found && h.tried < treediff.MaxChanges {
+				found[i] = h.explain(excess[i])
+				histories[i].tried = len(h.writes)
+			}
+			if !found[i].Found && len(h.writes) < treediff.MaxChanges {
+				for _, s := range spans(arcs[i]) {
+					open = append(open, wantedSpan{digitsOf(s.first), digitsOf(s.last), &histories[i]})
+				}
+			}
+		}
+		if len(open) == 0 || len(segments) == 0 {
+			return found
+		}
+		older := max(0, len(segments)-step)
+		collect(segments[older:], open)
+		segments = segments[:older]
+	}
+}
+
+// history holds the latest writes to a key range.
+type history struct {
+	writes [][]byte // newest first; each starts with an encoded write
+	tried  int      // the length of writes at the last search
+}
+
+// wantedSpan is a span whose writes belong to a history.
+type wantedSpan struct {
+	first, last digits
+	history     *history
+}
+
+// collect appends the writes in segments to the histories of their spans, newest first.
+func collect(segments []segment, wanted []wantedSpan) {
+	slices.SortFunc(wanted, func(a, b wantedSpan) int { return a.first.compare(b.first) })
+	low := wanted[0].first.hi
+	width := wanted[len(wanted)-1].last.hi - low
+	for _, s := range slices.Backward(segments) {
+		for k := len(s.index) - 1; k >= 0; k-- {
+			w := &s.index[k]
+			if w.hi-low > width {
+				continue
+			}
+			at := digits{w.hi, w.lo}
+			i := sort.Search(len(wanted), func(i int) bool { return wanted[i].last.compare(at) >= 0 })
+			if i == len(wanted) || wanted[i].first.compare(at) > 0 {
+				continue
+			}
+			if h := wanted[i].history; len(h.writes) < treediff.MaxChanges {
+				h.writes = append(h.writes, s.data[w.offset:])
+			}
+		}
+	}
+}
+
+// explain searches for a run of consecutive writes that another replica has missed, given how much this store's hash
+// exceeds that replica's. The replica may have received the writes after the run. It then lags only in the keys whose
+// last write is in the run, and has the versions that those keys had before the run.
+func (h history) explain(excess uint64) treediff.Explanation {
+	if excess == 0 {
+		return treediff.Explanation{Found: true}
+	}
+	// For each key, the net effect of the writes since the start of the run. The most recently written key is first.
+	net := make([]keyWrite, 0, treediff.MaxChanges)
+	var hashes [treediff.MaxChanges]uint64
+	for _, raw := range h.writes { // each start of the run
+		var w keyWrite
+		w.decode(raw)
+		i := 0
+		for i < len(net) && (net[i].prefix != w.prefix || !bytes.Equal(net[i].key, w.key)) {
+			i++
+		}
+		if i == len(net) {
+			net = append(net, w)
+		}
+		net[i].old = w.old
+		hashes[i] = net[i].delta().hash
+		sum := uint64(0)
+		for end := len(net) - 1; end >= 0; end-- { // each end of the run
+			sum += hashes[end]
+			if sum == excess {
+				return explanationOf(net[end:])
+			}
+		}
+	}
+	return treediff.Explanation{}
+}
+
+func explanationOf(missed []keyWrite) treediff.Explanation {
+	e := treediff.Explanation{Found: true}
+	for _, w := range missed {
+		if w.old != w.new { // the hashes say nothing about a key that has returned to its old version
+			e.Changes = append(e.Changes, treediff.Change{Key: bytes.Clone(w.key), Old: treediff.Version(w.old), New: treediff.Version(w.new)})
+		}
+	}
+	return e
+}
