@@ -38,9 +38,13 @@ func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 
 // HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. If a local
 // virtual node has its immediate successor on that peer, the local node runs a stabilization round at once.
-// Stabilization contacts the successor, and so reveals whether the peer is still alive. HearLost does not block.
+// Stabilization contacts the successor, and so reveals whether the peer is still alive. The peer's replicas are compared
+// again as soon as it responds. HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
+	if p.owner != nil {
+		p.owner.HearLost(addr)
+	}
 }
 
 // HearBack handles the news that the peer at addr can be called again, or by another route, after calls to it have

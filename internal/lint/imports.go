@@ -31,6 +31,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/dataformat", "node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
+	{"internal/replication", "ring"},
 	{"internal/retry", "node/kv"},
 	{"internal/salvage", ""},
 	{"internal/scramble", "ring"},
@@ -58,7 +59,7 @@ const (
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
-	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/scramble",
+	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
 	"internal/treediff",
 }
 

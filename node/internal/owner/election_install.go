@@ -90,7 +90,9 @@ func (e *Election) install(ctx context.Context) error {
 			finished = append(finished, kv.Promise{Arc: span.Arc, Settled: e.Ballot, Group: span.group, Before: span.before})
 		}
 	}
+	e.resetLags(got)
 	o.Ranges.take(&o.replica.Promises, got...)
+	e.Node.forgetFormerReplicas()
 	e.Node.unsettle()
 	// The repair synchronizes the replicas that have not responded yet, and then completes the change of the set.
 	e.Node.repairAfter(0)

@@ -51,7 +51,7 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 	}
 	// Bound: the loop ends with the first pass that copies at most one batch. The merge copies any later writes.
 	for before := 0; ; before = r.Received {
-		if err := r.Perform(ctx, span.Arc); err != nil {
+		if err := e.pull(ctx, &r, span.Arc); err != nil {
 			return err
 		}
 		if r.Received-before <= o.Config.BatchRecords {
@@ -99,7 +99,7 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 	newest := has(from)
 	take := func(v *Voter, how reconcile.Direction) error {
 		r := reconcile.Comparison{Replica: e.Node.owner.replica, Peer: v.Member, By: e.Ballot, Direction: how, Hurry: true}
-		return r.Perform(ctx, span.Arc)
+		return e.pull(ctx, &r, span.Arc)
 	}
 	// If the local records belong to an older ballot, replace them all. This also deletes keys that only they contain.
 	if from != e.Voters[0] {

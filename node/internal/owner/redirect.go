@@ -117,5 +117,6 @@ func (n *Node) stopRedirecting() {
 	current := n.currentAttempt()
 	current.owners = nil
 	current.closed = n.owner.Steady()
+	n.deposed.Store(&current.closed)
 	n.attempt.Store(&current)
 }

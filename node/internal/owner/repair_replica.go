@@ -81,7 +81,7 @@ func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progres
 // compare runs a comparison for a range, and passes the result to Events.Reconciled and to the optional callback
 // report.
 func (n *Node) compare(ctx context.Context, rng *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
-	err := r.Perform(ctx, rng.Arc)
+	err := n.push(ctx, rng, &r)
 	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
 		n.owner.Events.Reconciled(n.Self, r.Ref(), r.Sent, r.Received, err)
 	}

@@ -1,0 +1,170 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node/internal/reconcile"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file tracks which replicas are in sync, so that operators can be told (see lag_status.go), and so that a replica
+// that has missed writes does not wait for the next routine repair. Safety does not depend on it.
+//
+// Digests cannot show that a replica is in sync, because they always differ while writes are in flight. Instead, a
+// replica is in sync once a comparison has completed, provided that it has stored every write since that comparison
+// began.
+
+// renewalTime is how long a replica that was in sync may need to follow its owner to a new ballot. Owners re-elect
+// themselves routinely (see renewForPurge), and serve again as soon as a majority has the result. The slowest replica
+// then rejects a few writes, which the repair after the election copies. That is not worth reporting.
+const renewalTime = 10 * time.Second
+
+// candidacy describes the latest election of a virtual node. It is immutable.
+type candidacy struct {
+	began   time.Time
+	running bool
+	had     []*Range // Election.had, while the election is running
+}
+
+// announce records that the election is running, until the returned function is called.
+func (e *Election) announce() (end func()) {
+	began := e.Node.owner.Steady()
+	e.Node.candidacy.Store(&candidacy{began: began, running: true, had: e.had})
+	return func() { e.Node.candidacy.Store(&candidacy{began: began}) }
+}
+
+// resetLags discards what the node knows about the replicas of the ranges that it has won, except for the replicas that
+// have been receiving this server's writes all along.
+func (e *Election) resetLags(won []*Range) {
+	for _, rng := range won {
+		for _, m := range rng.Group[1:] {
+			unknown := []ring.Arc{rng.Arc}
+			for _, old := range e.had {
+				if old.Node == rng.Node && old.Acquired == rng.Acquired && kv.Has(old.Group, m) {
+					unknown = outside(unknown, old.Arc)
+				}
+			}
+			for _, arc := range unknown {
+				e.Node.lags.reset(m.Addr, arc)
+			}
+		}
+	}
+}
+
+// Missed records that replica m has failed to store some records of a range, or has not been sent them. It does not
+// block.
+func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
+	if m.Addr == n.owner.Address {
+		return
+	}
+	var excusedUntil time.Time
+	wrongBallot := errors.Is(err, kv.ErrNotFilled) || errors.Is(err, kv.ErrSuperseded)
+	if last := n.candidacy.Load(); last != nil && wrongBallot {
+		excusedUntil = last.began.Add(renewalTime)
+	}
+	n.lags.miss(m, rng.Arc, records, excusedUntil)
+	n.recheckSoon()
+}
+
+// HearLost handles a broken connection to the server at addr. That server may restart with fewer records than it has
+// acknowledged, so its replicas have to be compared again.
+func (o *Owner) HearLost(addr string) {
+	for _, n := range o.Nodes {
+		known := n.lags.reset(addr, ring.FullArc())
+		if known {
+			n.recheckSoon()
+		}
+	}
+}
+
+func (n *Node) recheckSoon() {
+	if n.nextRecheck.Load() == nil {
+		n.owner.After(&n.nextRecheck, 2*n.owner.Config.SettleDelay, n.recheck)
+	}
+}
+
+// recheck starts a repair if a replica that is not in sync responds, and repeats until all replicas are in sync. It
+// asks first because a repair also compares the other replicas, which is too costly to repeat while a server is down.
+func (n *Node) recheck(ctx context.Context) {
+	var behind []kv.Member
+	for _, rng := range n.owner.Ranges.of(n, ring.FullArc()) {
+		for _, m := range rng.Group[1:] {
+			if !covers(n.lags.of(m).verified, rng.Arc) && !kv.Has(behind, m) {
+				behind = append(behind, m)
+			}
+		}
+	}
+	if len(behind) == 0 {
+		return
+	}
+	defer n.recheckSoon()
+	if n.Repairing.Load() {
+		return
+	}
+	for _, m := range behind {
+		if _, err := n.owner.replica.CallGrant(ctx, m, kv.Ballot{}, nil); err == nil {
+			n.repairAfter(0)
+			return
+		}
+	}
+}
+
+// push runs an owner's comparison with a current or future replica of a range, and records the outcome.
+func (n *Node) push(ctx context.Context, rng *Range, r *reconcile.Comparison) error {
+	member := kv.Has(rng.Group, r.Peer)
+	if member && r.Direction == reconcile.GiveAll {
+		n.Missed(rng, r.Peer, 0, kv.ErrNotFilled)
+	}
+	before := n.lags.begin(r.Peer)
+	if member && covers(before.verified, rng.Arc) { // a routine comparison
+		return r.Perform(ctx, rng.Arc)
+	}
+	err := n.track(ctx, r, rng.Arc, r.Peer)
+	if err == nil {
+		n.lags.compared(before, rng.Arc, member)
+	}
+	return err
+}
+
+// pull runs a candidate's comparison, which copies records to this server.
+func (e *Election) pull(ctx context.Context, r *reconcile.Comparison, arc ring.Arc) error {
+	return e.Node.track(ctx, r, arc, e.Node.owner.replica.Self())
+}
+
+// track runs a comparison, and counts its progress for the server that is behind.
+func (n *Node) track(ctx context.Context, r *reconcile.Comparison, arc ring.Arc, behind kv.Member) error {
+	o := n.owner
+	if r.Progress == nil {
+		r.Progress = &reconcile.Progress{Began: o.Steady()}
+	}
+	t := &transfer{arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
+	o.catchUps.begin(behind, t, o.Steady())
+	err := r.Perform(ctx, arc)
+	o.catchUps.end(behind.Addr, t, err, o.Steady())
+	return err
+}
+
+// forgetFormerReplicas frees the state of the servers that are in none of the node's replica sets.
+func (n *Node) forgetFormerReplicas() {
+	var members []kv.Member
+	for _, rng := range n.owner.Ranges.of(n, ring.FullArc()) {
+		members = append(members, rng.Group...)
+	}
+	n.lags.retain(members)
+}
+
+// covers reports whether parts together contain all of arc.
+func covers(parts []ring.Arc, arc ring.Arc) bool {
+	if slices.Contains(parts, arc) {
+		return true
+	}
+	left := []ring.Arc{arc}
+	for _, part := range parts {
+		left = outside(left, part)
+	}
+	return len(left) == 0
+}

@@ -1,0 +1,205 @@
+package owner
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// Replication implements replication.Of.
+func (o *Owner) Replication() *replication.Status {
+	s, now := &replication.Status{Nodes: make([]replication.Node, len(o.Nodes))}, o.Steady()
+	serving := make([][]*Range, len(o.Nodes))
+	for i, n := range o.Nodes {
+		serving[i] = n.serving(now)
+		for _, rng := range serving[i] {
+			s.Owned = append(s.Owned, rng.Arc)
+			if behind := append(n.membersBehind(rng, now), n.futureMembers(rng, now)...); len(behind) > 0 {
+				s.Behind = append(s.Behind, behind...)
+				s.Nodes[i].Degraded = true
+			}
+			if s.SmallestSet == 0 || len(rng.Group) < s.SmallestSet {
+				s.SmallestSet = len(rng.Group)
+			}
+		}
+	}
+	for i, n := range o.Nodes {
+		n.reportHandovers(s, serving[i], now)
+	}
+	s.Behind = replication.Merge(s.Behind)
+	o.catchUps.report(s.Behind, now)
+	var owners []kv.Member
+	for _, group := range o.ownGroups() {
+		if !o.Suspected(kv.RefOf(group[0])) {
+			owners = append(owners, group[0])
+		}
+	}
+	s.Owners = addressesOf(owners, []string{o.Address})
+	return s
+}
+
+// serving returns the ranges that the node is serving. A node gives up its ranges while it re-elects itself, and
+// requests wait meanwhile. Those ranges still count, unless the election is slow.
+func (n *Node) serving(now time.Time) []*Range {
+	before := n.candidacy.Load()
+	ranges := n.owner.Ranges.All()
+	for _, c := range []*candidacy{before, n.candidacy.Load()} { // an election may have begun or ended in between
+		if c != nil && c.running && now.Sub(c.began) < n.owner.Config.ReplicaTimeout {
+			ranges = c.had
+		}
+	}
+	var own []*Range
+	for _, rng := range ranges {
+		if rng.Node == n && !rng.lacksQuorum {
+			own = append(own, rng)
+		}
+	}
+	return own
+}
+
+// membersBehind returns the members of a range's replica set that are not in sync.
+func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.Lag) {
+	o := n.owner
+	for _, m := range rng.Group[1:] {
+		known, absent := n.lags.of(m), n.absent(m, now) > 0
+		if known.inSync(rng.Arc, now) && !absent {
+			continue
+		}
+		l := replication.Lag{Addr: m.Addr, Share: rng.Arc.Share()}
+		// A replica stays absent until its repair has ended, so a transfer is the first sign of its return.
+		receiver, _ := o.catchUps.at(m.Addr)
+		switch {
+		case o.Suspected(kv.RefOf(m)), absent && receiver.IsZero():
+			l.State = replication.Down
+		case !receiver.IsZero() && !receiver.Is(m): // The server has lost its data.
+			l.State, l.Left = replication.Filling, n.leftToFill(receiver, rng.Arc)
+		default:
+			l.State, l.Left = replication.Unchecked, o.leftToCopy(m.Addr, rng.Arc, known.missed)
+			if known.missed > 0 || l.Left > 0 {
+				l.State = replication.Missed
+			}
+		}
+		behind = append(behind, l)
+	}
+	return behind
+}
+
+// futureMembers returns the servers that are being added to a range's replica set.
+func (n *Node) futureMembers(rng *Range, now time.Time) (behind []replication.Lag) {
+	o := n.owner
+	settled, held := n.Settled()
+	if settled && !held {
+		return nil
+	}
+	// While a replica may still return, the ring already names its replacement, but nothing is copied.
+	waiting := slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return n.absent(m, now) > 0 || o.Suspected(kv.RefOf(m)) })
+	for _, r := range n.Snap.Load().Group {
+		receiver, _ := o.catchUps.at(r.Addr)
+		member := slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return m.Addr == r.Addr })
+		if member || o.Suspected(r) || waiting && receiver.IsZero() {
+			continue
+		}
+		receiver.Addr = r.Addr
+		behind = append(behind, replication.Lag{
+			Addr: r.Addr, State: replication.Filling, Share: rng.Arc.Share(), Left: n.leftToFill(receiver, rng.Arc),
+		})
+	}
+	return behind
+}
+
+// leftToFill estimates how many records of a key range a new replica still needs.
+func (n *Node) leftToFill(m kv.Member, arc ring.Arc) int64 {
+	if covers(n.lags.of(m).prepared, arc) {
+		return 0
+	}
+	return n.owner.leftToCopy(m.Addr, arc, math.MaxInt64)
+}
+
+// leftToCopy estimates how many records of a key range the server at addr still needs, given how many writes it has
+// missed. A comparison alone would underestimate that, because it finds the differences only as it proceeds.
+func (o *Owner) leftToCopy(addr string, arc ring.Arc, missed int64) int64 {
+	var expected, found int64
+	if missed > 0 {
+		if sums, err := o.replica.Store.Digest([]ring.Arc{arc}); err == nil {
+			expected = min(missed, int64(sums[0].Count))
+		}
+	}
+	_, running := o.catchUps.at(addr)
+	for _, t := range running {
+		if arc.Contains(t.arc.Through) {
+			expected -= t.copied()
+			found += t.progress.Left.Load()
+		}
+	}
+	return max(expected, found)
+}
+
+// reportHandovers adds to s the differences between the ranges that the node is serving and the range that the ring
+// assigns to it. s.Owned must be complete.
+func (n *Node) reportHandovers(s *replication.Status, serving []*Range, now time.Time) {
+	o, snap := n.owner, n.Snap.Load()
+	if !snap.Serving || n.Yields() {
+		for _, rng := range serving {
+			s.Outgoing += rng.Arc.Share()
+		}
+		return
+	}
+	incoming := []ring.Arc{snap.Arc}
+	for _, rng := range serving {
+		s.Outgoing += shareOf(remainder(rng.Arc, snap.Arc))
+		incoming = outside(incoming, rng.Arc)
+	}
+	if len(incoming) == 0 {
+		return
+	}
+	s.Incoming += shareOf(incoming)
+	s.Nodes[n.Index].Unowned = true
+	_, running := o.catchUps.at(o.Address)
+	if slices.ContainsFunc(running, func(t *transfer) bool { return snap.Arc.Contains(t.arc.Through) }) {
+		s.Behind = append(s.Behind, replication.Lag{
+			Addr: o.Address, State: replication.Filling, Share: shareOf(incoming), Left: o.leftToCopy(o.Address, snap.Arc, 0),
+		})
+	}
+	for _, arc := range s.Owned { // Another virtual node of this server may be the owner.
+		incoming = outside(incoming, arc)
+	}
+	s.Ownerless += shareOf(n.ownerless(incoming, now))
+}
+
+// ownerless returns those parts of the node's unowned keys that no server has been serving for Config.ReplicaTimeout.
+// It omits the parts that ClosedArcs reports.
+func (n *Node) ownerless(unowned []ring.Arc, now time.Time) []ring.Arc {
+	since := now
+	if c := n.candidacy.Load(); c != nil && c.running {
+		since = c.began
+	}
+	if current := n.attempt.Load(); current != nil {
+		since = current.since
+		for _, promise := range current.owners {
+			if !n.owner.Suspected(kv.RefOf(promise.Group[0])) {
+				unowned = outside(unowned, promise.Arc)
+			}
+		}
+	}
+	if deposed := n.deposed.Load(); deposed != nil && deposed.After(since) {
+		since = *deposed
+	}
+	if now.Sub(since) < n.owner.Config.ReplicaTimeout {
+		return nil
+	}
+	for _, closed := range n.ClosedArcs() {
+		unowned = outside(unowned, closed.Arc)
+	}
+	return unowned
+}
+
+func shareOf(arcs []ring.Arc) (share float64) {
+	for _, arc := range arcs {
+		share += arc.Share()
+	}
+	return share
+}

@@ -1,0 +1,12 @@
+package node
+
+import "github.com/chordkv/chord/internal/replication"
+
+func init() {
+	replication.Of = func(process any) *replication.Status {
+		if p, ok := process.(*Process); ok && p.owner != nil {
+			return p.owner.Replication()
+		}
+		return nil
+	}
+}
