@@ -295,7 +295,7 @@ func (w *World) admit(h *Host, c *call) {
 	switch {
 	case !admitted:
 		w.turnAway(c, wait)
-	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency > 0:
+	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency+w.options.recordLatency > 0:
 		w.serve(h, c)
 		return
 	default:

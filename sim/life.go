@@ -27,7 +27,7 @@ func (h *Host) start() *node.Process {
 	}
 	var store node.Store
 	if !w.options.Bare {
-		store = disk{h}
+		store = h.serverStore()
 	}
 	p, err := node.NewShared(&w.options.Config, h.Identity(), h.addr, hostPeers{h}, rt, store, h.events())
 	if err != nil {

@@ -40,6 +40,8 @@ type Options struct {
 	SyncInterval time.Duration
 	// SyncLatency is how long a synced write takes.
 	SyncLatency time.Duration
+	// recordLatency is Disk.RecordLatency.
+	recordLatency time.Duration
 
 	// Bare makes servers run without a store. This saves memory in large worlds that only route lookups.
 	Bare bool

@@ -42,6 +42,7 @@ type runner struct {
 	deadlines map[node.RequestID]time.Duration // of the senders of writes; nil if answers is
 	answers   *answers                         // nil if it asks for no check of answers, or has none to which anything is promised
 	serves    *servesCheck                     // nil unless Checks.Serves is set
+	replicas  *replicatedCheck                 // nil unless Checks.Replicated is set
 
 	hosts   []account // by number
 	members []int     // numbers of the hosts whose process is a member and not about to leave, in no order
@@ -83,7 +84,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Seed, o.Config, o.VNodes = s.Seed, s.Node, s.VNodes
 	o.Placement = s.placement()
 	o.Latency, o.Loss, o.Duplicate, o.Bandwidth = latency, s.Network.Loss, s.Network.Duplicate, s.Network.Bandwidth
-	o.SyncInterval, o.SyncLatency = s.Disk.SyncInterval, s.Disk.SyncLatency
+	o.SyncInterval, o.SyncLatency, o.recordLatency = s.Disk.SyncInterval, s.Disk.SyncLatency, s.Disk.RecordLatency
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()
 	if s.Zones {
 		o.Zones = s.Groups
@@ -192,6 +193,10 @@ func (r *runner) begin() error {
 	if r.s.Checks.Serves > 0 {
 		r.serves = newServesCheck(r)
 		r.serves.start()
+	}
+	if r.s.Checks.Replicated > 0 {
+		r.replicas = &replicatedCheck{r: r}
+		r.replicas.start()
 	}
 	r.startChurn()
 	r.startFaults()
@@ -317,6 +322,9 @@ func (r *runner) coverage() []Coverage {
 	if r.serves != nil {
 		list = append(list, r.serves.coverage())
 	}
+	if r.replicas != nil {
+		list = append(list, r.replicas.coverage())
+	}
 	return list
 }
 
@@ -324,6 +332,9 @@ func (r *runner) coverage() []Coverage {
 func (r *runner) event(kind string, number int, note string) {
 	if r.serves != nil {
 		r.serves.changed()
+	}
+	if r.replicas != nil && kind != "join" && kind != "restart" { // a join counts from its start
+		r.replicas.changed()
 	}
 	if r.observer.Event != nil {
 		r.observer.Event(Event{r.w.Now(), kind, number, note})

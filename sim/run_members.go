@@ -71,6 +71,9 @@ func (r *runner) newcomer() *Host {
 func (r *runner) join(h *Host, kind string) {
 	st := &r.hosts[h.Number()]
 	st.phase, st.returns, st.crashed = phaseJoining, false, false
+	if r.replicas != nil {
+		r.replicas.changed()
+	}
 	epoch := st.epoch
 	seeds := r.pickSeeds(h)
 	r.w.Go(func() {

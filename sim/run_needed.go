@@ -13,7 +13,7 @@ import (
 // The result depends on the disks of all servers, and can grow after a crash: a server may have been made a replica
 // without knowing it, and the other replicas may crash later.
 func (r *runner) needed() (numbers []int) {
-	if r.s.Heal == 0 || r.w.options.Bare {
+	if r.s.Heal == 0 && r.replicas == nil || r.w.options.Bare {
 		return nil
 	}
 	promises := make([][]node.Promise, len(r.hosts))

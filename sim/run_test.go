@@ -51,6 +51,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"paper":             func(s *sim.Scenario) { s.Nodes, s.Duration = 60, 7*time.Minute },
 	"commands":          func(*sim.Scenario) {},
 	"partial-faults":    func(*sim.Scenario) {},
+	"catching-up":       func(*sim.Scenario) {},
 	"failover":          func(*sim.Scenario) {},
 	"reads":             func(s *sim.Scenario) { s.Duration = 20 * time.Second },
 	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },

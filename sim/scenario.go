@@ -75,6 +75,9 @@ type Network struct {
 type Disk struct {
 	SyncInterval time.Duration // time between periodic syncs; 0 syncs every write before it is acknowledged
 	SyncLatency  time.Duration // how long a synced write takes
+	// RecordLatency is how long a server takes to read or write one record. It makes the duration of a repair, and of
+	// each of its RPCs, depend on the amount of data.
+	RecordLatency time.Duration
 }
 
 // LatencySpec selects a latency model. All times are one-way, except that matrix files contain round-trip times.
@@ -313,6 +316,10 @@ type Checks struct {
 	// Serves, if not 0, is the time within which a key must be served, even during faults, through every server that
 	// reaches a majority of its replicas; see CheckServes and CheckBallots. The check adds 20 requests per second.
 	Serves time.Duration
+	// Replicated, if not 0, is the time within which every key must have all its replicas again while the workload
+	// continues. It counts from the last fault, join or leave, and requires Data. A violation is named "Replicated",
+	// and the check's Coverage is named "replicated".
+	Replicated time.Duration
 }
 
 // DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.

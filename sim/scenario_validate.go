@@ -66,6 +66,7 @@ func (s Scenario) problems() []Problem {
 	v.network(s.Network)
 	v.duration("disk.sync-interval", s.Disk.SyncInterval, 0)
 	v.duration("disk.sync-latency", s.Disk.SyncLatency, 0)
+	v.duration("disk.record-latency", s.Disk.RecordLatency, 0)
 	for _, p := range s.Gossip.problems() {
 		v.bad("gossip."+p.Path, "%s", p.Message)
 	}
@@ -80,6 +81,10 @@ func (s Scenario) problems() []Problem {
 	}
 	v.duration("checks.every", s.Checks.Every, 0)
 	v.duration("checks.serves", s.Checks.Serves, 0)
+	v.duration("checks.replicated", s.Checks.Replicated, 0)
+	if s.Checks.Replicated > 0 && !s.Checks.Data {
+		v.bad("checks.replicated", "this check needs checks.data, which records the acknowledged writes")
+	}
 	if s.Checks.Replies && !s.hasCommands() {
 		v.bad("checks.replies", "this check has no effect unless the workload has Redis commands, such as op: queue")
 	}

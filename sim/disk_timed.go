@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/storework"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+)
+
+// timedDisk is the store of a server if Disk.RecordLatency is set. Each record that a call reads or writes delays the
+// calling task, so an RPC that touches too many records misses its deadline. Tasks do not delay each other.
+//
+// A read waits after it has its result, and a write waits before it takes effect. That order leaves the most time for
+// other tasks to invalidate what the caller knows. The checks use the plain disk, which has no such delays.
+type timedDisk struct{ disk }
+
+var _ node.Store = timedDisk{}
+
+// serverStore returns the store for a server that starts on the host.
+func (h *Host) serverStore() node.Store {
+	if h.w.options.recordLatency > 0 {
+		return timedDisk{disk{h}}
+	}
+	return disk{h}
+}
+
+// charge suspends the current task for the time that a number of records take.
+func (d timedDisk) charge(records int) {
+	w := d.h.w
+	t := w.current
+	mayBlock := t != nil && t.host == d.h && !t.inCallback && !t.killed
+	if records > 0 && mayBlock {
+		w.wakeAt(w.now+time.Duration(records)*w.options.recordLatency, t)
+		w.park("Store")
+	}
+}
+
+// GetAt implements node.Store.
+func (d timedDisk) GetAt(at ring.ID, key []byte) (node.Record, bool, error) {
+	defer d.charge(1)
+	return d.disk.GetAt(at, key)
+}
+
+// VersionAt implements node.Store.
+func (d timedDisk) VersionAt(at ring.ID, key []byte) (node.Version, error) {
+	defer d.charge(1)
+	return d.disk.VersionAt(at, key)
+}
+
+// Apply implements node.Store.
+func (d timedDisk) Apply(records []node.Record) ([]node.Version, error) {
+	d.charge(len(records))
+	return d.disk.Apply(records)
+}
+
+// Replace implements node.Store.
+func (d timedDisk) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
+	d.charge(len(records))
+	return d.disk.Replace(records, stored)
+}
+
+// Drop implements node.Store.
+func (d timedDisk) Drop(entries []node.Entry) (int, error) {
+	d.charge(len(entries))
+	return d.disk.Drop(entries)
+}
+
+// Expire implements node.Store.
+func (d timedDisk) Expire(before int64, limit int) ([][]byte, error) {
+	keys, err := d.disk.Expire(before, limit)
+	d.charge(len(keys))
+	return keys, err
+}
+
+// Tombstones implements node.Store.
+func (d timedDisk) Tombstones(before uint64, after node.Entry, limit int) ([]node.Entry, error) {
+	entries, err := d.disk.Tombstones(before, after, limit)
+	d.charge(len(entries))
+	return entries, err
+}
+
+// List implements node.Store.
+func (d timedDisk) List(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error) {
+	entries, err := d.disk.List(arc, from, limit)
+	d.charge(len(entries))
+	return entries, err
+}
+
+// Digest implements node.Store. Only the records that the hash tree cannot answer for take time.
+func (d timedDisk) Digest(arcs []ring.Arc) ([]node.Summary, error) {
+	m := d.h.mem
+	if m == nil {
+		return d.disk.Digest(arcs)
+	}
+	before := storework.Digested(m)
+	sums, err := m.Digest(arcs)
+	read := storework.Digested(m) - before
+	d.h.syncSeen("Store.Digest")
+	d.charge(int(read))
+	return sums, err
+}
