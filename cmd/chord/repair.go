@@ -250,7 +250,9 @@ func repairText(status *chordv1.StatusResponse) string {
 	switch {
 	case !member:
 		parts[0] = "has not joined the ring yet"
-	case underReplicated(status.GetGossip(), status.GetReplicas()):
+	case len(catchingUp(status)) > 0:
+		parts[0] = "some replicas are not in sync"
+	case underReplicated(status.GetGossip(), status.GetReplicas()), len(replicationOf(status).Behind) > 0:
 		parts[0] = "the remaining replicas are in sync; do not stop another server"
 	}
 	if s.GetBehind() > 0 {

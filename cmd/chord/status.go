@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -30,6 +32,10 @@ key space, the IDs of its neighbors, the size of its finger table (its routing s
 whether its replicas are in sync. To see which server an ID belongs to, run "chord ring". To see a
 finger table, run "chord fingers".
 
+A line that starts with "behind" names a replica that is not in sync, with its progress and the time
+left. These lines cover the server itself, and the replicas of the keys that it owns. To check the
+whole ring, run "chord doctor".
+
 With --check, the server also asks its peers whether all its replica sets are in sync. Exit code 0
 then means that the next server of a rolling restart may be stopped.`,
 		Example: `  chord status
@@ -45,11 +51,13 @@ then means that the next server of a rolling restart may be stopped.`,
 func (a *app) status(ctx context.Context, check bool) error {
 	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) (err error) {
 		s := c.status
-		if check {
-			s, err = call(ctx, c, a.command, a.globals.timeout, c.Status, &chordv1.StatusRequest{CheckReplicas: true})
+		if check || s.GetReplication() != nil {
+			s, err = call(ctx, c, a.command, a.globals.timeout, c.Status, &chordv1.StatusRequest{CheckReplicas: check, AskOwners: true})
 			if err != nil {
 				return err
 			}
+		}
+		if check {
 			s.Unsettled = cmp.Or(s.GetUnsettled(), ownRangesText(s))
 		}
 		switch {
@@ -85,13 +93,17 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 	if closed := s.GetClosed(); len(closed) > 0 {
 		why = append(why, closedText(closed))
 	}
+	if share := s.GetReplication().GetOwnerlessShare(); share > 0 {
+		why = append(why, fmt.Sprintf("%.1f%% of all keys are unavailable until this server has taken them over", 100*share))
+	}
 	for _, n := range s.GetNodes() {
 		if !n.GetServing() {
 			why = append(why, "virtual node "+refOfWire(n.GetSelf()).ID.Short()+" has not joined the ring yet")
 		}
 	}
-	if len(why) == 0 && s.GetUnsettled() != "" { // otherwise it repeats a problem above, or follows from it
-		why = append(why, "not in sync: "+s.GetUnsettled())
+	unsettled := cmp.Or(s.GetUnsettled(), strings.Join(catchingUp(s), ", "))
+	if len(why) == 0 && unsettled != "" { // otherwise it repeats a problem above, or follows from it
+		why = append(why, "not in sync: "+unsettled)
 	}
 	for i := range why { // several errors in one have a line each
 		why[i] = strings.ReplaceAll(why[i], "\n", ", ")
@@ -143,7 +155,7 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 	row("server", "%s at %s", hex.EncodeToString(s.GetProcess()), s.GetAddr())
 	row("cluster", "%s", hex.EncodeToString(s.GetCluster()))
 	row("version", "%s, incarnation %d, up %s", s.GetVersion(), s.GetIncarnation(), uptime(s.GetStartedMs()))
-	row("health", "%s", healthText(st, unhealthy(s)))
+	row("health", "%s", healthText(st, append(unhealthy(s), degraded(s)...)))
 	row("replicas", "%s", replicationText(s))
 	row("store", "%s", storeText(s))
 	if s.GetTombstones().GetCount() > 0 {
@@ -156,6 +168,9 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 		row("evict", "%s", doctor.EvictText(s.GetEvict()))
 	}
 	row("repair", "%s", repairText(s))
+	for _, l := range replicationOf(s).Behind {
+		row("behind", "%s: %s", l.Addr, doctor.DescribeLag(l))
+	}
 	if s.GetCheck() != nil {
 		row("checks", "%s", selfCheckText(st, s.GetCheck()))
 	}
@@ -169,7 +184,7 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 			succ = succs[0]
 		}
 		fmt.Fprintf(tw, "%s\t%.2f%%\t%s\t%s\t%d\t%s\t%s\n", refOfWire(n.GetSelf()).ID.Short(), 100*n.GetShare(), shortID(pred), shortID(succ),
-			len(n.GetFingers()), yesNo(n.GetServing()), yesNo(n.GetSettled()))
+			len(n.GetFingers()), yesNo(n.GetServing() && !n.GetUnowned()), yesNo(dash.InSync(n)))
 	}
 	tw.Flush()
 }
@@ -327,6 +342,9 @@ type statusJSON struct {
 	Gossip      *gossipJSON      `json:"gossip"`               // null without gossip
 	Check       *checkJSON       `json:"check,omitempty"`      // earlier versions have none
 	Tombstones  *tombstonesJSON  `json:"tombstones,omitempty"` // earlier versions have none
+
+	Replication *replication.Status `json:"replication,omitempty"` // earlier versions have none
+	Degraded    []string            `json:"degraded,omitempty"`    // missing replicas, which do not fail --check
 }
 
 type tombstonesJSON struct {
@@ -387,6 +405,7 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(), Evict: s.GetEvict(),
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),
+		Replication: dash.ReplicationOf(s), Degraded: degraded(s),
 	}
 	if t := s.GetTombstones(); t != nil {
 		out.Tombstones = &tombstonesJSON{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs()}

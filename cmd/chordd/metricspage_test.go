@@ -39,9 +39,9 @@ type metricGroup struct {
 var metricGroups = []metricGroup{
 	{"Redis and memcached clients", []string{"door_", "resp_"}},
 	{"RPCs", []string{"rpc_", "watches"}},
-	{"Ring", []string{"node_", "neighbor_", "routing_", "claim_", "minority", "replicas", "write_quorum"}},
+	{"Ring", []string{"node_", "neighbor_", "routing_", "claim_", "ownership_", "minority", "replicas", "write_quorum"}},
 	{"Gossip and failure detection", []string{"gossip_", "peer_", "indirect_"}},
-	{"Repair", []string{"repair_", "reconciles_", "settle_", "records_sent_", "records_received_", "records_dropped_"}},
+	{"Repair", []string{"repair_", "replica_", "reconciles_", "settle_", "records_sent_", "records_received_", "records_dropped_"}},
 	{"Store", []string{"store_", "records_", "tombstones_"}},
 	{"Eviction", []string{"eviction_"}},
 	{"Self-check", []string{"checked_", "wrong_", "missed_", "violations_"}},

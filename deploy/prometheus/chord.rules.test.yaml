@@ -183,3 +183,32 @@ tests:
             exp_annotations:
               summary: a has hit a bug or a malicious peer
               description: 'Report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#alerts'
+
+  # Servers a and b copy records to r, and the copy from b then stalls.
+  - interval: 30s
+    input_series:
+      - {series: 'chord_replica_behind_share{job="c",instance="a",replica="a"}', values: '0x20'}
+      - {series: 'chord_replica_behind_share{job="c",instance="a",replica="r"}', values: '0.25x20'}
+      - {series: 'chord_replica_behind_share{job="c",instance="b",replica="r"}', values: '0.5x20'}
+      - {series: 'chord_replica_records_copied{job="c",instance="a",replica="r"}', values: '1000x20'}
+      - {series: 'chord_replica_records_copied{job="c",instance="b",replica="r"}', values: '2000x20'}
+      - {series: 'chord_replica_records_left{job="c",instance="b",replica="r"}', values: '5000x20'}
+      - {series: 'chord_replica_left_seconds{job="c",instance="b",replica="r"}', values: '90x20'}
+      - {series: 'chord_replica_idle_seconds{job="c",instance="b",replica="r"}', values: '0x9 0+30x10'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ChordReplicaBehind, exp_alerts: []}
+      - eval_time: 3m
+        alertname: ChordReplicaBehind
+        exp_alerts:
+          - exp_labels: {severity: soon, job: c, replica: r}
+            exp_annotations:
+              summary: r is behind for 75% of keys, 3k records copied, 5k records to go, about 1m 30s left
+              description: 'Start that server if it is down. Do not stop another server until it has caught up. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
+      - {eval_time: 3m, alertname: ChordCopyStalled, exp_alerts: []}
+      - eval_time: 7m
+        alertname: ChordCopyStalled
+        exp_alerts:
+          - exp_labels: {severity: soon, job: c, replica: r}
+            exp_annotations:
+              summary: r is behind, and has made no progress for 2m 0s
+              description: 'Run chord doctor to see the last error, and check that server''s disk, network and log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'

@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: 'The ring is split: its virtual nodes own {{ $value | humanizePercentage }} of the keys in total'
           description: 'Run chord doctor to see whether the network is partitioned. The rings merge when the servers can reach each other. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
+      - alert: ChordKeysWithoutOwner
+        expr: 'chord_ownership_vacant_share > 0'
+        for: 30s
+        labels: {severity: now}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has taken them over'
+          description: 'Run chord doctor to see the progress, and start any servers that are down. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
       - alert: ChordLostRecords
         expr: 'chord_store_lost_stretches > 0'
         for: 5m
@@ -104,6 +111,13 @@ groups:
         annotations:
           summary: 'Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})'
           description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
+      - alert: ChordReplicaSetSmall
+        expr: 'min by (job) (chord_replica_set_min_size < chord_replicas)'
+        for: 5m
+        labels: {severity: soon}
+        annotations:
+          summary: 'Some replica sets are too small (members: {{ $value }}) until a server has returned or joined, and has been filled'
+          description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
       - alert: ChordSmallQuorum
         expr: '2 * chord_write_quorum <= chord_replicas'
         for: 1h
@@ -112,7 +126,7 @@ groups:
           summary: 'One server failure can lose a write that {{ $labels.instance }} acknowledged'
           description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/configuration.md'
       - alert: ChordRepairStuck
-        expr: 'min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0'
+        expr: 'min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0 unless on (job) chord_replica_left_seconds > 0'
         for: 10m
         labels: {severity: soon}
         annotations:
@@ -131,6 +145,26 @@ groups:
         annotations:
           summary: 'Servers are flapping: they repeatedly crash, hang or become unreachable'
           description: 'Check the network between the servers, then their CPU and disk load. See https://github.com/chordkv/chord/blob/main/docs/operations.md#alerts'
+      - alert: ChordCopyStalled
+        expr: 'max by (job, replica) (chord_replica_idle_seconds) >= 60'
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.replica }} is behind, and has made no progress for {{ $value | humanizeDuration }}'
+          description: 'Run chord doctor to see the last error, and check that server''s disk, network and log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
+      - alert: ChordReplicaBehind
+        expr: 'clamp_max(sum by (job, replica) (chord_replica_behind_share), 1) > 0'
+        for: 2m
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.replica }} is behind for {{ $value | humanizePercentage }} of keys{{ range printf "sum(chord_replica_records_copied{job=%q,replica=%q}) > 0" $labels.job $labels.replica | query }}{{ with value . }}, {{ humanize . }} records copied{{ end }}{{ end }}{{ range printf "sum(chord_replica_records_left{job=%q,replica=%q}) > 0" $labels.job $labels.replica | query }}{{ with value . }}, {{ humanize . }} records to go{{ end }}{{ end }}{{ range printf "max(chord_replica_left_seconds{job=%q,replica=%q}) > 0" $labels.job $labels.replica | query }}{{ with value . }}, about {{ humanizeDuration . }} left{{ end }}{{ end }}'
+          description: 'Start that server if it is down. Do not stop another server until it has caught up. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
+      - alert: ChordHandoverSlow
+        expr: 'chord_ownership_outgoing_share > 0'
+        for: 15m
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.instance }} still owns {{ $value | humanizePercentage }} of keys that the ring assigns to other servers'
+          description: 'Run chord doctor to see whether the new owner is still catching up. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
       - alert: ChordDiskCorrupts
         expr: 'increase(chord_store_corrupt_reads_total[1h]) > 0'
         labels: {severity: soon}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/journal"
+	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -77,9 +78,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Check = checkOf(s.GetCheck())
 	p.Closed = []doctor.Closed{}
 	for _, c := range s.GetClosed() {
-		var arc ring.Arc
-		copy(arc.After[:], c.GetArc().GetAfter())
-		copy(arc.Through[:], c.GetArc().GetThrough())
+		arc := arcFromProto(c.GetArc())
 		p.Closed = append(p.Closed, doctor.Closed{
 			After: arc.After.String(), Through: arc.Through.String(), Share: arc.Share(), Keep: append([]string{}, c.GetKeep()...),
 			Missed: append([]string{}, c.GetMissed()...), Records: c.GetRecords(), Error: c.GetError(),
@@ -90,6 +89,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 		Behind: int(r.GetBehind()), Comparing: int(r.GetComparing()), Waiting: int(r.GetWaiting()), Held: int(r.GetHeld()), HeldMS: r.GetHeldMs(),
 		Moved: r.GetMoved(), Bytes: r.GetBytes(), Left: r.GetLeft(), LeftMS: r.GetLeftMs(), Progress: doctor.Time(m.GetRepairProgressMs()),
 	}
+	p.Replication = ReplicationOf(s)
 	p.Counts = doctor.Counts{
 		Panics: m.GetPanics(), CorruptReads: m.GetCorruptReads(), TreeErrors: m.GetTreeErrors(), LostStretches: m.GetLostStretches(),
 		RefusedByClock: m.GetRefusedByClock(),
@@ -106,13 +106,44 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	}
 	p.Nodes = make([]doctor.Node, len(s.GetNodes()))
 	for i, n := range s.GetNodes() {
-		p.Nodes[i] = doctor.Node{ID: idOf(n.GetSelf().GetId()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled()}
+		p.Nodes[i] = doctor.Node{ID: idOf(n.GetSelf().GetId()), Share: n.GetShare(), Serving: n.GetServing(), Settled: InSync(n)}
 		if next := n.GetSuccessors(); len(next) > 0 {
 			p.Nodes[i].Successor = doctor.Ref{ID: idOf(next[0].GetId()), Addr: next[0].GetAddr()}
 		}
 	}
 	sortNodes(p.Nodes)
 	p.Links = linksOf(m.GetLinks(), time.Now())
+}
+
+// InSync reports whether a virtual node owns its key range, and all its replicas are up and in sync.
+func InSync(n *chordv1.NodeStatus) bool { return n.GetSettled() && !n.GetDegraded() }
+
+func arcFromProto(m *chordv1.Arc) (arc ring.Arc) {
+	copy(arc.After[:], m.GetAfter())
+	copy(arc.Through[:], m.GetThrough())
+	return arc
+}
+
+// ReplicationOf returns the state of a server's replica sets, or nil for an older version, which does not report it.
+func ReplicationOf(status *chordv1.StatusResponse) *replication.Status {
+	m := status.GetReplication()
+	if m == nil {
+		return nil
+	}
+	s := &replication.Status{
+		SmallestSet: int(m.GetSmallestSet()), Outgoing: m.GetOutgoingShare(), Incoming: m.GetIncomingShare(), Ownerless: m.GetOwnerlessShare(),
+	}
+	for _, arc := range m.GetOwned() {
+		s.Owned = append(s.Owned, arcFromProto(arc))
+	}
+	for _, l := range m.GetBehind() {
+		s.Behind = append(s.Behind, replication.Lag{
+			Addr: l.GetAddr(), State: replication.State(l.GetState()), Share: l.GetShare(),
+			Copied: l.GetCopied(), Left: l.GetLeft(), LeftMS: l.GetLeftMs(), IdleMS: l.GetIdleMs(), Error: l.GetError(),
+		})
+	}
+	s.Behind = replication.Merge(s.Behind)
+	return s
 }
 
 // linksOf returns nil for a server of an older version, which does not report its links.

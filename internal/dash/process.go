@@ -68,7 +68,7 @@ func (d *Dashboard) serveProcess(w http.ResponseWriter, r *http.Request) error {
 	answer.Events = latest(events)
 	for _, n := range d.detail(r.Context(), answer.Process) {
 		answer.Nodes = append(answer.Nodes, nodeDetail{
-			ref: refOf(n.GetSelf()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled(),
+			ref: refOf(n.GetSelf()), Share: n.GetShare(), Serving: n.GetServing(), Settled: InSync(n),
 			Predecessor: refOf(n.GetPredecessor()), Successors: refsOf(n.GetSuccessors()), Fingers: refsOf(n.GetFingers()), Group: refsOf(n.GetGroup()),
 			FingerTable: fingerTableOf(n),
 		})

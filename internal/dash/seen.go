@@ -166,7 +166,8 @@ func (c *collector) askNext(calls *sync.WaitGroup) {
 			continue
 		}
 		wait = min(wait, time.Hour) // or the multiplication overflows for a server that is to be asked at once
-		if s.Error != "" || s.Repair.Behind+s.Repair.Comparing > 0 || len(s.Troubles) > 0 {
+		lagging := s.Replication != nil && len(s.Replication.Behind) > 0
+		if s.Error != "" || lagging || s.Repair.Behind+s.Repair.Comparing > 0 || len(s.Troubles) > 0 {
 			wait *= 4
 		}
 		if next == nil || wait > waits {
@@ -251,6 +252,11 @@ func finite(answer *chordv1.ObserveResponse) bool {
 	}
 	for _, n := range answer.GetStatus().GetNodes() {
 		sum += math.Abs(n.GetShare())
+	}
+	r := answer.GetStatus().GetReplication()
+	sum += math.Abs(r.GetOutgoingShare()) + math.Abs(r.GetIncomingShare()) + math.Abs(r.GetOwnerlessShare())
+	for _, l := range r.GetBehind() {
+		sum += math.Abs(l.GetShare())
 	}
 	return !math.IsNaN(sum) && !math.IsInf(sum, 0)
 }

@@ -21,10 +21,11 @@ const (
 // exam is a View with the servers grouped as the rules need them.
 type exam struct {
 	View
-	members []*Process // alive, and have reported their status
-	away    []*Process // not responding, and not replaced
-	waiting bool       // the data of the servers in away has not been re-replicated yet
-	net     network
+	members  []*Process // alive, and have reported their status
+	away     []*Process // not responding, and not replaced
+	waiting  bool       // the data of the servers in away has not been re-replicated yet
+	net      network
+	replicas replicas
 }
 
 // Examine applies every rule to v and returns the findings, most severe first.
@@ -62,6 +63,7 @@ func newExam(v View) *exam {
 		}
 	}
 	x.net = newNetwork(v.Processes)
+	x.replicas = x.newReplicas()
 	if x.cutOffViewpoint() {
 		return x
 	}
@@ -119,7 +121,9 @@ func (x *exam) missed(p *Process) bool {
 
 // awaited reports whether keys are under-replicated because p is down, or it is too early to tell.
 func (x *exam) awaited(p *Process) bool {
-	return x.waiting || p.State == Alive || x.At.Sub(p.Since) <= closing
+	_, isReplica := x.replicas.of(p.Addr)
+	replaced := !isReplica && x.replicas.smallest == 0 && x.replicas.unowned == 0
+	return x.waiting || !replaced || p.State == Alive || x.At.Sub(p.Since) <= closing
 }
 
 // sum returns the report's headline and its explanation.
@@ -129,6 +133,10 @@ func (x *exam) sum(r Report) (sentence, detail string) {
 		return "No server has reported its status yet.", "The information shown is unconfirmed."
 	case r.Severity.rank() >= Note.rank() && !x.serving():
 		return "No server has joined the ring yet.", "The servers are looking for each other; their logs show which ones are missing."
+	case r.Severity.rank() >= Note.rank() && len(x.replicas.silent) > 0:
+		return "The ring's health is unconfirmed.", "No problem was found, but there is no status from " + readable(names(x.replicas.silent)) + "."
+	case r.Severity.rank() >= Note.rank() && len(x.replicas.behind) > 0:
+		return "The ring's health is unconfirmed.", "The replicas on " + readable(x.replicas.behind[0].Addr) + " are not known to be in sync."
 	case r.Severity.rank() >= Note.rank():
 		return "The ring is healthy.", x.copies() + x.checked()
 	}
@@ -185,6 +193,10 @@ func (x *exam) missing() (sentence, detail string) {
 		return sentence, "Some keys may be unavailable until " + x.back() + "."
 	case x.refusing():
 		return sentence + safe, "Requests for some keys are rejected until " + x.back() + "."
+	case x.replicas.unowned > 0:
+		return sentence + safe, capital(part(x.replicas.unowned)) + " are waiting for a new owner."
+	case len(x.replicas.silent)+len(x.replicas.older) > 0: // Those servers may not own their keys yet.
+		return sentence + safe, x.until()
 	}
 	return sentence + safe, "The remaining servers are serving clients. " + x.until()
 }
@@ -199,6 +211,9 @@ func (x *exam) back() string {
 
 // until says how long keys stay under-replicated.
 func (x *exam) until() string {
+	if size := x.replicas.smallest; size > 0 {
+		return capital(DescribeShortSet(size, x.members[0].Replicas)) + ". A server that returns or joins needs a full copy of those keys."
+	}
 	if held := x.held(); held > 0 {
 		return fmt.Sprintf("Some keys are under-replicated until %s or re-replication starts in %s.", x.back(), about(held))
 	}

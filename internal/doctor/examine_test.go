@@ -76,7 +76,7 @@ func TestExamine(t *testing.T) {
 		{"a slow answer", func(v *View) { v.Processes[3].Error = "deadline exceeded" }, "The ring is healthy.", "", ""},
 		{"an older version", func(v *View) {
 			v.Processes[3].Seen, v.Processes[3].Error = 0, "of another version"
-		}, "The ring is healthy.", "silent note id4: chord status --server 10.0.0.4:7400", "of another version"},
+		}, "The ring's health is unconfirmed.", "silent note id4: chord status --server 10.0.0.4:7400", "of another version"},
 		{"copied again", func(v *View) {
 			v.Processes[3].State, v.Processes[3].Since = Dead, ago(time.Minute)
 		}, "The ring is healthy.", "gone note id4: cd / && chordd --data /data4", "fully replicated"},
@@ -222,7 +222,7 @@ func TestExamine(t *testing.T) {
 		{"reads of one", func(v *View) {
 			v.Processes[1].ReadQuorum = 1
 		}, "Keys are not linearizable: reads may miss the latest write.", "small-quorums soon : \nmixed note : ", "on 10.0.0.2:7400 the write quorum is 2 and the read quorum is 1"},
-		{"busy", func(v *View) { v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(time.Minute)} }, "The ring is healthy.", "", ""},
+		{"busy", func(v *View) { v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(time.Minute)} }, "10.0.0.1:7400 has one key range out of sync.", "behind soon id1: ", "earlier version"},
 		{"one-way cut", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: "10.0.0.2:7400", Text: "timeout", Count: 3, Last: ago(2 * time.Second)}}
 		}, "10.0.0.2:7400 is running but unreachable from 10.0.0.1:7400.", "cut soon id2: chord status --server 10.0.0.2:7400", "timeout"},

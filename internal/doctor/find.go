@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/internal/replication"
 )
 
 // found returns a finding about p.
@@ -154,7 +156,7 @@ func fewCopies(x *exam) []Finding {
 	}
 	least := slices.MinFunc(x.members, func(a, b *Process) int { return a.group() - b.group() })
 	few := least.group()
-	if len(x.away) > 0 || len(x.net.groups) > 1 || x.cutOffViewpoint() { // other rules explain the missing replicas
+	if len(x.away) > 0 || x.splitNetwork() { // other rules explain the missing replicas
 		return nil
 	}
 	if len(x.unreached(least, missedIn(least.Closed))) > 0 { // the rule "closed" blames the network
@@ -166,7 +168,14 @@ func fewCopies(x *exam) []Finding {
 		return []Finding{f}
 	}
 	if few >= least.Replicas {
-		return nil
+		filling := slices.ContainsFunc(x.replicas.behind, func(l replication.Lag) bool { return l.State == replication.Filling })
+		if x.replicas.smallest == 0 || filling { // the rule "behind" reports the new replica
+			return nil
+		}
+		return []Finding{{
+			What: DescribeShortSet(x.replicas.smallest, least.Replicas), Why: "their owners have not added another replica yet",
+			Do: []Step{{Text: waitForSync}},
+		}}
 	}
 	return []Finding{{
 		What: fmt.Sprintf("some keys have %s instead of %d", count(few, "replica"), least.Replicas),
@@ -195,15 +204,22 @@ func (p *Process) group() int {
 	return p.Group
 }
 
-func stuck(x *exam) []Finding {
+// isStuck reports whether p has been out of sync for a long time without progress. A server that its owners are filling
+// sees no progress itself.
+func (x *exam) isStuck(p *Process) bool {
 	const patience = 10 * time.Minute
+	l, _ := x.replicas.of(p.Addr)
+	advancing := l.Copied > 0 && !l.Stalled()
+	return p.Repair.Behind > 0 && p.Repair.Progress > 0 && x.At.Sub(p.Repair.Progress) >= patience && !advancing
+}
+
+func stuck(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		why := fmt.Sprintf("%s out of sync, and repair has made no progress for %s", count(p.Repair.Behind, "key range"), about(x.At.Sub(p.Repair.Progress)))
 		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "compared" }); i >= 0 {
 			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
 		}
-		return p.found("is out of sync with other replicas", why, p.chord("run a repair now to see the error", "repair")),
-			p.Repair.Behind > 0 && p.Repair.Progress > 0 && x.At.Sub(p.Repair.Progress) >= patience
+		return p.found("is out of sync with other replicas", why, p.chord("run a repair now to see the error", "repair")), x.isStuck(p)
 	})
 }
 

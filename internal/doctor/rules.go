@@ -29,6 +29,16 @@ const networkFaults = "operations.md#network-faults"
 // zonesSection is the section about zones.
 const zonesSection = "deployment.md#zones"
 
+// behindSection is the section about replicas that are not in sync.
+const behindSection = "operations.md#replicas-that-are-behind"
+
+// ofReplica returns a Prometheus template that expands to text if a metric is above 0 for the alert's replica. In text,
+// the dot is the metric's value, aggregated over the owners.
+func ofReplica(aggregate, metric, text string) string {
+	query := aggregate + "(" + metric + "{job=%q,replica=%q}) > 0"
+	return `{{ range printf "` + query + `" $labels.job $labels.replica | query }}{{ with value . }}` + text + "{{ end }}{{ end }}"
+}
+
 // Rules returns all rules. Findings of equal severity are reported in this order.
 func Rules() []Rule {
 	return []Rule{
@@ -66,6 +76,16 @@ func Rules() []Rule {
 			Alerts: []Alert{{
 				Name: "ChordRingSplit", Expr: "sum by (job) (chord_node_arc_share) > 1.5", For: "1m",
 				Summary: "The ring is split: its virtual nodes own {{ $value | humanizePercentage }} of the keys in total",
+			}},
+		},
+		{
+			ID: "no-owner", Severity: Now, find: noOwner,
+			Means:   "Some keys are unavailable because their new owner has not finished taking them over.",
+			Do:      "Run `chord doctor` to see the progress, and start any servers that are down.",
+			Section: behindSection,
+			Alerts: []Alert{{
+				Name: "ChordKeysWithoutOwner", Expr: "chord_ownership_vacant_share > 0", For: "30s",
+				Summary: "{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has taken them over",
 			}},
 		},
 		{
@@ -177,12 +197,15 @@ func Rules() []Rule {
 		},
 		{
 			ID: "few-copies", Severity: Soon, find: fewCopies,
-			Means:   "The ring has too few servers to hold all replicas.",
+			Means:   "Some keys have fewer replicas than `--replicas`, usually because the ring has too few servers.",
 			Do:      "Add servers.",
 			Section: "deployment.md#starting-a-ring",
 			Alerts: []Alert{{
 				Name: "ChordFewCopies", Expr: "min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas", For: "15m",
 				Summary: "Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})",
+			}, {
+				Name: "ChordReplicaSetSmall", Expr: "min by (job) (chord_replica_set_min_size < chord_replicas)", For: "5m",
+				Summary: "Some replica sets are too small (members: {{ $value }}) until a server has returned or joined, and has been filled",
 			}},
 		},
 		{
@@ -220,7 +243,8 @@ func Rules() []Rule {
 			Section: "operations.md#troubleshooting",
 			Alerts: []Alert{{
 				Name: "ChordRepairStuck", For: "10m",
-				Expr:    "min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0",
+				Expr: "min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0 " +
+					"unless on (job) chord_replica_left_seconds > 0",
 				Summary: "{{ $labels.instance }} is out of sync with other replicas, and repair is making no progress",
 			}},
 		},
@@ -242,6 +266,39 @@ func Rules() []Rule {
 			Alerts: []Alert{{
 				Name: "ChordComeAndGo", Expr: "max by (job) (increase(chord_gossip_events_total{event=\"dead\"}[10m])) > 3",
 				Summary: "Servers are flapping: they repeatedly crash, hang or become unreachable",
+			}},
+		},
+		{
+			ID: "stalled", Severity: Soon, find: stalled,
+			Means:   "A running server is behind, and the copy to it has not advanced for a minute.",
+			Do:      "Run `chord doctor` to see the last error, and check that server's disk, network and log.",
+			Section: behindSection,
+			Alerts: []Alert{{
+				Name: "ChordCopyStalled", Expr: "max by (job, replica) (chord_replica_idle_seconds) >= 60",
+				Summary: "{{ $labels.replica }} is behind, and has made no progress for {{ $value | humanizeDuration }}",
+			}},
+		},
+		{
+			ID: "behind", Severity: Soon, find: behind,
+			Means:   "A server's replicas have missed writes, are being filled, or have not been compared yet.",
+			Do:      "Start that server if it is down. Do not stop another server until it has caught up.",
+			Section: behindSection,
+			Alerts: []Alert{{
+				Name: "ChordReplicaBehind", Expr: "clamp_max(sum by (job, replica) (chord_replica_behind_share), 1) > 0", For: "2m",
+				Summary: "{{ $labels.replica }} is behind for {{ $value | humanizePercentage }} of keys" +
+					ofReplica("sum", "chord_replica_records_copied", ", {{ humanize . }} records copied") +
+					ofReplica("sum", "chord_replica_records_left", ", {{ humanize . }} records to go") +
+					ofReplica("max", "chord_replica_left_seconds", ", about {{ humanizeDuration . }} left"),
+			}},
+		},
+		{
+			ID: "handover", Severity: Soon, find: handover,
+			Means:   "Some keys are not yet owned by the server that the ring assigns them to.",
+			Do:      "Run `chord doctor` to see whether the new owner is still catching up.",
+			Section: behindSection,
+			Alerts: []Alert{{
+				Name: "ChordHandoverSlow", Expr: "chord_ownership_outgoing_share > 0", For: "15m",
+				Summary: "{{ $labels.instance }} still owns {{ $value | humanizePercentage }} of keys that the ring assigns to other servers",
 			}},
 		},
 		{

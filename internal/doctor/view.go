@@ -1,6 +1,10 @@
 package doctor
 
-import "time"
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/replication"
+)
 
 // Time is a moment in milliseconds since 1970, 0 if it is not known. In JSON it is a number, which browsers can
 // compute with.
@@ -81,6 +85,8 @@ type Process struct {
 	MemoryLimit      int64  `json:"memory_limit,string"` // 0 on disk
 
 	Tombstones Tombstones `json:"tombstones,omitzero"` // zero for an earlier version
+
+	Replication *replication.Status `json:"replication"` // nil for an earlier version
 
 	Group    int       `json:"group"`  // processes known for each of its keys, at least
 	Closed   []Closed  `json:"closed"` // stretches of its nodes' arcs whose keys nobody can serve by quorum
@@ -222,7 +228,7 @@ type Node struct {
 	ID      string  `json:"id"`
 	Share   float64 `json:"share"`   // of the ring that it owns
 	Serving bool    `json:"serving"` // it has its place in the ring
-	Settled bool    `json:"settled"` // all replicas of its arc agree since the last change
+	Settled bool    `json:"settled"` // all replicas of its key range are up and in sync
 
 	Successor Ref `json:"successor,omitzero"` // the first one; zero if unknown
 }

@@ -17,8 +17,8 @@ import (
 type object = map[string]any
 
 // canned serves the page with fixed responses, for rings too large to start in a test. Each server has eight virtual
-// nodes, and one server is down. The event stream sends a fixed number of updates, so that the browser's work does not
-// depend on how long a test takes.
+// nodes, one server is down, and one is behind. The event stream sends a fixed number of updates, so that the browser's
+// work does not depend on how long a test takes.
 func canned(t *testing.T, processes int) string {
 	t.Helper()
 	root, err := browser.Root()
@@ -49,12 +49,16 @@ func canned(t *testing.T, processes int) string {
 			"rates": object{"reads": 1, "writes": 1, "errors": 0, "p50_ms": 1, "p99_ms": 1}, "troubles": []object{}, "nodes": nodes,
 		})
 	}
+	for _, owner := range all[:2] {
+		owner["replication"] = object{"behind": []object{{"addr": all[3]["addr"], "copied": 100, "left": 300}}}
+	}
+	findings := []object{{"id": "behind", "severity": "soon", "addr": all[3]["addr"], "what": "it is behind", "why": "about 3 seconds left", "do": []object{}}}
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServer(http.Dir(filepath.Join(root, "internal/dash/web"))))
 	mux.HandleFunc("/api/v1/ring", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(object{
 			"at": now, "self": all[0]["id"], "cluster": "1", "seq": 1, "processes": all, "flows": []object{}, "events": []object{},
-			"severity": "soon", "sentence": "One server is not responding. No data has been lost.", "detail": "", "findings": []object{},
+			"severity": "soon", "sentence": "One server is not responding. No data has been lost.", "detail": "", "findings": findings,
 		})
 	})
 	mux.HandleFunc("/api/v1/events", func(w http.ResponseWriter, r *http.Request) {
@@ -86,6 +90,16 @@ func canned(t *testing.T, processes int) string {
 		server.Close()
 	})
 	return server.URL
+}
+
+// TestReplicaBehind: a server that its owners report as behind is not drawn as healthy, and its progress is shown.
+func TestReplicaBehind(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5)+"/#/repair", 1240, 1000)
+	must(t, page.Until(`document.querySelector('.disc.copying[aria-label^="10.0.0.4:7400"]')`))
+	must(t, page.Until(says(".lead", "Some replicas are behind.")))
+	must(t, page.Until(says(".jobs", "10.0.0.4:7400")+" && "+says(".jobs", "about 3 seconds left")))
+	must(t, page.Until(`document.querySelector(".jobs progress").value === 0.25`))
 }
 
 // TestManyProcesses: with 125 servers and 1,000 virtual nodes, a click costs the browser less than a second. The test

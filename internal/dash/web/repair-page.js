@@ -4,15 +4,21 @@ import { html } from "chord/html.js";
 import { Picture } from "chord/picture.js";
 import { open } from "chord/servers.js";
 import { Sign, standings } from "chord/signs.js";
-import { flowsAt, standing } from "chord/state.js";
+import { flowsAt, lagsOf, standing } from "chord/state.js";
 
 export function RepairPage({ state, now }) {
   const sum = name => count(state.processes.reduce((n, p) => n + Number(p.repair[name]), 0));
   const serving = state.nodes.filter(n => n.serving), agree = serving.filter(n => n.settled).length;
+  const lags = lagsOf(state.processes), ranges = plural(serving.length, "key range");
+  const short = state.processes.some(p => p.state === "alive" && !p.alone && p.replication?.smallest_set > 0 &&
+    p.replication.smallest_set < p.replicas);
+  let lead = "All replicas are in sync.";
+  if (agree < serving.length) lead = `Replicas are in sync for ${count(agree)} of ${ranges}.`;
+  else if (lags.length > 0) lead = "Some replicas are behind.";
+  else if (short) lead = "Some keys have too few replicas.";
   return html`
     <h1 tabindex="-1">Repair</h1>
-    <p class="lead">${agree === serving.length ? "All replicas are in sync."
-      : `Replicas are in sync for ${count(agree)} of ${plural(serving.length, "key range")}.`}</p>
+    <p class="lead">${lead}</p>
     <div class="columns">
       <section class="stage"><${Picture} state=${state} select=${open} now=${now} /></section>
       <div class="side">
@@ -22,6 +28,8 @@ export function RepairPage({ state, now }) {
           <li><b>${sum("held")}</b> key ranges waiting for a server to return</li>
           <li><b>${sum("left")}</b> records left to copy</li>
         </ul>
+        <${Jobs} title="Replicas that are behind" list=${lags} show=${l => html`
+          <span>${l.addr}</span><${Lag} lag=${l} findings=${state.findings} />`} />
         <${Jobs} title="Progress by server" list=${state.processes.filter(busy)} show=${p => html`
           <a href=${`#/process/${p.id}`}>${p.addr}</a><${Progress} p=${p} />`} />
         <${Jobs} title="Transfers in progress" list=${flowsAt(state, now)} show=${f => html`
@@ -43,6 +51,15 @@ function Jobs({ title, list, show }) {
   if (!list.length) return null;
   return html`
     <section><h2>${title}</h2><ul class="jobs">${list.map(job => html`<li>${show(job)}</li>`)}</ul></section>`;
+}
+
+/** The progress of a server that is behind, in the words of chord doctor. */
+function Lag({ lag: { addr, copied, left }, findings }) {
+  const finding = findings.find(f => f.addr === addr && (f.id === "behind" || f.id === "stalled"));
+  const part = copied / (copied + left);
+  return html`
+    ${left > 0 && html`<progress value=${part} aria-label="copied">${percent(part)}</progress>`}
+    <span class=${finding?.id === "stalled" ? "bad" : "soft"}>${finding?.why ?? "not in sync"}</span>`;
 }
 
 function Progress({ p }) {

@@ -56,10 +56,25 @@ function put(state, process) {
 const reporting = p => p.state === "alive" && !p.error;
 const showsRunning = link => link.state !== "down" || link.calling;
 
-/** Sets the field "heard" of the servers that another server still hears from over a broken link. */
+/**
+ * Sets the field "heard" of the servers that another server still hears from over a broken link, and the field "behind"
+ * of the servers whose replicas are not in sync.
+ */
 function marked(processes) {
   const heard = new Set(processes.filter(reporting).flatMap(p => p.links ?? []).filter(showsRunning).map(l => l.peer));
-  return processes.map(p => (!!p.heard === heard.has(p.addr) ? p : { ...p, heard: !p.heard }));
+  const behind = new Set(lagsOf(processes).map(l => l.addr));
+  return processes.map(p => (!!p.heard === heard.has(p.addr) && !!p.behind === behind.has(p.addr) ? p
+    : { ...p, heard: heard.has(p.addr), behind: behind.has(p.addr) }));
+}
+
+/** The servers that are behind, each with the numbers of records that all owners have copied to it and have left. */
+export function lagsOf(processes) {
+  const sums = new Map();
+  for (const { addr, copied, left } of processes.filter(reporting).flatMap(p => p.replication?.behind ?? [])) {
+    const sum = sums.get(addr) ?? { copied: 0, left: 0 };
+    sums.set(addr, { addr, copied: sum.copied + copied, left: sum.left + left });
+  }
+  return [...sums.values()].sort(byAddress);
 }
 
 /** A server keeps its color while others come and go. A new server gets the first unused color. */
@@ -135,6 +150,8 @@ export function standing(p) {
   if (p.state === "dead" || p.state === "left" || p.state === "stopped") return p.state;
   if (p.state === "unknown" || p.error || !p.seen) return "unknown";
   if (!p.ready) return "joining";
-  if (p.store_error || p.clock_error || p.closed?.length) return "refusing";
-  return p.repair.comparing + p.repair.behind > 0 ? "copying" : "alive";
+  if (p.store_error || p.clock_error || p.closed?.length || p.replication?.ownerless_share) return "refusing";
+  // Routine comparisons do not count, but an earlier version does not tell them apart from copies.
+  const r = p.replication, syncing = r ? r.incoming_share + r.outgoing_share : p.repair.comparing + p.repair.behind;
+  return p.behind || syncing > 0 ? "copying" : "alive";
 }

@@ -141,10 +141,10 @@ func (n *Node) track(ctx context.Context, r *reconcile.Comparison, arc ring.Arc,
 	if r.Progress == nil {
 		r.Progress = &reconcile.Progress{Began: o.Steady()}
 	}
-	t := &transfer{arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
+	t := &transfer{to: behind.Addr, arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
 	o.catchUps.begin(behind, t, o.Steady())
 	err := r.Perform(ctx, arc)
-	o.catchUps.end(behind.Addr, t, err, o.Steady())
+	o.catchUps.end(t, err, o.Steady())
 	return err
 }
 

@@ -88,25 +88,39 @@ func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.La
 	return behind
 }
 
-// futureMembers returns the servers that are being added to a range's replica set.
+// futureMembers returns the servers outside a range's replica set that are about to replicate or own some of its keys.
 func (n *Node) futureMembers(rng *Range, now time.Time) (behind []replication.Lag) {
-	o := n.owner
-	settled, held := n.Settled()
-	if settled && !held {
-		return nil
+	o, snap := n.owner, n.Snap.Load()
+	add := func(addr string, arcs []ring.Arc) {
+		member := slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return m.Addr == addr })
+		if member || o.Suspected(ring.Ref{Addr: addr}) {
+			return
+		}
+		receiver, _ := o.catchUps.at(addr)
+		receiver.Addr = addr
+		for _, arc := range arcs {
+			behind = append(behind, replication.Lag{Addr: addr, State: replication.Filling, Share: arc.Share(), Left: n.leftToFill(receiver, arc)})
+		}
+	}
+	// The node does not know where the ring has assigned its other keys, until it is asked to copy them.
+	kept := rng.Arc.Overlap(snap.Arc)
+	if n.Yields() {
+		kept = nil
+	}
+	for _, t := range o.catchUps.transfers() {
+		if !covers(kept, t.arc) {
+			add(t.to, t.arc.Overlap(rng.Arc))
+		}
+	}
+	if settled, held := n.Settled(); settled && !held {
+		return behind
 	}
 	// While a replica may still return, the ring already names its replacement, but nothing is copied.
 	waiting := slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return n.absent(m, now) > 0 || o.Suspected(kv.RefOf(m)) })
-	for _, r := range n.Snap.Load().Group {
-		receiver, _ := o.catchUps.at(r.Addr)
-		member := slices.ContainsFunc(rng.Group, func(m kv.Member) bool { return m.Addr == r.Addr })
-		if member || o.Suspected(r) || waiting && receiver.IsZero() {
-			continue
+	for _, r := range snap.Group {
+		if _, running := o.catchUps.at(r.Addr); !waiting || len(running) > 0 {
+			add(r.Addr, kept)
 		}
-		receiver.Addr = r.Addr
-		behind = append(behind, replication.Lag{
-			Addr: r.Addr, State: replication.Filling, Share: rng.Arc.Share(), Left: n.leftToFill(receiver, rng.Arc),
-		})
 	}
 	return behind
 }

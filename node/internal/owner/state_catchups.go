@@ -31,6 +31,7 @@ type catchUp struct {
 
 // transfer is a running comparison with a server that is behind.
 type transfer struct {
+	to       string // the address of that server
 	arc      ring.Arc
 	progress *reconcile.Progress
 	before   int64 // progress.Moved at the start
@@ -61,10 +62,10 @@ func (s *catchUps) begin(m kv.Member, t *transfer, now time.Time) {
 	c.running = append(c.running, t)
 }
 
-func (s *catchUps) end(addr string, t *transfer, err error, now time.Time) {
+func (s *catchUps) end(t *transfer, err error, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.entry(addr, now)
+	c := s.entry(t.to, now)
 	c.running = slices.DeleteFunc(c.running, func(other *transfer) bool { return other == t })
 	c.copied += t.copied()
 	c.err = err
@@ -81,6 +82,16 @@ func (s *catchUps) at(addr string) (kv.Member, []*transfer) {
 		}
 	}
 	return kv.Member{}, nil
+}
+
+// transfers returns all running transfers.
+func (s *catchUps) transfers() (all []*transfer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.all {
+		all = append(all, c.running...)
+	}
+	return all
 }
 
 // report adds the progress to the list of all servers that are behind, and forgets the other servers.

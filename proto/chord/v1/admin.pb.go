@@ -70,6 +70,7 @@ func (LookupStyle) EnumDescriptor() ([]byte, []int) {
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CheckReplicas bool                   `protobuf:"varint,1,opt,name=check_replicas,json=checkReplicas,proto3" json:"check_replicas,omitempty"` // ask other servers for their state, and set StatusResponse.unsettled
+	AskOwners     bool                   `protobuf:"varint,2,opt,name=ask_owners,json=askOwners,proto3" json:"ask_owners,omitempty"`             // add to ReplicationStatus.behind what other owners report about this server
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -111,16 +112,25 @@ func (x *StatusRequest) GetCheckReplicas() bool {
 	return false
 }
 
+func (x *StatusRequest) GetAskOwners() bool {
+	if x != nil {
+		return x.AskOwners
+	}
+	return false
+}
+
 type NodeStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Self          *Ref                   `protobuf:"bytes,1,opt,name=self,proto3" json:"self,omitempty"`
 	Predecessor   *Ref                   `protobuf:"bytes,2,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successors    []*Ref                 `protobuf:"bytes,3,rep,name=successors,proto3" json:"successors,omitempty"`
 	Fingers       []*Ref                 `protobuf:"bytes,4,rep,name=fingers,proto3" json:"fingers,omitempty"`
-	Serving       bool                   `protobuf:"varint,5,opt,name=serving,proto3" json:"serving,omitempty"` // the virtual node has joined the ring
-	Settled       bool                   `protobuf:"varint,6,opt,name=settled,proto3" json:"settled,omitempty"` // it owns its range and all intended replicas are in sync, apart from deferred ones
-	Group         []*Ref                 `protobuf:"bytes,7,rep,name=group,proto3" json:"group,omitempty"`      // replica set
-	Share         float64                `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"`    // fraction of the ring that it owns
+	Serving       bool                   `protobuf:"varint,5,opt,name=serving,proto3" json:"serving,omitempty"`    // the virtual node has joined the ring
+	Settled       bool                   `protobuf:"varint,6,opt,name=settled,proto3" json:"settled,omitempty"`    // it owns its range and all intended replicas are in sync, apart from deferred ones
+	Group         []*Ref                 `protobuf:"bytes,7,rep,name=group,proto3" json:"group,omitempty"`         // replica set
+	Share         float64                `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"`       // fraction of the ring that it owns
+	Unowned       bool                   `protobuf:"varint,9,opt,name=unowned,proto3" json:"unowned,omitempty"`    // it does not own all of its range yet; never set by older versions
+	Degraded      bool                   `protobuf:"varint,10,opt,name=degraded,proto3" json:"degraded,omitempty"` // a replica of its range is down or behind; never set by older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +221,20 @@ func (x *NodeStatus) GetShare() float64 {
 	return 0
 }
 
+func (x *NodeStatus) GetUnowned() bool {
+	if x != nil {
+		return x.Unowned
+	}
+	return false
+}
+
+func (x *NodeStatus) GetDegraded() bool {
+	if x != nil {
+		return x.Degraded
+	}
+	return false
+}
+
 type StatusResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Process     []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // server ID
@@ -245,7 +269,8 @@ type StatusResponse struct {
 	Evict       string                 `protobuf:"bytes,30,opt,name=evict,proto3" json:"evict,omitempty"`                                 // the server's --evict setting, in canonical form
 	// Why the next server must not be stopped yet, as /readyz?settled reports it. Set only with check_replicas, and never
 	// by older versions.
-	Unsettled     string `protobuf:"bytes,40,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	Unsettled     string             `protobuf:"bytes,40,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	Replication   *ReplicationStatus `protobuf:"bytes,41,opt,name=replication,proto3" json:"replication,omitempty"` // unset for older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -497,6 +522,199 @@ func (x *StatusResponse) GetUnsettled() string {
 	return ""
 }
 
+func (x *StatusResponse) GetReplication() *ReplicationStatus {
+	if x != nil {
+		return x.Replication
+	}
+	return nil
+}
+
+// ReplicationStatus describes the key ranges that a server owns, or is about to own. Shares are fractions of the ring.
+type ReplicationStatus struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Behind         []*ReplicaLag          `protobuf:"bytes,1,rep,name=behind,proto3" json:"behind,omitempty"`                                         // with ask_owners, the server itself can appear once for each owner
+	Owned          []*Arc                 `protobuf:"bytes,2,rep,name=owned,proto3" json:"owned,omitempty"`                                           // the key ranges that the server is serving
+	SmallestSet    uint32                 `protobuf:"varint,3,opt,name=smallest_set,json=smallestSet,proto3" json:"smallest_set,omitempty"`           // size of their smallest replica set; 0 if there is none
+	OutgoingShare  float64                `protobuf:"fixed64,4,opt,name=outgoing_share,json=outgoingShare,proto3" json:"outgoing_share,omitempty"`    // owned, although the ring assigns it elsewhere
+	IncomingShare  float64                `protobuf:"fixed64,5,opt,name=incoming_share,json=incomingShare,proto3" json:"incoming_share,omitempty"`    // assigned to the server, but not owned by it
+	OwnerlessShare float64                `protobuf:"fixed64,6,opt,name=ownerless_share,json=ownerlessShare,proto3" json:"ownerless_share,omitempty"` // the part of incoming_share whose election is overdue, apart from StatusResponse.closed
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ReplicationStatus) Reset() {
+	*x = ReplicationStatus{}
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationStatus) ProtoMessage() {}
+
+func (x *ReplicationStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationStatus.ProtoReflect.Descriptor instead.
+func (*ReplicationStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReplicationStatus) GetBehind() []*ReplicaLag {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *ReplicationStatus) GetOwned() []*Arc {
+	if x != nil {
+		return x.Owned
+	}
+	return nil
+}
+
+func (x *ReplicationStatus) GetSmallestSet() uint32 {
+	if x != nil {
+		return x.SmallestSet
+	}
+	return 0
+}
+
+func (x *ReplicationStatus) GetOutgoingShare() float64 {
+	if x != nil {
+		return x.OutgoingShare
+	}
+	return 0
+}
+
+func (x *ReplicationStatus) GetIncomingShare() float64 {
+	if x != nil {
+		return x.IncomingShare
+	}
+	return 0
+}
+
+func (x *ReplicationStatus) GetOwnerlessShare() float64 {
+	if x != nil {
+		return x.OwnerlessShare
+	}
+	return 0
+}
+
+// ReplicaLag describes a server whose replicas are not in sync.
+type ReplicaLag struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                  // "unchecked", "down", "missed" or "filling"
+	Share         float64                `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`                // fraction of the ring in which the server is behind
+	Copied        int64                  `protobuf:"varint,4,opt,name=copied,proto3" json:"copied,omitempty"`               // records copied since it fell behind
+	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                   // estimated records remaining
+	LeftMs        int64                  `protobuf:"varint,6,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // estimated time remaining; 0 if unknown
+	IdleMs        int64                  `protobuf:"varint,7,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"` // time since the copy last advanced; 0 while the server is down
+	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                  // why the last attempt to copy failed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaLag) Reset() {
+	*x = ReplicaLag{}
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaLag) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaLag) ProtoMessage() {}
+
+func (x *ReplicaLag) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaLag.ProtoReflect.Descriptor instead.
+func (*ReplicaLag) Descriptor() ([]byte, []int) {
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReplicaLag) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *ReplicaLag) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ReplicaLag) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *ReplicaLag) GetCopied() int64 {
+	if x != nil {
+		return x.Copied
+	}
+	return 0
+}
+
+func (x *ReplicaLag) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *ReplicaLag) GetLeftMs() int64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
+}
+
+func (x *ReplicaLag) GetIdleMs() int64 {
+	if x != nil {
+		return x.IdleMs
+	}
+	return 0
+}
+
+func (x *ReplicaLag) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // TombstoneStatus describes the tombstones that deleted and expired keys have left in a server's store.
 type TombstoneStatus struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -510,7 +728,7 @@ type TombstoneStatus struct {
 
 func (x *TombstoneStatus) Reset() {
 	*x = TombstoneStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +740,7 @@ func (x *TombstoneStatus) String() string {
 func (*TombstoneStatus) ProtoMessage() {}
 
 func (x *TombstoneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +753,7 @@ func (x *TombstoneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneStatus.ProtoReflect.Descriptor instead.
 func (*TombstoneStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TombstoneStatus) GetCount() int64 {
@@ -584,7 +802,7 @@ type RepairStatus struct {
 
 func (x *RepairStatus) Reset() {
 	*x = RepairStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +814,7 @@ func (x *RepairStatus) String() string {
 func (*RepairStatus) ProtoMessage() {}
 
 func (x *RepairStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +827,7 @@ func (x *RepairStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairStatus.ProtoReflect.Descriptor instead.
 func (*RepairStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RepairStatus) GetBehind() uint32 {
@@ -689,7 +907,7 @@ type GossipStatus struct {
 
 func (x *GossipStatus) Reset() {
 	*x = GossipStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +919,7 @@ func (x *GossipStatus) String() string {
 func (*GossipStatus) ProtoMessage() {}
 
 func (x *GossipStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +932,7 @@ func (x *GossipStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipStatus.ProtoReflect.Descriptor instead.
 func (*GossipStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GossipStatus) GetAddr() string {
@@ -762,7 +980,7 @@ type ZoneCount struct {
 
 func (x *ZoneCount) Reset() {
 	*x = ZoneCount{}
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +992,7 @@ func (x *ZoneCount) String() string {
 func (*ZoneCount) ProtoMessage() {}
 
 func (x *ZoneCount) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +1005,7 @@ func (x *ZoneCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCount.ProtoReflect.Descriptor instead.
 func (*ZoneCount) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ZoneCount) GetZone() string {
@@ -812,7 +1030,7 @@ type RingRequest struct {
 
 func (x *RingRequest) Reset() {
 	*x = RingRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +1042,7 @@ func (x *RingRequest) String() string {
 func (*RingRequest) ProtoMessage() {}
 
 func (x *RingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +1055,7 @@ func (x *RingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRequest.ProtoReflect.Descriptor instead.
 func (*RingRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 type RingMember struct {
@@ -852,7 +1070,7 @@ type RingMember struct {
 
 func (x *RingMember) Reset() {
 	*x = RingMember{}
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +1082,7 @@ func (x *RingMember) String() string {
 func (*RingMember) ProtoMessage() {}
 
 func (x *RingMember) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +1095,7 @@ func (x *RingMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMember.ProtoReflect.Descriptor instead.
 func (*RingMember) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RingMember) GetSelf() *Ref {
@@ -918,7 +1136,7 @@ type RingResponse struct {
 
 func (x *RingResponse) Reset() {
 	*x = RingResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1148,7 @@ func (x *RingResponse) String() string {
 func (*RingResponse) ProtoMessage() {}
 
 func (x *RingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1161,7 @@ func (x *RingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingResponse.ProtoReflect.Descriptor instead.
 func (*RingResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RingResponse) GetMembers() []*RingMember {
@@ -970,7 +1188,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1200,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1213,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TraceRequest) GetKey() []byte {
@@ -1026,7 +1244,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1256,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1269,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Hop) GetNode() *Ref {
@@ -1112,7 +1330,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1342,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1355,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TraceResponse) GetId() []byte {
@@ -1198,7 +1416,7 @@ type RepairRequest struct {
 
 func (x *RepairRequest) Reset() {
 	*x = RepairRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1428,7 @@ func (x *RepairRequest) String() string {
 func (*RepairRequest) ProtoMessage() {}
 
 func (x *RepairRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1441,7 @@ func (x *RepairRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairRequest.ProtoReflect.Descriptor instead.
 func (*RepairRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RepairRequest) GetWithin() *Arc {
@@ -1243,7 +1461,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1473,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1486,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RepairProgress) GetRepaired() *RepairedArc {
@@ -1300,7 +1518,7 @@ type RepairedArc struct {
 
 func (x *RepairedArc) Reset() {
 	*x = RepairedArc{}
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1530,7 @@ func (x *RepairedArc) String() string {
 func (*RepairedArc) ProtoMessage() {}
 
 func (x *RepairedArc) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1543,7 @@ func (x *RepairedArc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairedArc.ProtoReflect.Descriptor instead.
 func (*RepairedArc) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RepairedArc) GetNode() *Ref {
@@ -1379,7 +1597,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1609,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1622,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecoverRequest) GetWithin() *Arc {
@@ -1424,7 +1642,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1654,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1667,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoverResponse) GetRolledBack() [][]byte {
@@ -1475,7 +1693,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1705,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1718,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BackupRequest) GetDir() string {
@@ -1520,7 +1738,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1750,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1763,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BackupResponse) GetRecords() int64 {
@@ -1570,7 +1788,7 @@ type DashboardRequest struct {
 
 func (x *DashboardRequest) Reset() {
 	*x = DashboardRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1800,7 @@ func (x *DashboardRequest) String() string {
 func (*DashboardRequest) ProtoMessage() {}
 
 func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1813,7 @@ func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardRequest.ProtoReflect.Descriptor instead.
 func (*DashboardRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 type DashboardResponse struct {
@@ -1607,7 +1825,7 @@ type DashboardResponse struct {
 
 func (x *DashboardResponse) Reset() {
 	*x = DashboardResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1837,7 @@ func (x *DashboardResponse) String() string {
 func (*DashboardResponse) ProtoMessage() {}
 
 func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1850,7 @@ func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardResponse.ProtoReflect.Descriptor instead.
 func (*DashboardResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DashboardResponse) GetUrl() string {
@@ -1653,7 +1871,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1883,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1896,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LeaveRequest) GetUndo() bool {
@@ -1696,7 +1914,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1926,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1939,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 type DrainRequest struct {
@@ -1733,7 +1951,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1963,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1976,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DrainRequest) GetUndo() bool {
@@ -1776,7 +1994,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[25]
+	mi := &file_chord_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +2006,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[25]
+	mi := &file_chord_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,16 +2019,18 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 var File_chord_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chord_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x14chord/v1/admin.proto\x12\bchord.v1\x1a\x14chord/v1/check.proto\x1a\x15chord/v1/common.proto\"6\n" +
+	"\x14chord/v1/admin.proto\x12\bchord.v1\x1a\x14chord/v1/check.proto\x1a\x15chord/v1/common.proto\"U\n" +
 	"\rStatusRequest\x12%\n" +
-	"\x0echeck_replicas\x18\x01 \x01(\bR\rcheckReplicas\"\xa7\x02\n" +
+	"\x0echeck_replicas\x18\x01 \x01(\bR\rcheckReplicas\x12\x1d\n" +
+	"\n" +
+	"ask_owners\x18\x02 \x01(\bR\taskOwners\"\xdd\x02\n" +
 	"\n" +
 	"NodeStatus\x12!\n" +
 	"\x04self\x18\x01 \x01(\v2\r.chord.v1.RefR\x04self\x12/\n" +
@@ -1822,7 +2042,10 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\aserving\x18\x05 \x01(\bR\aserving\x12\x18\n" +
 	"\asettled\x18\x06 \x01(\bR\asettled\x12#\n" +
 	"\x05group\x18\a \x03(\v2\r.chord.v1.RefR\x05group\x12\x14\n" +
-	"\x05share\x18\b \x01(\x01R\x05share\"\x81\b\n" +
+	"\x05share\x18\b \x01(\x01R\x05share\x12\x18\n" +
+	"\aunowned\x18\t \x01(\bR\aunowned\x12\x1a\n" +
+	"\bdegraded\x18\n" +
+	" \x01(\bR\bdegraded\"\xc0\b\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -1865,7 +2088,25 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"tombstones\x18\x1d \x01(\v2\x19.chord.v1.TombstoneStatusR\n" +
 	"tombstones\x12\x14\n" +
 	"\x05evict\x18\x1e \x01(\tR\x05evict\x12\x1c\n" +
-	"\tunsettled\x18( \x01(\tR\tunsettled\"\x88\x01\n" +
+	"\tunsettled\x18( \x01(\tR\tunsettled\x12=\n" +
+	"\vreplication\x18) \x01(\v2\x1b.chord.v1.ReplicationStatusR\vreplication\"\x80\x02\n" +
+	"\x11ReplicationStatus\x12,\n" +
+	"\x06behind\x18\x01 \x03(\v2\x14.chord.v1.ReplicaLagR\x06behind\x12#\n" +
+	"\x05owned\x18\x02 \x03(\v2\r.chord.v1.ArcR\x05owned\x12!\n" +
+	"\fsmallest_set\x18\x03 \x01(\rR\vsmallestSet\x12%\n" +
+	"\x0eoutgoing_share\x18\x04 \x01(\x01R\routgoingShare\x12%\n" +
+	"\x0eincoming_share\x18\x05 \x01(\x01R\rincomingShare\x12'\n" +
+	"\x0fownerless_share\x18\x06 \x01(\x01R\x0eownerlessShare\"\xc0\x01\n" +
+	"\n" +
+	"ReplicaLag\x12\x12\n" +
+	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\x12\x16\n" +
+	"\x06copied\x18\x04 \x01(\x03R\x06copied\x12\x12\n" +
+	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x17\n" +
+	"\aleft_ms\x18\x06 \x01(\x03R\x06leftMs\x12\x17\n" +
+	"\aidle_ms\x18\a \x01(\x03R\x06idleMs\x12\x14\n" +
+	"\x05error\x18\b \x01(\tR\x05error\"\x88\x01\n" +
 	"\x0fTombstoneStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x19\n" +
@@ -1980,96 +2221,101 @@ func file_chord_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chord_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_chord_v1_admin_proto_goTypes = []any{
 	(LookupStyle)(0),          // 0: chord.v1.LookupStyle
 	(*StatusRequest)(nil),     // 1: chord.v1.StatusRequest
 	(*NodeStatus)(nil),        // 2: chord.v1.NodeStatus
 	(*StatusResponse)(nil),    // 3: chord.v1.StatusResponse
-	(*TombstoneStatus)(nil),   // 4: chord.v1.TombstoneStatus
-	(*RepairStatus)(nil),      // 5: chord.v1.RepairStatus
-	(*GossipStatus)(nil),      // 6: chord.v1.GossipStatus
-	(*ZoneCount)(nil),         // 7: chord.v1.ZoneCount
-	(*RingRequest)(nil),       // 8: chord.v1.RingRequest
-	(*RingMember)(nil),        // 9: chord.v1.RingMember
-	(*RingResponse)(nil),      // 10: chord.v1.RingResponse
-	(*TraceRequest)(nil),      // 11: chord.v1.TraceRequest
-	(*Hop)(nil),               // 12: chord.v1.Hop
-	(*TraceResponse)(nil),     // 13: chord.v1.TraceResponse
-	(*RepairRequest)(nil),     // 14: chord.v1.RepairRequest
-	(*RepairProgress)(nil),    // 15: chord.v1.RepairProgress
-	(*RepairedArc)(nil),       // 16: chord.v1.RepairedArc
-	(*RecoverRequest)(nil),    // 17: chord.v1.RecoverRequest
-	(*RecoverResponse)(nil),   // 18: chord.v1.RecoverResponse
-	(*BackupRequest)(nil),     // 19: chord.v1.BackupRequest
-	(*BackupResponse)(nil),    // 20: chord.v1.BackupResponse
-	(*DashboardRequest)(nil),  // 21: chord.v1.DashboardRequest
-	(*DashboardResponse)(nil), // 22: chord.v1.DashboardResponse
-	(*LeaveRequest)(nil),      // 23: chord.v1.LeaveRequest
-	(*LeaveResponse)(nil),     // 24: chord.v1.LeaveResponse
-	(*DrainRequest)(nil),      // 25: chord.v1.DrainRequest
-	(*DrainResponse)(nil),     // 26: chord.v1.DrainResponse
-	(*Ref)(nil),               // 27: chord.v1.Ref
-	(*ClosedArc)(nil),         // 28: chord.v1.ClosedArc
-	(*CheckStatus)(nil),       // 29: chord.v1.CheckStatus
-	(*Arc)(nil),               // 30: chord.v1.Arc
-	(Via)(0),                  // 31: chord.v1.Via
+	(*ReplicationStatus)(nil), // 4: chord.v1.ReplicationStatus
+	(*ReplicaLag)(nil),        // 5: chord.v1.ReplicaLag
+	(*TombstoneStatus)(nil),   // 6: chord.v1.TombstoneStatus
+	(*RepairStatus)(nil),      // 7: chord.v1.RepairStatus
+	(*GossipStatus)(nil),      // 8: chord.v1.GossipStatus
+	(*ZoneCount)(nil),         // 9: chord.v1.ZoneCount
+	(*RingRequest)(nil),       // 10: chord.v1.RingRequest
+	(*RingMember)(nil),        // 11: chord.v1.RingMember
+	(*RingResponse)(nil),      // 12: chord.v1.RingResponse
+	(*TraceRequest)(nil),      // 13: chord.v1.TraceRequest
+	(*Hop)(nil),               // 14: chord.v1.Hop
+	(*TraceResponse)(nil),     // 15: chord.v1.TraceResponse
+	(*RepairRequest)(nil),     // 16: chord.v1.RepairRequest
+	(*RepairProgress)(nil),    // 17: chord.v1.RepairProgress
+	(*RepairedArc)(nil),       // 18: chord.v1.RepairedArc
+	(*RecoverRequest)(nil),    // 19: chord.v1.RecoverRequest
+	(*RecoverResponse)(nil),   // 20: chord.v1.RecoverResponse
+	(*BackupRequest)(nil),     // 21: chord.v1.BackupRequest
+	(*BackupResponse)(nil),    // 22: chord.v1.BackupResponse
+	(*DashboardRequest)(nil),  // 23: chord.v1.DashboardRequest
+	(*DashboardResponse)(nil), // 24: chord.v1.DashboardResponse
+	(*LeaveRequest)(nil),      // 25: chord.v1.LeaveRequest
+	(*LeaveResponse)(nil),     // 26: chord.v1.LeaveResponse
+	(*DrainRequest)(nil),      // 27: chord.v1.DrainRequest
+	(*DrainResponse)(nil),     // 28: chord.v1.DrainResponse
+	(*Ref)(nil),               // 29: chord.v1.Ref
+	(*ClosedArc)(nil),         // 30: chord.v1.ClosedArc
+	(*CheckStatus)(nil),       // 31: chord.v1.CheckStatus
+	(*Arc)(nil),               // 32: chord.v1.Arc
+	(Via)(0),                  // 33: chord.v1.Via
 }
 var file_chord_v1_admin_proto_depIdxs = []int32{
-	27, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
-	27, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
-	27, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
-	27, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
-	27, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
+	29, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
+	29, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
+	29, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
+	29, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
+	29, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
 	2,  // 5: chord.v1.StatusResponse.nodes:type_name -> chord.v1.NodeStatus
-	6,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
-	5,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
-	28, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
-	29, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
-	4,  // 10: chord.v1.StatusResponse.tombstones:type_name -> chord.v1.TombstoneStatus
-	7,  // 11: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
-	27, // 12: chord.v1.RingMember.self:type_name -> chord.v1.Ref
-	27, // 13: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
-	27, // 14: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
-	9,  // 15: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
-	0,  // 16: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
-	27, // 17: chord.v1.Hop.node:type_name -> chord.v1.Ref
-	30, // 18: chord.v1.Hop.arc:type_name -> chord.v1.Arc
-	31, // 19: chord.v1.Hop.via:type_name -> chord.v1.Via
-	27, // 20: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
-	30, // 21: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
-	27, // 22: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
-	12, // 23: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
-	30, // 24: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
-	16, // 25: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
-	5,  // 26: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
-	27, // 27: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
-	27, // 28: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
-	30, // 29: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
-	30, // 30: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
-	1,  // 31: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
-	8,  // 32: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
-	11, // 33: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
-	14, // 34: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
-	17, // 35: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
-	19, // 36: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
-	21, // 37: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
-	23, // 38: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
-	25, // 39: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
-	3,  // 40: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
-	10, // 41: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
-	13, // 42: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
-	15, // 43: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
-	18, // 44: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
-	20, // 45: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
-	22, // 46: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
-	24, // 47: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
-	26, // 48: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
-	40, // [40:49] is the sub-list for method output_type
-	31, // [31:40] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	8,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
+	7,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
+	30, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
+	31, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
+	6,  // 10: chord.v1.StatusResponse.tombstones:type_name -> chord.v1.TombstoneStatus
+	4,  // 11: chord.v1.StatusResponse.replication:type_name -> chord.v1.ReplicationStatus
+	5,  // 12: chord.v1.ReplicationStatus.behind:type_name -> chord.v1.ReplicaLag
+	32, // 13: chord.v1.ReplicationStatus.owned:type_name -> chord.v1.Arc
+	9,  // 14: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
+	29, // 15: chord.v1.RingMember.self:type_name -> chord.v1.Ref
+	29, // 16: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
+	29, // 17: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
+	11, // 18: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
+	0,  // 19: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
+	29, // 20: chord.v1.Hop.node:type_name -> chord.v1.Ref
+	32, // 21: chord.v1.Hop.arc:type_name -> chord.v1.Arc
+	33, // 22: chord.v1.Hop.via:type_name -> chord.v1.Via
+	29, // 23: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
+	32, // 24: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
+	29, // 25: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
+	14, // 26: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
+	32, // 27: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
+	18, // 28: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
+	7,  // 29: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
+	29, // 30: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
+	29, // 31: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
+	32, // 32: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
+	32, // 33: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
+	1,  // 34: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
+	10, // 35: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
+	13, // 36: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
+	16, // 37: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
+	19, // 38: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
+	21, // 39: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
+	23, // 40: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
+	25, // 41: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
+	27, // 42: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
+	3,  // 43: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
+	12, // 44: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
+	15, // 45: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
+	17, // 46: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
+	20, // 47: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
+	22, // 48: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
+	24, // 49: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
+	26, // 50: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
+	28, // 51: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
+	43, // [43:52] is the sub-list for method output_type
+	34, // [34:43] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_admin_proto_init() }
@@ -2085,7 +2331,7 @@ func file_chord_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_admin_proto_rawDesc), len(file_chord_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/replication"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -67,6 +68,9 @@ func (a adminService) Status(ctx context.Context, request *chordv1.StatusRequest
 			m.Closed = append(m.Closed, closedToProto(ctx, p, c))
 		}
 	}
+	if s := replication.Of(p); s != nil {
+		a.addReplication(ctx, m, s, request.GetAskOwners())
+	}
 	if m.Gossip != nil {
 		m.Gossip.Minority = len(m.Closed) > 0
 	}
@@ -100,15 +104,20 @@ func (a adminService) gossip() *chordv1.GossipStatus {
 	return m
 }
 
-// Ring lists and checks the ring's virtual nodes. It uses an ordinary client that starts at this server.
-func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv1.RingResponse, error) {
-	ctx, cancel := a.s.bounded(ctx, 0)
-	defer cancel()
+// newClient returns a client with the credentials of this server.
+func (a adminService) newClient() (*client.Client, error) {
 	cfg := client.DefaultClientConfig(a.s.local.Addr)
 	if guard := a.s.opts.Access; guard != nil {
 		cfg.Access = guard.Certificates().Pass()
 	}
-	client, err := client.NewClient(cfg)
+	return client.NewClient(cfg)
+}
+
+// Ring lists and checks the ring's virtual nodes. It uses an ordinary client that starts at this server.
+func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv1.RingResponse, error) {
+	ctx, cancel := a.s.bounded(ctx, 0)
+	defer cancel()
+	client, err := a.newClient()
 	if err != nil {
 		return nil, wire.ErrorToStatus(err)
 	}
