@@ -47,6 +47,12 @@ func (p *Process) Level(ctx context.Context, arc ring.Arc, peer kv.Member, by kv
 	return r.Sent, r.Received, err
 }
 
+// Reconcile compares the whole ring with a peer.
+func (p *Process) Reconcile(ctx context.Context, peer kv.Member, by kv.Ballot, d reconcile.Direction) error {
+	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: d, Hurry: true}
+	return r.Perform(ctx, ring.FullArc())
+}
+
 // GiveAll makes a peer's records equal to this server's. The peer must have promised the ballot.
 func (p *Process) GiveAll(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (received int, err error) {
 	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.GiveAll, Hurry: true}

@@ -24,8 +24,20 @@ type replica struct {
 	wire       rpc.Wire
 	messages   int
 	bytes      int
-	dieAfter   int  // the number of messages after which the peer fails; 0 disables it
-	splits     bool // the peer lies: it reports every key range as split, with different hashes
+	dieAfter   int               // the number of messages after which the peer fails; 0 disables it
+	splits     bool              // the peer lies: it reports every key range as split, with different hashes
+	old        bool              // the peer ignores the caller's hashes, as older builds do
+	mostArcs   int               // in one Outline request
+	around     func(call func()) // if not nil, runs the peer's handlers of Digest, Outline, Name and List
+}
+
+// handled runs one of the peer's handlers.
+func handled[T any](r *replica, handler func() (T, error)) (got T, err error) {
+	if r.around == nil {
+		return handler()
+	}
+	r.around(func() { got, err = handler() })
+	return got, err
 }
 
 var errDied = fmt.Errorf("%w: died", node.ErrUnreachable)
@@ -45,7 +57,7 @@ func (r *replica) Digest(ctx context.Context, _ ring.Ref, arcs []ring.Arc) ([]no
 	if arcs, err = carry(r, got, size, err); err != nil {
 		return nil, err
 	}
-	sums, err := r.peer.Digest(ctx, arcs)
+	sums, err := handled(r, func() ([]node.Summary, error) { return r.peer.Digest(ctx, arcs) })
 	if err != nil {
 		return nil, err
 	}
@@ -58,8 +70,15 @@ func (r *replica) Outline(ctx context.Context, _ ring.Ref, arcs []ring.Arc, deta
 	if arcs, err = carry(r, got, size, err); err != nil {
 		return nil, err
 	}
-	outlines, err := r.peer.Outline(ctx, arcs, detail)
+	if r.old {
+		detail = node.Detail{Bits: detail.Bits, Records: detail.Records}
+	}
+	r.mostArcs = max(r.mostArcs, len(arcs))
+	outlines, err := handled(r, func() ([]node.Outline, error) { return r.peer.Outline(ctx, arcs, detail) })
 	for i := range outlines {
+		if r.old {
+			outlines[i] = node.Outline{Split: outlines[i].Split, Hashes: outlines[i].Hashes}
+		}
 		if r.splits {
 			outlines[i] = node.Outline{Split: true, Hashes: make([]uint64, len(arcs[i].Split(detail.Bits)))}
 		}
@@ -76,7 +95,7 @@ func (r *replica) Name(ctx context.Context, _ ring.Ref, unnamed []node.Unnamed) 
 	if unnamed, err = carry(r, got, size, err); err != nil {
 		return nil, err
 	}
-	entries, err := r.peer.Name(ctx, unnamed)
+	entries, err := handled(r, func() ([]node.Entry, error) { return r.peer.Name(ctx, unnamed) })
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +108,7 @@ func (r *replica) List(ctx context.Context, _ ring.Ref, arc ring.Arc, from node.
 	if arc, err = carry(r, arc, size, err); err != nil {
 		return nil, err
 	}
-	entries, err := r.peer.List(ctx, arc, from, limit)
+	entries, err := handled(r, func() ([]node.Entry, error) { return r.peer.List(ctx, arc, from, limit) })
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +156,12 @@ var (
 
 func newPair(t testing.TB, n int) *pair {
 	t.Helper()
-	p := &pair{calls: &replica{}, ours: store.NewMemory(), theirs: store.NewMemory()}
+	return newPairOf(t, n, store.NewMemory(), store.NewMemory())
+}
+
+func newPairOf(t testing.TB, n int, ours, theirs node.Store) *pair {
+	t.Helper()
+	p := &pair{calls: &replica{}, ours: ours, theirs: theirs}
 	rt := node.NewLive()
 	t.Cleanup(rt.Close)
 	var err error

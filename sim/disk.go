@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -15,6 +16,21 @@ import (
 type disk struct{ h *Host }
 
 var _ node.Store = disk{}
+
+// newMemory returns the contents of a new disk. It is compared with other replicas in the same way as a store.Pebble.
+func newMemory() *store.Memory {
+	m := store.NewMemory()
+	treediff.Enable(m)
+	return m
+}
+
+// TreeDiff implements treediff.Wrapper.
+func (d disk) TreeDiff() treediff.Store {
+	if d.h.mem == nil {
+		return nil
+	}
+	return treediff.Of(d.h.mem)
+}
 
 // undo describes how to roll back a write that is not synced yet.
 type undo struct {
@@ -82,7 +98,7 @@ func (d disk) Replace(records []node.Record, stored []node.Version) (done []bool
 func (d disk) write(what string, records []node.Record, write func(m *store.Memory, from, to int) error) error {
 	h := d.h
 	if h.mem == nil {
-		h.mem = store.NewMemory()
+		h.mem = newMemory()
 	}
 	o := &h.w.options
 	if o.SyncInterval == 0 && o.SyncLatency == 0 {
@@ -264,7 +280,7 @@ func (d disk) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 // own changes what the disk keeps of the process itself.
 func (h *Host) own(what string, change func(m *store.Memory) error) error {
 	if h.mem == nil {
-		h.mem = store.NewMemory()
+		h.mem = newMemory()
 	}
 	latency := h.syncLatency()
 	if t := h.w.current; latency == 0 || t == nil || t.host != h {

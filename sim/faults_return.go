@@ -135,7 +135,7 @@ type diskSnapshot struct {
 }
 
 func (h *Host) snapshot() *diskSnapshot {
-	s := &diskSnapshot{of: memberOf(h), mem: store.NewMemory(), known: h.trait().known, clock: h.noted()}
+	s := &diskSnapshot{of: memberOf(h), mem: newMemory(), known: h.trait().known, clock: h.noted()}
 	promises, _ := h.Store().Deeds() // a store in memory never fails
 	_ = s.mem.SetBirth(s.of.Birth)
 	_ = s.mem.SetDeeds(nil, promises)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
@@ -31,6 +32,8 @@ type strainingStore struct {
 }
 
 func (s strainingStore) Strained() error { return s.strainer.Strained() }
+
+func (s indexedStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
 
 func (s indexedStore) Prompt() bool {
 	p, ok := s.Store.(node.Prompter)

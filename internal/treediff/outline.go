@@ -25,22 +25,25 @@ func Hashes(d detail) []uint64 {
 	return nil
 }
 
-// Response extends the outline of one key range.
-type Response struct {
-	extended    bool
-	explanation Explanation
+// Effort says how much an Outline RPC costs the server that answers it.
+type Effort uint8
+
+const (
+	Unbounded Effort = iota // the server reads whatever the request needs, as older builds do
+	Bounded                 // the server limits its reads, provided that the request has hashes
+	Cheap                   // the server's records are in memory, and it has no use for the caller's hashes
+)
+
+// Answer is what the extension adds to the outline of one key range. All outlines of a response have the same Effort.
+type Answer struct {
+	Effort      Effort
+	Explanation // set only if the effort is Bounded
 }
+
+// Response extends the outline of one key range.
+type Response struct{ answer Answer }
 
 func (r *Response) extension() *Response { return r }
 
-type outline interface{ extension() *Response }
-
-// SetExplanation adds an explanation to a *kv.Outline. A server that gets the caller's hashes calls it for each outline,
-// even if it has found no explanation.
-func SetExplanation(o outline, e Explanation) { *o.extension() = Response{true, e} }
-
-// ExplanationOf returns the explanation in a *kv.Outline, and reports whether the peer knows the extension.
-func ExplanationOf(o outline) (e Explanation, extended bool) {
-	r := o.extension()
-	return r.explanation, r.extended
-}
+// AnswerOf returns the extension of a *kv.Outline.
+func AnswerOf(o interface{ extension() *Response }) *Answer { return &o.extension().answer }

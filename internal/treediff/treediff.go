@@ -7,8 +7,8 @@ import "github.com/chordkv/chord/ring"
 const (
 	// LeafRecords is the number of records above which a store splits a leaf of its hash tree.
 	LeafRecords = 256
-	// MaxChanges is the maximum number of changes in one Explanation. A leaf that has missed more writes than this is
-	// cheaper to read than its missing records are to copy.
+	// MaxChanges is the maximum number of changes in one Explanation. With more writes to one leaf, reading the
+	// leaf costs only a few records per write.
 	MaxChanges = 64
 )
 
@@ -37,6 +37,8 @@ type Shape struct {
 // Store is the extension of a store whose records are expensive to read. Its methods use only memory.
 type Store interface {
 	Shape(arc ring.Arc) Shape
+	// PageLimit lowers the limit of a listing that starts at the given position, so that it reads about maxBytes at most.
+	PageLimit(from ring.ID, limit int, maxBytes int64) int
 	// Explain searches the store's recent writes for those that another replica has missed. The key ranges must be
 	// disjoint, and excess[i] is this store's hash of arcs[i] minus the other replica's. An explanation is found only if
 	// its changes add up to exactly that amount.

@@ -91,7 +91,8 @@ type Peers interface {
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
 	// Outline returns hashes of the server's records in each key range. The caller compares the hashes with its own to
 	// find where the two replicas differ; see the type Outline. One call may ask for at most OutlineArcs ranges, and for
-	// at most OutlineHashes record hashes in total.
+	// at most OutlineHashes record hashes in total. If the Detail comes unchanged from a Process, the result may cover
+	// only a prefix of the ranges, and must be returned unchanged.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
 	// Name translates record hashes into the keys and versions of those records. The hashes come from an earlier call
 	// of Peers.Outline. One call accepts at most OutlineHashes hashes in total. The result omits records that are no

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -186,6 +187,8 @@ type Outline struct {
 	// that ring.Arc.Split returns.
 	Split  bool
 	Hashes []uint64
+
+	outlineExtension
 }
 
 // Detail specifies how fine-grained the hashes in an Outline are. Replicas compare those hashes to find the records in
@@ -193,7 +196,15 @@ type Outline struct {
 type Detail struct {
 	Bits    int // a key range is split into 2^Bits subranges; Bits must be 2 or 4
 	Records int // a key range with at most this many records gets one hash per record
+
+	detailExtension
 }
+
+// The aliases make the embedded fields unexported.
+type (
+	detailExtension  = treediff.Request
+	outlineExtension = treediff.Response
+)
 
 // Unnamed identifies records in one key range on a peer by their hashes. The caller has learned these hashes from
 // Peers.Outline, but does not know the records' keys yet. To get the keys, pass the Unnamed to Peers.Name.

@@ -7,7 +7,8 @@
 //
 // Both stores also keep these sums in a hash tree, in which each leaf covers a small key range. To compute the digest
 // of a key range, a store takes most of the sum from the tree. It reads records only for the two leaves that contain
-// the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk.
+// the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk. The
+// newest part of that journal also tells which writes another replica has missed.
 //
 // # Versions
 //
@@ -84,15 +85,16 @@
 //
 //   - order.go: the order of records, and the version rules of Apply and Replace. Start here.
 //   - codec.go, promise.go: the encodings of records and promises.
-//   - hashtree.go: the hash tree.
+//   - hashtree.go, hashtree_site.go, journal.go: the hash tree, and the encoding of its changes.
+//   - recent.go, treediff.go: finding the writes that another replica has missed.
 //
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //
 //   - pebble.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
 //   - pebble_write.go, pebble_read.go, pebble_snapshot.go: writes, syncs and reads.
 //   - pebble_promises.go, pebble_synced.go, pebble_restored.go: election state, and its use after a restore.
-//   - pebble_tombstones.go, pebble_expiry.go: the index of tombstones and expiry times.
-//   - pebble_tree.go, pebble_recount.go: storing and maintaining the hash tree.
+//   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
+//   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.
 //   - pebble_cache.go, cache*.go: the caches.
 //   - pebble_scrub.go, pebble_lost.go, damagefs.go: finding and recording corruption.
 //   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.

@@ -68,6 +68,28 @@ func (p *Pebble) MakeOld() error {
 		p.db.Set(oldCountKey, make([]byte, 8), pebble.Sync))
 }
 
+// CheckpointDue reports whether a store that is not Manual would write a checkpoint.
+func (p *Pebble) CheckpointDue() bool { return p.tree.checkpointDue() }
+
+// WriteAsOlderBuild stores what an older build does when it opens the store and then adds a tombstone for a new key. The
+// caller must abandon the store afterward.
+func (p *Pebble) WriteAsOlderBuild(r kv.Record, keepCheckpoint bool) error {
+	u64, u32 := binary.BigEndian.AppendUint64, binary.BigEndian.AppendUint32
+	tree, note, diskKey := p.tree.root.append(nil), u64(u64([]byte{1}, 1), 0), DiskKey(r.Key)
+	b := p.db.NewBatch()
+	err := errors.Join(
+		b.DeleteRange(u64([]byte{0, 'j'}, 0), []byte{0, 'k'}, nil),
+		b.Set(u32(u64([]byte{0, 't'}, 1), 0), tree, nil),
+		b.Set(u64([]byte{0, 'j'}, 1), u32(u64(u64(nil, prefixOf(r.Place)), EntryHash(r.Key, r.Version)), 1), nil),
+		b.Set(diskKey, EncodeRecord(r), nil),
+		b.Set(headOf(&r).entryKey(diskKey), nil, nil),
+	)
+	if keepCheckpoint {
+		err = errors.Join(err, b.Set([]byte{0, 'c'}, u32(note, checksum(note, tree)), nil))
+	}
+	return errors.Join(err, b.Commit(pebble.Sync), b.Close())
+}
+
 // SetFormat rewrites chord.json with another format number.
 func (d *Dir) SetFormat(format int) error { return d.update(func(id *identity) { id.Format = format }) }
 

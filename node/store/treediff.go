@@ -63,3 +63,19 @@ func (d differ) Shape(arc ring.Arc) (shape treediff.Shape) {
 	}
 	return shape
 }
+
+// PageLimit implements treediff.Store.
+func (d differ) PageLimit(from ring.ID, limit int, maxBytes int64) int {
+	leaf, start := d.leafAt(from)
+	records, bytes := 0, leaf.bytes() // the records of the first leaf may all precede the position
+	for at := start; records < limit; records += int(leaf.count.Load()) {
+		leaf, at = d.leafAt(at.span().last.Next())
+		if at.holds(start.prefix) {
+			break // the whole store fits
+		}
+		if bytes += leaf.bytes(); bytes > maxBytes {
+			return max(records, 1)
+		}
+	}
+	return limit
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -78,6 +79,8 @@ func (s crashingStore) SetDeeds(gone []ring.ID, promises []node.Promise) error {
 	_, err := between(func() (struct{}, error) { return struct{}{}, s.Store.SetDeeds(gone, promises) })
 	return err
 }
+
+func (s crashingStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
 
 func (s crashingStore) Drop(entries []node.Entry) (int, error) {
 	return between(func() (int, error) { return s.Store.Drop(entries) })

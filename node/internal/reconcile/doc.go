@@ -6,6 +6,7 @@
 //   - A comparison keeps no state on the peer and none on disk, so it can be interrupted and restarted at any time.
 //   - A comparison is not a snapshot. The two stores are equal afterward only if nothing else has written to them,
 //     which an election ensures through its promises.
+//   - Only hashes decide that records are equal. Recent writes merely suggest which keys account for a difference.
 //   - Records are written through package replica, which checks the ballot Comparison.By. An owner therefore cannot
 //     change a replica that has promised a newer ballot. The only exception is a restore, which runs before any ballot
 //     exists.
@@ -17,6 +18,7 @@
 // # Files
 //
 //	reconcile.go  finding the keys that differ, by comparing hashes
+//	explain.go    finding them among recent writes, without reading records
 //	transfer.go   comparing full lists, copying records, and pausing for clients
 //	pager.go      reading a list of entries page by page
 //	progress.go   progress counters for status reports

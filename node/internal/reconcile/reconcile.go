@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -17,8 +18,8 @@ import (
 //
 //  1. Compare one digest of the whole range. If the digests match, this one small RPC is the entire cost.
 //  2. Split the range along a fixed tree over the ring, and descend into the subranges whose hashes differ.
-//  3. In a subrange with few records, compare the hash of each record's key and version. Ask the peer for the keys of
-//     the hashes that this server lacks.
+//  3. In a subrange with few records, find the differing keys among either server's recent writes. If that fails,
+//     compare the hash of each record, and ask the peer for the keys of the hashes that this server lacks.
 //  4. Copy the differing records in batches, as Direction prescribes.
 //
 // If the record counts show that most records differ, a comparison of the full key lists replaces steps 2 and 3.
@@ -45,6 +46,8 @@ type Comparison struct {
 	hashes  int          // the number of hashes in unnamed
 	sends   []difference
 	fetches []difference
+
+	effort treediff.Effort // of the peer's latest outlines
 }
 
 // Direction determines what happens to a key whose record differs between the two servers.
@@ -104,36 +107,101 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 		return r.compareLists(ctx, arc) // Hashes would save nothing.
 	}
 	open := []ring.Arc{arc}
+	return r.descend(ctx, open)
+}
+
+// unboundedArcs limits the key ranges in one Outline RPC to a peer that does not limit its own work, as older builds do
+// not. Such a peer may read thousands of records for each range.
+const unboundedArcs = 64
+
+// descend finds and copies the differences in some key ranges, by comparing ever smaller subranges.
+func (r *Comparison) descend(ctx context.Context, open []ring.Arc) error {
 	// Bound: each iteration resolves some ranges or replaces them with their subranges, and the tree has at most 80
 	// levels.
-	for len(open) > 0 {
-		k := min(len(open), kv.OutlineArcs)
-		batch := slices.Clone(open[len(open)-k:])
-		if open, err = r.compare(ctx, batch, open[:len(open)-k]); err != nil {
+	for most := unboundedArcs; len(open) > 0; {
+		start := max(0, len(open)-most)
+		asked := slices.Clone(open[start:])
+		detail := replica.DetailFor(len(asked))
+		theirs, err := r.outline(ctx, asked, detail)
+		if err != nil {
+			return err
+		}
+		parts, err := r.compare(asked[:len(theirs)], detail, theirs)
+		if err != nil {
+			return err
+		}
+		if r.effort != treediff.Unbounded {
+			most = min(4*most, kv.OutlineArcs)
+		}
+		if len(theirs) < len(asked) {
+			most = len(theirs)
+		}
+		open = append(append(open[:start], asked[len(theirs):]...), parts...)
+		if err := r.moveFound(ctx, len(open) == 0); err != nil {
 			return err
 		}
 	}
-	return r.moveNamed(ctx)
+	return nil
 }
 
-// compare fetches the peer's outline of some key ranges. Where the peer lists record hashes, compare records the
-// differences. Where the peer has split a range, compare appends the differing subranges to the list of unresolved
-// ranges, and returns that list.
-func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring.Arc, error) {
+// moveFound copies the records that are known to differ, if they fill a batch or if no more will be found.
+func (r *Comparison) moveFound(ctx context.Context, last bool) error {
+	due := last || len(r.extra)+r.hashes+len(r.sends)+len(r.fetches) >= r.Replica.Config.BatchRecords
+	// The peer reads the listed ranges again to name their records. Asking after each outline bounds that work.
+	if due || r.effort != treediff.Cheap {
+		if err := r.name(ctx); err != nil {
+			return err
+		}
+	}
+	if !due {
+		return nil
+	}
+	r.Progress.expect(uint64(len(r.sends) + len(r.fetches)))
+	return r.transfer(ctx, 1)
+}
+
+// outline returns the peer's outlines for a nonempty prefix of arcs. It computes the local hashes just before the RPC,
+// so that few live writes count as differences.
+func (r *Comparison) outline(ctx context.Context, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	detail := replica.DetailFor(len(arcs))
+	if r.effort != treediff.Cheap {
+		ours, err := r.Replica.Store.Digest(arcs)
+		if err != nil {
+			return nil, err
+		}
+		hashes := make([]uint64, len(ours))
+		for i := range ours {
+			hashes[i] = ours[i].Hash
+		}
+		treediff.SetHashes(&detail, hashes)
+	}
 	theirs, err := r.Replica.CallOutline(ctx, r.Ref(), arcs, detail)
 	if err != nil {
 		return nil, err
 	}
-	if len(theirs) != len(arcs) {
+	if len(theirs) == 0 || len(theirs) > len(arcs) {
 		return nil, errlike.New(kv.ErrInvalid, "the replica was asked for the hashes of %d key ranges, but returned them for %d", len(arcs), len(theirs))
 	}
+	r.effort = treediff.AnswerOf(&theirs[0]).Effort
+	return theirs, nil
+}
+
+// compare records the differences that the peer's outlines of some key ranges reveal. Where the peer has split a range,
+// it returns the subranges whose differences are still unknown.
+func (r *Comparison) compare(arcs []ring.Arc, detail kv.Detail, theirs []kv.Outline) ([]ring.Arc, error) {
 	var parts []ring.Arc
 	var hashes []uint64
 	for i, arc := range arcs {
+		if e := treediff.AnswerOf(&theirs[i]); e.Found {
+			for _, c := range e.Changes {
+				if err := r.addChange(arc, c.Key, c.Old, c.New); err != nil {
+					return nil, err
+				}
+			}
+			continue
+		}
 		if !theirs[i].Split {
 			if err := r.match(arc, theirs[i].Hashes); err != nil {
 				return nil, err
@@ -147,16 +215,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		parts = append(parts, split...)
 		hashes = append(hashes, theirs[i].Hashes...)
 	}
-	ours, err := r.Replica.Store.Digest(parts)
-	if err != nil {
-		return nil, err
-	}
-	for i, part := range parts {
-		if ours[i].Hash != hashes[i] {
-			open = append(open, part)
-		}
-	}
-	return open, r.moveListed(ctx)
+	return r.unexplained(parts, hashes)
 }
 
 // match compares the local records in a key range with the hashes of the peer's records. It adds the local entries
@@ -191,16 +250,8 @@ func (r *Comparison) match(arc ring.Arc, theirs []uint64) error {
 	return ours.err
 }
 
-// moveListed calls moveNamed if enough differences have accumulated to fill a batch.
-func (r *Comparison) moveListed(ctx context.Context) error {
-	if len(r.extra)+r.hashes < r.Replica.Config.BatchRecords {
-		return nil
-	}
-	return r.moveNamed(ctx)
-}
-
-// moveNamed asks the peer for the keys of the hashes in unnamed, and then copies all records that are known to differ.
-func (r *Comparison) moveNamed(ctx context.Context) error {
+// name asks the peer for the keys of the hashes in unnamed, and passes them and the entries in extra to addDifference.
+func (r *Comparison) name(ctx context.Context) error {
 	theirs := make(map[string]kv.Version)
 	here := make(map[string]bool, len(r.extra))
 	for _, e := range r.extra {
@@ -229,8 +280,7 @@ func (r *Comparison) moveNamed(ctx context.Context) error {
 		r.addDifference(difference{e.Place, e.Key, e.Version, theirs[string(e.Key)]})
 	}
 	r.unnamed, r.hashes, r.extra = nil, 0, r.extra[:0]
-	r.Progress.expect(uint64(len(r.sends) + len(r.fetches)))
-	return r.transfer(ctx, 1)
+	return nil
 }
 
 // addDifference queues a differing record to be sent or fetched, or ignores it, as Direction prescribes.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -132,10 +133,21 @@ func (r *Replica) CallName(ctx context.Context, to ring.Ref, unnamed []kv.Unname
 	return entries, cmp.Or(err, r.placeEntries(entries))
 }
 
-// CallList calls List on another server.
-func (r *Replica) CallList(ctx context.Context, to ring.Ref, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
-	entries, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) {
-		return r.Peers.List(ctx, to, arc, from, limit)
-	})
-	return entries, cmp.Or(err, r.placeEntries(entries))
+// CallList lists a page of another server's entries. A shorter page is the last one. A page of large records takes
+// several RPCs.
+func (r *Replica) CallList(ctx context.Context, to ring.Ref, arc ring.Arc, from kv.Cursor, limit int) (entries []kv.Entry, err error) {
+	// Bound: each iteration adds at least one entry.
+	for len(entries) < limit {
+		part, err := env.Ask(ctx, r.Env, to, func(ctx context.Context) ([]kv.Entry, error) {
+			return r.Peers.List(treediff.WithShortPages(ctx), to, arc, from, limit-len(entries))
+		})
+		if err := cmp.Or(err, r.placeEntries(part)); err != nil {
+			return nil, err
+		}
+		if len(part) == 0 {
+			break
+		}
+		entries, from = append(entries, part...), part[len(part)-1].Cursor()
+	}
+	return entries, nil
 }

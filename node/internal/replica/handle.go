@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -187,21 +188,17 @@ func (r *Replica) Digest(_ context.Context, arcs []ring.Arc) ([]kv.Summary, erro
 	return r.Store.Digest(arcs)
 }
 
-// Outline implements Process.Outline. It returns the hashes of the records or the subranges in each key range.
-func (r *Replica) Outline(_ context.Context, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
-	if err := r.checkAddressee(kv.Member{}); err != nil {
-		return nil, err
-	}
-	return outline(r.Store, arcs, detail)
-}
-
-// Name implements Process.Name. It translates record hashes from an Outline into entries.
-func (r *Replica) Name(_ context.Context, unnamed []kv.Unnamed) ([]kv.Entry, error) {
+// Name implements Process.Name. It translates record hashes from an Outline into entries. It reads no more than that
+// Outline did.
+func (r *Replica) Name(ctx context.Context, unnamed []kv.Unnamed) ([]kv.Entry, error) {
 	if err := r.checkAddressee(kv.Member{}); err != nil {
 		return nil, err
 	}
 	var named []kv.Entry
 	for _, u := range unnamed {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		entries, err := r.Store.List(u.Arc, kv.Cursor{}, kv.OutlineHashes)
 		if err != nil {
 			return nil, err
@@ -216,13 +213,20 @@ func (r *Replica) Name(_ context.Context, unnamed []kv.Unnamed) ([]kv.Entry, err
 }
 
 // List implements Process.List. It returns a page of the entries in a key range.
-func (r *Replica) List(_ context.Context, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
+func (r *Replica) List(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
 	err := r.checkAddressee(kv.Member{})
 	if err != nil {
 		return nil, err
 	}
 	if from.Place, err = r.PlaceOf(from.Key); err != nil {
 		return nil, err
+	}
+	if tree := treediff.Of(r.Store); tree != nil && treediff.ShortPages(ctx) {
+		start := arc.After.Next()
+		if len(from.Key) > 0 {
+			start = from.Place
+		}
+		limit = tree.PageLimit(start, limit, readBudget)
 	}
 	return r.Store.List(arc, from, limit)
 }

@@ -1,29 +1,126 @@
 package replica
 
 import (
+	"context"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// outline returns the hash of each record in each key range. If a range has more than detail.Records records, outline
-// splits the range, and returns one hash for each subrange instead.
-func outline(s kv.Store, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
-	sums, err := s.Digest(arcs)
+// readBudget limits the bytes that each step of an Outline or List RPC reads, so that no amount of data makes the RPC
+// miss its deadline. The sizes come from the hash tree, and are upper bounds.
+const readBudget = 16 << 20
+
+// Outline implements Process.Outline. It returns the hashes of the records or the subranges in each key range. If the
+// caller has sent its own hashes, Outline names the differing keys where it can, and may answer only a prefix.
+func (r *Replica) Outline(ctx context.Context, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
+	if err := r.checkAddressee(kv.Member{}); err != nil {
+		return nil, err
+	}
+	theirs := treediff.Hashes(&detail)
+	if theirs != nil && len(theirs) != len(arcs) {
+		return nil, errlike.New(kv.ErrInvalid, "the request has %d hashes for %d key ranges", len(theirs), len(arcs))
+	}
+	var shapes []treediff.Shape
+	if tree := treediff.Of(r.Store); tree != nil && theirs != nil {
+		shapes = affordableShapes(tree, arcs)
+		arcs = arcs[:len(shapes)]
+	}
+	sums, err := r.Store.Digest(arcs)
 	if err != nil {
 		return nil, err
 	}
 	outlines := make([]kv.Outline, len(arcs))
-	var parts []ring.Arc
+	for i := range outlines {
+		outlines[i].Split = sums[i].Count > uint64(detail.Records)
+		if r.inMemory {
+			treediff.AnswerOf(&outlines[i]).Effort = treediff.Cheap
+		}
+	}
+	if shapes != nil {
+		for i, e := range r.Explain(arcs, sums, theirs) {
+			*treediff.AnswerOf(&outlines[i]) = treediff.Answer{Effort: treediff.Bounded, Explanation: e}
+		}
+		outlines = followLeaves(outlines, shapes, sums)
+		detail.Records = kv.OutlineHashes
+	}
+	return r.addHashes(ctx, outlines, arcs, detail)
+}
+
+// Explain returns an explanation for each key range, given its local digest and another replica's hash. It reads no
+// records.
+func (r *Replica) Explain(arcs []ring.Arc, ours []kv.Summary, theirs []uint64) []treediff.Explanation {
+	all := make([]treediff.Explanation, len(arcs))
+	var small []ring.Arc
+	var excess []uint64
+	var indexes []int
 	for i, arc := range arcs {
+		all[i].Found = ours[i].Hash == theirs[i]
+		if !all[i].Found && ours[i].Count <= treediff.LeafRecords { // the tree can narrow a larger range down
+			small, excess, indexes = append(small, arc), append(excess, ours[i].Hash-theirs[i]), append(indexes, i)
+		}
+	}
+	if tree := treediff.Of(r.Store); tree != nil && len(small) > 0 {
+		for k, e := range tree.Explain(small, excess) {
+			all[indexes[k]] = e
+		}
+	}
+	return all
+}
+
+// affordableShapes returns the shapes of the leading key ranges whose digests fit in readBudget, and at least one.
+func affordableShapes(tree treediff.Store, arcs []ring.Arc) (shapes []treediff.Shape) {
+	bytes := int64(0)
+	for i, arc := range arcs {
+		shape := tree.Shape(arc)
+		if bytes += shape.EdgeBytes; bytes > readBudget && i > 0 {
+			break
+		}
+		shapes = append(shapes, shape)
+	}
+	return shapes
+}
+
+// followLeaves splits the key ranges that span several leaves, and lists the others, because each split below a leaf
+// would read that leaf again. It returns the leading outlines that fit in readBudget and in one message.
+func followLeaves(outlines []kv.Outline, shapes []treediff.Shape, sums []kv.Summary) []kv.Outline {
+	bytes, keys := int64(0), 0
+	for i, shape := range shapes {
+		e := treediff.AnswerOf(&outlines[i])
+		keys += len(e.Changes)
+		if !e.Found {
+			bytes += shape.LeafBytes
+		}
+		if i > 0 && (bytes > readBudget || keys > kv.OutlineHashes) {
+			return outlines[:i]
+		}
+		listable := shape.InLeaf && sums[i].Count <= kv.OutlineHashes/2 // the store may not have split the leaf yet
+		outlines[i].Split = !listable && sums[i].Count > 0
+	}
+	return outlines
+}
+
+// addHashes fills in the outlines that have no explanation, with the hash of each subrange or of each record.
+func (r *Replica) addHashes(ctx context.Context, outlines []kv.Outline, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error) {
+	var parts []ring.Arc
+	for i := range outlines {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		o := &outlines[i]
-		if sums[i].Count > uint64(detail.Records) {
-			o.Split = true
-			split := arc.Split(detail.Bits)
+		if treediff.AnswerOf(o).Found {
+			o.Split = true // a caller that loses the explanation must fail, and not take the range for empty
+			continue
+		}
+		if o.Split {
+			split := arcs[i].Split(detail.Bits)
 			o.Hashes = make([]uint64, len(split))
 			parts = append(parts, split...)
 			continue
 		}
-		entries, err := s.List(arc, kv.Cursor{}, detail.Records)
+		entries, err := r.Store.List(arcs[i], kv.Cursor{}, detail.Records)
 		if err != nil {
 			return nil, err
 		}
@@ -32,7 +129,8 @@ func outline(s kv.Store, arcs []ring.Arc, detail kv.Detail) ([]kv.Outline, error
 			o.Hashes[j] = e.Hash
 		}
 	}
-	if sums, err = s.Digest(parts); err != nil {
+	sums, err := r.Store.Digest(parts)
+	if err != nil {
 		return nil, err
 	}
 	for _, o := range outlines {

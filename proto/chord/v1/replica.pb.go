@@ -899,10 +899,13 @@ type OutlineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key ranges, in a compact encoding with one entry per range. A range that consists of all IDs with a common
 	// prefix is encoded as a 1 bit followed by that prefix. An entry of 0 stands for the next range in the "arcs" field.
-	Blocks        []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
-	Arcs          []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
-	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
-	Records       uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // a range with more records than this is split
+	Blocks  []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
+	Arcs    []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	Bits    uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
+	Records uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // a range with more records than this is split
+	// The caller's hash of each key range. If this field is set, the replica may answer only a prefix of the ranges, may
+	// choose itself which of them to split, and may return changes instead of hashes. Older versions ignore it.
+	Hashes        []uint64 `protobuf:"fixed64,5,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,12 +968,25 @@ func (x *OutlineRequest) GetRecords() uint32 {
 	return 0
 }
 
+func (x *OutlineRequest) GetHashes() []uint64 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 type OutlineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One entry per key range. The entry is twice the number of hashes for that range. Its lowest bit is set if the
 	// hashes cover subranges instead of single records.
-	Counts        []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	Hashes        []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
+	Counts []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	Hashes []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
+	// One entry per key range, if the replica has used the request's hashes. The entry is 0 if the differing keys are
+	// unknown. Otherwise it is one more than the number of those keys. Older versions leave this empty.
+	Explained     []uint32   `protobuf:"varint,3,rep,packed,name=explained,proto3" json:"explained,omitempty"`
+	Changes       []*Entry   `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`                    // the differing keys of all ranges with the replica's versions, concatenated
+	Replaces      []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`                  // for each of those keys, the caller's version
+	InMemory      bool       `protobuf:"varint,6,opt,name=in_memory,json=inMemory,proto3" json:"in_memory,omitempty"` // the replica reads no disk, and ignores the request's hashes; never set by older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1017,6 +1033,34 @@ func (x *OutlineResponse) GetHashes() []uint64 {
 		return x.Hashes
 	}
 	return nil
+}
+
+func (x *OutlineResponse) GetExplained() []uint32 {
+	if x != nil {
+		return x.Explained
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetChanges() []*Entry {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetReplaces() []*Version {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
+}
+
+func (x *OutlineResponse) GetInMemory() bool {
+	if x != nil {
+		return x.InMemory
+	}
+	return false
 }
 
 type NameRequest struct {
@@ -1138,7 +1182,10 @@ type ListRequest struct {
 	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Asks the replica to omit tombstones. If it stops before it has found `limit` keys, the last entry is the last
 	// record that it has read, even if that is a tombstone. Servers of earlier releases ignore this field.
-	Sparse        bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	Sparse bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	// Set by a server that compares records, and that continues until it gets an empty page. The replica may return fewer
+	// entries than the limit in order to read fewer bytes, and sets no other field. Older versions ignore this field.
+	ShortPages    bool `protobuf:"varint,9,opt,name=short_pages,json=shortPages,proto3" json:"short_pages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1197,6 +1244,13 @@ func (x *ListRequest) GetLimit() uint32 {
 func (x *ListRequest) GetSparse() bool {
 	if x != nil {
 		return x.Sparse
+	}
+	return false
+}
+
+func (x *ListRequest) GetShortPages() bool {
+	if x != nil {
+		return x.ShortPages
 	}
 	return false
 }
@@ -1697,27 +1751,34 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\x06R\x04hash\"A\n" +
 	"\x0eDigestResponse\x12/\n" +
-	"\tsummaries\x18\x01 \x03(\v2\x11.chord.v1.SummaryR\tsummaries\"y\n" +
+	"\tsummaries\x18\x01 \x03(\v2\x11.chord.v1.SummaryR\tsummaries\"\x91\x01\n" +
 	"\x0eOutlineRequest\x12\x16\n" +
 	"\x06blocks\x18\x01 \x03(\x04R\x06blocks\x12!\n" +
 	"\x04arcs\x18\x02 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x12\n" +
 	"\x04bits\x18\x03 \x01(\rR\x04bits\x12\x18\n" +
-	"\arecords\x18\x04 \x01(\rR\arecords\"A\n" +
+	"\arecords\x18\x04 \x01(\rR\arecords\x12\x16\n" +
+	"\x06hashes\x18\x05 \x03(\x06R\x06hashes\"\xd6\x01\n" +
 	"\x0fOutlineResponse\x12\x16\n" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x16\n" +
-	"\x06hashes\x18\x02 \x03(\x06R\x06hashes\"x\n" +
+	"\x06hashes\x18\x02 \x03(\x06R\x06hashes\x12\x1c\n" +
+	"\texplained\x18\x03 \x03(\rR\texplained\x12)\n" +
+	"\achanges\x18\x04 \x03(\v2\x0f.chord.v1.EntryR\achanges\x12-\n" +
+	"\breplaces\x18\x05 \x03(\v2\x11.chord.v1.VersionR\breplaces\x12\x1b\n" +
+	"\tin_memory\x18\x06 \x01(\bR\binMemory\"x\n" +
 	"\vNameRequest\x12\x16\n" +
 	"\x06blocks\x18\x01 \x03(\x04R\x06blocks\x12!\n" +
 	"\x04arcs\x18\x02 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x16\n" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"w\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\x98\x01\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06sparse\x18\x04 \x01(\bR\x06sparse\"F\n" +
+	"\x06sparse\x18\x04 \x01(\bR\x06sparse\x12\x1f\n" +
+	"\vshort_pages\x18\t \x01(\bR\n" +
+	"shortPages\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xc1\x01\n" +
@@ -1829,41 +1890,43 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	24, // 22: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
 	11, // 23: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
 	24, // 24: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
-	24, // 25: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
-	18, // 26: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
-	24, // 27: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
-	25, // 28: chord.v1.Entry.version:type_name -> chord.v1.Version
-	18, // 29: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
-	2,  // 30: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
-	26, // 31: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
-	8,  // 32: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
-	25, // 33: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	26, // 34: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
-	25, // 35: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 36: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 37: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	27, // 38: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
-	20, // 39: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 40: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 41: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 42: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 43: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 44: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 45: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 46: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 47: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 48: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 49: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 50: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 51: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 52: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 53: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 54: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	48, // [48:55] is the sub-list for method output_type
-	41, // [41:48] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	18, // 25: chord.v1.OutlineResponse.changes:type_name -> chord.v1.Entry
+	25, // 26: chord.v1.OutlineResponse.replaces:type_name -> chord.v1.Version
+	24, // 27: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
+	18, // 28: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
+	24, // 29: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
+	25, // 30: chord.v1.Entry.version:type_name -> chord.v1.Version
+	18, // 31: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
+	2,  // 32: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
+	26, // 33: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
+	8,  // 34: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
+	25, // 35: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
+	26, // 36: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
+	25, // 37: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 38: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 39: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	27, // 40: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
+	20, // 41: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 42: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 43: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 44: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 45: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 46: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 47: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 48: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 49: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 50: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 51: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 52: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 53: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 54: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 55: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 56: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	50, // [50:57] is the sub-list for method output_type
+	43, // [43:50] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

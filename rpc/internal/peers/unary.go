@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -168,7 +169,8 @@ func (p *Peers) Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detai
 		return nil, err
 	}
 	outlines, err := wire.OutlinesFromProto(m)
-	if err == nil && len(outlines) != len(arcs) {
+	isPrefix := treediff.Hashes(&detail) != nil && len(outlines) > 0 && len(outlines) < len(arcs)
+	if err == nil && len(outlines) != len(arcs) && !isPrefix {
 		err = wire.BadField("counts", "the list has %d entries, but should have %d", len(outlines), len(arcs))
 	}
 	if err != nil {
@@ -200,7 +202,7 @@ func (p *Peers) List(ctx context.Context, to ring.Ref, arc ring.Arc, from node.C
 	for len(entries) < limit {
 		page := min(limit-len(entries), wire.MaxPage)
 		m, err := ask(ctx, p, to, chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.List,
-			&chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(page)})
+			&chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(page), ShortPages: treediff.ShortPages(ctx)})
 		if err != nil {
 			return nil, err
 		}

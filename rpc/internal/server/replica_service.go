@@ -3,8 +3,10 @@ package server
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -106,6 +108,13 @@ func (r replicaService) Name(ctx context.Context, m *chordv1.NameRequest) (*chor
 	return &chordv1.NameResponse{Entries: wire.EntriesToProto(entries)}, nil
 }
 
+// entryLister is not part of Processor, because that interface is released.
+type entryLister interface {
+	List(ctx context.Context, arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error)
+}
+
+var _ entryLister = (*node.Process)(nil)
+
 func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chordv1.ListResponse, error) {
 	if err := r.s.gate.Caller(ctx).AllowRead(nil); err != nil { // a key range has keys of every prefix, so the caller needs access to all keys
 		return nil, err
@@ -125,6 +134,13 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	// the caller would take a short page for the end of the key range.
 	if n := m.GetLimit(); n < 1 || n > wire.MaxPage {
 		return nil, wire.Invalid(wire.BadField("limit", "the value must be between 1 and %d, but is %d", wire.MaxPage, n))
+	}
+	if process, ok := p.(entryLister); ok && m.GetShortPages() {
+		entries, err := process.List(treediff.WithShortPages(ctx), arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
+		if err != nil {
+			return nil, err
+		}
+		return &chordv1.ListResponse{Entries: wire.EntriesToProto(entries)}, nil
 	}
 	if m.GetSparse() {
 		return listSparse(ctx, p, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -50,7 +51,7 @@ func blocksFromProto(blocks []uint64, rest []*chordv1.Arc) ([]ring.Arc, error) {
 // OutlineRequestToProto encodes an Outline request.
 func OutlineRequestToProto(arcs []ring.Arc, d node.Detail) *chordv1.OutlineRequest {
 	blocks, rest := blocksToProto(arcs)
-	return &chordv1.OutlineRequest{Blocks: blocks, Arcs: rest, Bits: uint32(d.Bits), Records: uint32(d.Records)}
+	return &chordv1.OutlineRequest{Blocks: blocks, Arcs: rest, Bits: uint32(d.Bits), Records: uint32(d.Records), Hashes: treediff.Hashes(&d)}
 }
 
 // OutlineRequestFromProto decodes an Outline request.
@@ -65,7 +66,14 @@ func OutlineRequestFromProto(m *chordv1.OutlineRequest) (arcs []ring.Arc, d node
 	if n := uint64(m.GetRecords()) * uint64(len(arcs)); n > MaxItems || m.GetRecords() < 1 {
 		return nil, d, BadField("records", "the request asks for %d records from each of %d key ranges, but must ask for at least 1 per range and at most %d in total", m.GetRecords(), len(arcs), MaxItems)
 	}
-	return arcs, node.Detail{Bits: int(m.GetBits()), Records: int(m.GetRecords())}, nil
+	d = node.Detail{Bits: int(m.GetBits()), Records: int(m.GetRecords())}
+	if n := len(m.GetHashes()); n > 0 {
+		if n != len(arcs) {
+			return nil, d, BadField("hashes", "the list has %d entries, but should have %d", n, len(arcs))
+		}
+		treediff.SetHashes(&d, m.GetHashes())
+	}
+	return arcs, d, nil
 }
 
 // OutlinesToProto encodes an Outline response.
@@ -77,6 +85,17 @@ func OutlinesToProto(outlines []node.Outline) *chordv1.OutlineResponse {
 			m.Counts[i]++
 		}
 		m.Hashes = append(m.Hashes, o.Hashes...)
+		e := treediff.AnswerOf(&outlines[i])
+		m.InMemory = e.Effort == treediff.Cheap
+		if e.Found {
+			m.Explained = append(m.Explained, uint32(1+len(e.Changes)))
+		} else if e.Effort == treediff.Bounded {
+			m.Explained = append(m.Explained, 0)
+		}
+		for _, c := range e.Changes {
+			m.Changes = append(m.Changes, &chordv1.Entry{Key: c.Key, Version: VersionToProto(node.Version(c.New))})
+			m.Replaces = append(m.Replaces, &chordv1.Version{Time: c.Old.Time, Origin: c.Old.Origin})
+		}
 	}
 	return m
 }
@@ -91,12 +110,51 @@ func OutlinesFromProto(m *chordv1.OutlineResponse) ([]node.Outline, error) {
 			return nil, BadField("counts", "an entry announces %d hashes, but only %d remain", n, len(hashes))
 		}
 		outlines[i] = node.Outline{Split: count&1 == 1, Hashes: hashes[:n:n]}
+		if m.GetInMemory() {
+			treediff.AnswerOf(&outlines[i]).Effort = treediff.Cheap
+		}
 		hashes = hashes[n:]
 	}
 	if len(hashes) > 0 {
 		return nil, BadField("hashes", "the list has %d entries too many", len(hashes))
 	}
+	if err := explanationsFromProto(m, outlines); err != nil {
+		return nil, err
+	}
 	return outlines, nil
+}
+
+// explanationsFromProto adds the explanations in an Outline response to its decoded outlines.
+func explanationsFromProto(m *chordv1.OutlineResponse, outlines []node.Outline) error {
+	if n := len(m.GetExplained()); n > 0 && n != len(outlines) {
+		return BadField("explained", "the list has %d entries, but should have %d", n, len(outlines))
+	}
+	entries, err := EntriesFromProto(m.GetChanges())
+	if err != nil {
+		return err
+	}
+	if n := len(m.GetReplaces()); n != len(entries) {
+		return BadField("replaces", "the list has %d entries, but should have %d", n, len(entries))
+	}
+	changes := make([]treediff.Change, len(entries))
+	for i, e := range entries {
+		changes[i] = treediff.Change{Key: e.Key, Old: treediff.Version(VersionFromProto(m.Replaces[i])), New: treediff.Version(e.Version)}
+	}
+	for i, explained := range m.GetExplained() {
+		e := treediff.Explanation{Found: explained > 0}
+		if explained > 1 {
+			n := explained - 1
+			if n > uint32(len(changes)) {
+				return BadField("explained", "an entry announces %d changes, but only %d remain", n, len(changes))
+			}
+			e.Changes, changes = changes[:n:n], changes[n:]
+		}
+		*treediff.AnswerOf(&outlines[i]) = treediff.Answer{Effort: treediff.Bounded, Explanation: e}
+	}
+	if len(changes) > 0 {
+		return BadField("changes", "the list has %d entries too many", len(changes))
+	}
+	return nil
 }
 
 // NameRequestToProto encodes a Name request.
