@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -111,6 +112,9 @@ type Granted struct {
 	// in two cases: the request listed at least one key range, or the replica runs an older release that lacks this
 	// field (see FormerTombstoneGrace).
 	TombstoneGrace time.Duration
+	// Headroom describes the space in the replica's store. It is for the use of other servers only, and is zero in the
+	// same two cases as TombstoneGrace.
+	Headroom headroom.Report
 }
 
 // KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see

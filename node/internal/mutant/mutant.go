@@ -181,6 +181,28 @@ const (
 	NearSelfTwice
 	// WitnessesUnasked: a new owner asks only a quorum about a first attempt, even if that quorum consists of newcomers.
 	WitnessesUnasked
+	// DropUnthreatened: an owner drops a replica that is down although the stores have room for its tombstones.
+	DropUnthreatened
+	// DropForOwnerOnly: an owner ignores that tombstones are filling the store of another replica.
+	DropForOwnerOnly
+	// DropInVain: an owner drops a replica although no tombstone of the key range is due to be purged.
+	DropInVain
+	// DropTooMany: an owner drops replicas even if too few remain.
+	DropTooMany
+	// DroppedWitness: a replica that has missed a purge still counts as a witness for earlier requests.
+	DroppedWitness
+	// BackupUnrefilled: a backup does not wait for the refill of a replica that has missed a purge.
+	BackupUnrefilled
+	// OneUnfilled: a read at level one uses the local store while that is being refilled.
+	OneUnfilled
+	// OneDropped: without a quorum, a server that was dropped from the replica set answers reads at level one itself.
+	OneDropped
+	// DiskUnchecked: an owner commits a large transaction although a disk has no room to finish it.
+	DiskUnchecked
+	// DiskCheckedOnce: an owner does not check the disks again after it has staged a journal.
+	DiskCheckedOnce
+	// ClaimsIgnored: concurrent large transactions count on the same disk space.
+	ClaimsIgnored
 	// TurnsOverlap: the turn of a key or a hash tag starts before the previous one has ended.
 	TurnsOverlap
 	// UnstoredKept: an owner keeps its ballot although its store lacks a record that other replicas may have.

@@ -31,6 +31,8 @@ var names = []string{
 	"near-minority", "near-any-version", "near-any-ballot", "near-promised", "near-expired", "near-expiry-unasked",
 	"near-self-twice",
 	"witnesses-unasked",
+	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "dropped-witness", "backup-unrefilled",
+	"one-unfilled", "one-dropped", "disk-unchecked", "disk-checked-once", "claims-ignored",
 	"turns-overlap", "unstored-kept", "overlap-reads-store", "overlap-forgets", "journal-bypassed", "staged-uncommitted",
 	"log-shown", "purge-unfenced", "reply-before-created", "reply-before-announced", "near-behind-journal",
 	"journal-unlisted", "listed-once",

@@ -7,15 +7,19 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 // CaughtUp returns the key ranges that the ring assigns to this server. It returns an error unless the server owns all
-// of them, as confirmed by a majority of their replicas.
+// of them, as confirmed by a majority of their replicas, and is not waiting for a refill.
 func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error) {
 	if !o.Ready() {
 		return nil, kv.ErrNotReady
+	}
+	if err := o.checkRefilled(ctx); err != nil {
+		return nil, err
 	}
 	for _, n := range o.Nodes {
 		snap := n.Snap.Load()
@@ -66,4 +70,37 @@ func (rng *Range) current(ctx context.Context) bool {
 		})
 	}
 	return 2*votes > len(rng.Group)
+}
+
+// checkRefilled returns an error if another server reports a purge that this server has missed, in a key range in which
+// this server still has records. Those may include deleted keys, which a restore from a backup of this server would bring
+// back (mutant BackupUnrefilled).
+func (o *Owner) checkRefilled(ctx context.Context) error {
+	addrs := addressesOf(slices.Concat(o.ownGroups()...), []string{o.Address})
+	responses := make([]kv.Granted, len(addrs))
+	var theirs []kv.Holding
+	o.Runtime.Gather(len(addrs), func(i int) (err error) {
+		responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, []ring.Arc{ring.FullArc()})
+		return err
+	}, nil, func(i int, err error) (enough bool) {
+		if err == nil {
+			theirs = append(theirs, responses[i].Holdings...)
+		}
+		return false
+	})
+	for _, h := range theirs {
+		for _, own := range o.replica.Promises.Within(h.Deed.Arc) {
+			if own.Filled.IsZero() || !h.Deed.Synced.Newer(own.Filled) || mutant.BackupUnrefilled.On() {
+				continue
+			}
+			first, err := o.replica.Store.List(own.Arc, kv.Cursor{}, 1)
+			if err != nil {
+				return err
+			}
+			if len(first) > 0 {
+				return errlike.New(kv.ErrNotFilled, "key range %v has not been refilled yet, and may contain deleted keys", own.Arc)
+			}
+		}
+	}
+	return nil
 }

@@ -158,6 +158,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			}
 			n.noteAbsent(m, gone, since)
 			if gone {
+				o.watchTombstones()
 				awaited = max(awaited, grace-n.absent(m, o.Steady()))
 			} else {
 				errs = append(errs, err)

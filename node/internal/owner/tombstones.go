@@ -15,8 +15,8 @@ import (
 // would come back. The owner of a key range therefore purges a tombstone only when four conditions hold:
 //
 //   - Every replica has stored the tombstone (mutant TombstoneUnconfirmed). A replica that is down delays the purge for
-//     as long as it stays in the replica set. A replica that was replaced discards its old records before it counts
-//     again.
+//     as long as it stays in the replica set; see drop.go. A replica that was replaced or dropped discards its old
+//     records before it counts again.
 //   - The tombstone is older than the grace period, so no retry of an earlier write is accepted any more.
 //   - Every replica has also responded in the previous round. A server that was paused for longer than the grace period
 //     may still have an earlier write in its buffers. The tombstone must outlive that write.

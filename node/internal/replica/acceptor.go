@@ -46,6 +46,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	if len(arcs) == 0 {
 		resp.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
+		resp.Headroom = r.headroom()
 		return resp, nil
 	}
 	var parts []ring.Arc
@@ -128,6 +129,8 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			// only for later ones. The same applies if the quorum shrinks, because a smaller quorum need not overlap
 			// the quorums of earlier writes. See witness.go.
 			newcomer := !kv.Has(promise.Group, r.Self()) || (len(result.Before) > 0 && !kv.Has(result.Before, r.Self()))
+			// A server that has missed a purge was dropped from the set, although it may have learned of neither change.
+			newcomer = newcomer || (result.Synced.Newer(promise.Filled) && !mutant.DroppedWitness.On())
 			smallerQuorum := len(result.Group)/2 < len(promise.Group)/2
 			if result.Filled != promise.Filled && !result.Filled.IsZero() && (newcomer || smallerQuorum) {
 				r.memory.joined(promise.Arc, r.Steady().Sub(r.Began))

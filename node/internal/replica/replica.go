@@ -35,6 +35,8 @@ type Replica struct {
 	Refounds atomic.Bool // the server is restoring a ring, and lets the other founders read its records
 	Overseer overseer    // the server's owner.Owner
 
+	ClaimedBytes atomic.Int64 // see headroom.Report
+
 	OnStoreFull func() // called when a write or a copy finds the store full; it must not block
 }
 

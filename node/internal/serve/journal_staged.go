@@ -44,6 +44,11 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 		return err
 	}
 	t.yield()
+	claim := t.claimDisk(len(journal))
+	defer claim.release()
+	if err := claim.check(); err != nil {
+		return err
+	}
 	if t.previous != nil {
 		if err := t.writePrevious(); err != nil {
 			return err
@@ -53,6 +58,9 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 	before := t.journal.Receipts
 	segments := slices.Collect(slices.Chunk(journal, min(maxSegmentBytes, t.server.Config.MaxValueBytes)))
 	announcement, err := t.stage(segments, before)
+	if err == nil {
+		err = claim.staged()
+	}
 	if err == nil && t.server.overdue(t.deadline()) {
 		err = kv.ErrOverdue
 	}

@@ -2,14 +2,28 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 // A read at level one is not linearizable. It returns the record of the nearest replica that has one, although that
 // replica may have missed the latest write. Only the owner may report that a key does not exist.
+
+// readNearest is readOne for a replica set that is presumed from gossip. It leaves the read to the owner while the local
+// store is being refilled. This server may have been dropped from the real set (owner/drop.go), and may still have keys
+// that were deleted long ago (mutant.OneUnfilled).
+func (s *Server) readNearest(ctx context.Context, op *kv.Op, id ring.ID, presumed []ring.Ref) (r kv.Result, ok bool) {
+	promise := s.replica.Promises.At(id)
+	refilling := promise.Filled != promise.Promised && slices.ContainsFunc(presumed, kv.At(s.Address))
+	if refilling && !mutant.OneUnfilled.On() {
+		return kv.Result{}, false
+	}
+	return s.readOne(ctx, op, presumed)
+}
 
 // readOne asks the replicas of a key one at a time, starting with the local store and then by distance. It reports
 // false if no replica has a usable record.
@@ -52,6 +66,11 @@ func (s *Server) readAny(ctx context.Context, op *kv.Op, why error) (kv.Result, 
 		return kv.Result{}, err
 	}
 	if group := s.replica.Promises.At(id).Group; len(group) > 0 {
+		// If this server was dropped from the replica set, only its failed election knows (mutant.OneDropped).
+		var noQuorum *kv.ClosedError
+		if errors.As(why, &noQuorum) && !kv.Has(noQuorum.Keep, s.replica.Self()) && !mutant.OneDropped.On() {
+			group = noQuorum.Keep
+		}
 		if r, ok := s.readOne(ctx, op, kv.RefsOf(group)); ok {
 			return r, nil
 		}

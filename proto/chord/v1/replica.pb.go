@@ -362,8 +362,12 @@ type GrantResponse struct {
 	// by older versions.
 	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
 	Repairing        bool  `protobuf:"varint,8,opt,name=repairing,proto3" json:"repairing,omitempty"` // it owns a key range whose replicas are not all in sync; never set by older versions
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The next three fields are set only if the request has no key ranges, and never by older versions.
+	Threatened    bool  `protobuf:"varint,12,opt,name=threatened,proto3" json:"threatened,omitempty"`                         // tombstones will soon stop its writes
+	FreeBytes     int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`          // on its disk; 0 if it has none, or if unknown
+	ClaimedBytes  int64 `protobuf:"varint,14,opt,name=claimed_bytes,json=claimedBytes,proto3" json:"claimed_bytes,omitempty"` // disk space that the transactions which it is committing need on each replica
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantResponse) Reset() {
@@ -450,6 +454,27 @@ func (x *GrantResponse) GetRepairing() bool {
 		return x.Repairing
 	}
 	return false
+}
+
+func (x *GrantResponse) GetThreatened() bool {
+	if x != nil {
+		return x.Threatened
+	}
+	return false
+}
+
+func (x *GrantResponse) GetFreeBytes() int64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetClaimedBytes() int64 {
+	if x != nil {
+		return x.ClaimedBytes
+	}
+	return 0
 }
 
 type SettleRequest struct {
@@ -1710,7 +1735,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x02\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfc\x02\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1719,7 +1744,13 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
 	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
 	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\x12\x1c\n" +
-	"\trepairing\x18\b \x01(\bR\trepairing\"W\n" +
+	"\trepairing\x18\b \x01(\bR\trepairing\x12\x1e\n" +
+	"\n" +
+	"threatened\x18\f \x01(\bR\n" +
+	"threatened\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\r \x01(\x03R\tfreeBytes\x12#\n" +
+	"\rclaimed_bytes\x18\x0e \x01(\x03R\fclaimedBytes\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +

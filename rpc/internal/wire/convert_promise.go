@@ -225,6 +225,7 @@ func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	g.Member.Addr = ""
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
 	m.TombstoneGraceNs, m.Repairing = int64(g.TombstoneGrace), g.Repairing
+	m.Threatened, m.FreeBytes, m.ClaimedBytes = g.Headroom.Threatened, g.Headroom.FreeBytes, g.Headroom.ClaimedBytes
 	for i := range g.Holdings {
 		h := &g.Holdings[i]
 		m.Holdings[i] = &chordv1.Holding{Deed: PromiseToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
@@ -244,6 +245,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 	g.Last = m.GetLast()
 	g.Leaving, g.Joining, g.Strained = m.GetLeaving(), m.GetJoining(), m.GetStrained()
 	g.TombstoneGrace, g.Repairing = time.Duration(m.GetTombstoneGraceNs()), m.GetRepairing()
+	g.Headroom.Threatened, g.Headroom.FreeBytes, g.Headroom.ClaimedBytes = m.GetThreatened(), m.GetFreeBytes(), m.GetClaimedBytes()
 	if err := checkCount("holdings", len(m.GetHoldings()), MaxItems); err != nil {
 		return g, err
 	}
