@@ -29,6 +29,7 @@ var ours = []struct{ dir, imports string }{
 
 	{"internal/activity", "ring"},
 	{"internal/dataformat", "node/kv"},
+	{"internal/census", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
 	{"internal/replication", "ring"},
@@ -61,7 +62,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/headroom", "internal/treediff",
+	"internal/census", "internal/headroom", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

@@ -87,6 +87,7 @@
 //   - codec.go, promise.go: the encodings of records and promises.
 //   - hashtree.go, hashtree_site.go, journal.go: the hash tree, and the encoding of its changes.
 //   - recent.go, treediff.go: finding the writes that another replica has missed.
+//   - census.go, census_read.go: the counts of keys by database. pebble_census.go stores them.
 //
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //

@@ -13,11 +13,16 @@ import (
 //	'd' | digits (12) | size class | change of the sum (8) | change of the count (8)
 //	's' | digits (12) | depth | the stored form of the block at that site
 //	'i' | changes of the time index's counters (3 * 8)
+//	'k' | changes of the census, up to the end of the entry; see tally.append
+//	'u'   the census is no longer valid
 const (
 	itemWrite  byte = 'w'
 	itemDelta  byte = 'd'
 	itemShape  byte = 's'
 	itemCounts byte = 'i'
+
+	itemCensus   byte = 'k'
+	itemNoCensus byte = 'u'
 
 	itemHeaderBytes = 1 + digitsBytes + 1
 )
@@ -94,8 +99,8 @@ func appendCounts(dst []byte, c indexCounts) []byte {
 
 var errJournal = fmt.Errorf("%w: its journal has an invalid entry", errTree)
 
-// replay applies a journal entry to a tree and to the counters of the time index.
-func replay(entry []byte, root *block, counts *indexCounts) (err error) {
+// replay applies a journal entry to a tree, to the counters of the time index, and to a census.
+func replay(entry []byte, root *block, counts *indexCounts, keys *censusState) (err error) {
 	var w keyWrite
 	for len(entry) > 0 {
 		switch n := w.decode(entry); {
@@ -122,6 +127,11 @@ func replay(entry []byte, root *block, counts *indexCounts) (err error) {
 		case entry[0] == itemCounts && len(entry) > indexCountsBytes:
 			*counts = counts.plus(decodeIndexCounts(entry[1:]))
 			entry = entry[1+indexCountsBytes:]
+		case entry[0] == itemCensus:
+			return keys.table.load(entry[1:])
+		case entry[0] == itemNoCensus:
+			keys.discard()
+			entry = entry[1:]
 		default:
 			return errJournal
 		}

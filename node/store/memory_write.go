@@ -78,6 +78,9 @@ func (m *Memory) set(s *shard, id ring.ID, there *leaf, now *item) delta {
 	before, after := was.head(), now.head()
 	m.indexTombstone(prefixOf(id), was, now, before, after)
 	m.indexExpiry(s, was, now, before, after)
+	if t := m.census.Load(); t != nil {
+		t.change(id, key.key(), before, after)
+	}
 	if m.capacity != nil {
 		more := now.weight() - was.weight()
 		m.weight.Add(more)

@@ -39,6 +39,9 @@ type Pebble struct {
 	suspects suspects
 	promises promiseTable
 
+	census      censusState
+	expiryFloor expiryFloor
+
 	lifecycle
 	counts
 	logs
@@ -136,6 +139,7 @@ func (p *Pebble) open() error {
 		return nil
 	}
 	p.helpers.Go(func() { p.maintainTree(ctx) })
+	p.helpers.Go(func() { p.maintainCensus(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
 	p.helpers.Go(func() { p.reclaimAlways(ctx) })
 	if p.opts.ScrubInterval > 0 {
@@ -307,7 +311,7 @@ func (p *Pebble) Close() error {
 	p.helpers.Wait()
 	var err error
 	journalHasEntries := p.tree.number.Load() != p.tree.saved.Load()
-	if p.Writable() == nil && journalHasEntries {
+	if p.Writable() == nil && (journalHasEntries || p.census.unsaved.Load()) {
 		err = p.checkpoint()
 	}
 	p.space.close()

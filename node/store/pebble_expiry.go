@@ -4,13 +4,64 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
+
+// expiryFloor is a key below which the expiry index has no entries. Pebble keeps deleted entries until a compaction, so
+// if each batch of a mass expiry searched from the start of the index, the work would grow quadratically.
+type expiryFloor struct {
+	turn sync.Mutex // held from take until raise
+
+	// added is the earliest time of the entries that were committed since take. Repair can add entries that have
+	// expired long ago. The initial 0 stands for the entries of earlier runs.
+	added atomic.Uint64
+	mu    sync.Mutex
+	key   []byte
+}
+
+// lower must be called after a new entry has become visible.
+func (f *expiryFloor) lower(expires uint64) {
+	for was := f.added.Load(); expires < was; was = f.added.Load() {
+		f.added.CompareAndSwap(was, expires)
+	}
+}
+
+// peek returns the floor.
+func (f *expiryFloor) peek() []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.atMost(f.added.Load())
+}
+
+// take returns the floor to a caller that is about to read the index, and may then raise the floor.
+func (f *expiryFloor) take() []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.key = f.atMost(f.added.Swap(math.MaxUint64))
+	return f.key
+}
+
+func (f *expiryFloor) atMost(expires uint64) []byte {
+	if key := appendIndexKey(nil, expirySpace, expires, nil); f.key == nil || less(key, f.key) {
+		return key
+	}
+	return f.key
+}
+
+// raise records that the entries which existed at take have been deleted up to, but excluding, a key.
+func (f *expiryFloor) raise(key []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.key = key
+}
 
 // Expire implements kv.Store. Like Drop, it frees space, so it works even when the disk is too full for Apply.
 func (p *Pebble) Expire(before int64, limit int) ([][]byte, error) {
@@ -22,13 +73,22 @@ func (p *Pebble) Expire(before int64, limit int) ([][]byte, error) {
 }
 
 func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
-	if p.expiring.Load() <= 0 || before <= 0 {
+	if p.expiring.Load() <= 0 || before <= 0 || limit <= 0 {
 		return nil, p.usable()
 	}
 	if err := errors.Join(p.usable(), p.space.admitDrop()); err != nil {
 		return nil, err
 	}
-	entries, err := p.leases(uint64(before), limit)
+	p.expiryFloor.turn.Lock()
+	defer p.expiryFloor.turn.Unlock()
+	lower, upper := p.expiryFloor.take(), appendIndexKey(nil, expirySpace, uint64(before), nil)
+	if !less(lower, upper) {
+		return nil, nil
+	}
+	entries, err := p.leases(lower, upper, limit)
+	if len(entries) == limit {
+		upper = keyAfter(entries[limit-1])
+	}
 	var changes []*change
 	for chunk := range slices.Chunk(entries, chunkRecords) {
 		if err != nil {
@@ -43,12 +103,15 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 			}
 		}
 	}
+	if err == nil {
+		p.expiryFloor.raise(upper)
+	}
 	return keys, errors.Join(err, p.awaitSync(changes))
 }
 
-// leases returns up to limit entries of the expiry index whose time is earlier than the given bound, oldest first.
-func (p *Pebble) leases(before uint64, limit int) (entries [][]byte, err error) {
-	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: appendIndexKey(nil, expirySpace, 0, nil), UpperBound: appendIndexKey(nil, expirySpace, before, nil)})
+// leases returns up to limit entries of the expiry index between two keys, oldest first.
+func (p *Pebble) leases(lower, upper []byte, limit int) (entries [][]byte, err error) {
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return nil, err
 	}

@@ -193,11 +193,16 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 	if i < 0 {
 		return nil
 	}
-	if err := p.db.Delete(appendLostKey(nil, s), pebble.Sync); err != nil {
+	err = p.discardCensus()
+	if err == nil {
+		err = p.db.Delete(appendLostKey(nil, s), pebble.Sync)
+	}
+	if err != nil {
 		return storeError(fmt.Sprintf("mark key range %v as restored", arc), err)
 	}
 	spans = slices.Delete(spans, i, i+1)
 	p.lost.spans.Store(&spans)
+	wake(p.census.due)
 	return nil
 }
 

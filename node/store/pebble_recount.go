@@ -34,7 +34,7 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 		case <-delay:
 			suspects = p.suspects.added
 		case <-p.tree.due:
-			if !p.space.full.Load() && p.tree.checkpointDue() {
+			if !p.space.full.Load() && (p.tree.checkpointDue() || p.census.unsaved.Load()) {
 				err = p.checkpoint()
 			}
 		}

@@ -50,11 +50,15 @@ func (h head) appendEntryKey(dst, diskKey []byte) []byte {
 	return dst
 }
 
-// index updates the time index when a record's head changes. It takes the old head and the new head. A zero head means
-// that there is no record.
+// index updates the time index and the census when a record's head changes. It takes the old head and the new head. A
+// zero head means that there is no record.
 func (c *change) index(diskKey []byte, was, now head) error {
 	if was.expiring() && now.expiring() && was.expires == now.expires {
 		return nil
+	}
+	c.tallies = appendTallies(c.tallies, placeIn(diskKey), userKey(diskKey), was, now)
+	if now.expiring() && (c.firstExpiry == 0 || now.expires < c.firstExpiry) {
+		c.firstExpiry = now.expires
 	}
 	c.entry = was.appendEntryKey(c.entry[:0], diskKey)
 	if len(c.entry) > 0 {

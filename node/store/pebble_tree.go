@@ -20,7 +20,7 @@ import (
 //
 //	0x00 'j' 0 (8)                    checkpoint: treeFormat | generation (8) | journal number (8) | indexCounts | CRC-32C of that and the tree (4)
 //	0x00 'j' number (8)               a journal entry; see journal.go
-//	0x00 't' generation (8) page (4)  the stored form of the tree, in pages
+//	0x00 't' generation (8) page (4)  the stored form of the tree and then of the census, in pages
 //
 // All integers are big endian. The current tree is the checkpoint plus all journal entries with a higher number.
 // Earlier entries are kept only to restore recentWrites. pebble_oldtree.go explains the checkpoint's key.
@@ -177,6 +177,7 @@ func (p *Pebble) openTree() error {
 			return err
 		}
 	}
+	p.census.open(format == treeFormat, t.root.count.Load() == 0)
 	counted, err := p.openIndex(format == treeFormat)
 	if err == nil && counted {
 		err = p.checkpoint()
@@ -225,7 +226,7 @@ func (p *Pebble) readCurrentTree(note []byte) error {
 	counts := decodeIndexCounts(note[noteHeaderBytes:])
 	err = p.replayJournal(func(number uint64, entry []byte) error {
 		t.recent.add(number, entry, t.root.count.Load())
-		return replay(entry, t.root, &counts)
+		return replay(entry, t.root, &counts, &p.census)
 	})
 	p.addCounts(counts)
 	return err
@@ -249,10 +250,10 @@ func (p *Pebble) loadTree(note []byte) error {
 		return fmt.Errorf("%w: its checksum does not match", errTree)
 	}
 	rest, err := p.tree.root.load(stored, 0)
-	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: it ends with %d unexpected bytes", errTree, len(rest))
+	if err != nil {
+		return err
 	}
-	return err
+	return p.census.load(rest)
 }
 
 // replayJournal calls apply for each journal entry after the checkpoint.
@@ -333,6 +334,7 @@ func (p *Pebble) checkpoint() error {
 	t.pause()
 	t.root.joinAll()
 	stored, number, unsaved, counts := t.root.append(nil), t.number.Load(), t.unsaved.Load(), p.loadCounts()
+	stored = p.census.append(stored)
 	t.resume()
 	t.recounts.Unlock()
 	generation := t.generation + 1
