@@ -11,9 +11,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
+	ringclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 // scanned is what a scan delivered.
@@ -399,4 +401,16 @@ func TestScanSkipsDeletedKeys(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The fake servers lack CountService, like those of earlier releases.
+func TestCountKeysOnOlderServers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := ringclient.CountKeys(ctx, newFakeRing(t, 3).client(nil), []ring.Arc{ring.FullArc()}, census.AllDatabases)
+		if !errors.Is(err, census.ErrUncounted) {
+			t.Errorf("got %v, want %v", err, census.ErrUncounted)
+		}
+	})
 }

@@ -40,9 +40,15 @@ func New(t testing.TB) *Process {
 // NewWithCapacity is New with a store that can become full.
 func NewWithCapacity(t testing.TB, capacity *store.Capacity) *Process {
 	t.Helper()
+	return NewWithStore(t, store.NewMemoryIn(capacity))
+}
+
+// NewWithStore is New with the given empty store.
+func NewWithStore(t testing.TB, records node.Store) *Process {
+	t.Helper()
 	const addr = "127.0.0.1:1" // never dialed
 	l := bufconn.Listen(1 << 20)
-	p := start(t, addr, l, l.DialContext, nil, capacity)
+	p := start(t, addr, l, l.DialContext, nil, records)
 	if err := p.Core.Create(); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +77,7 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 	keys := access.NewKeys([]access.Secret{access.NewSecret()})
 	for i, l := range listeners {
 		addr := l.Addr().String()
-		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys, nil)
+		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys, store.NewMemory())
 		processes[i], members = p, append(members, p.Core.Nodes()...)
 	}
 	all, err := node.NewMembership(members)
@@ -89,7 +95,7 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 
 // start returns a server that has not joined a ring yet. If keys is not nil, the server uses encryption.
 func start(
-	t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys, capacity *store.Capacity,
+	t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys, records node.Store,
 ) *Process {
 	t.Helper()
 	identity := node.Identity{VNodes: 4, Incarnation: 1}
@@ -107,7 +113,7 @@ func start(
 	}
 	p.peers = rpc.NewPeers(p.local, peering...)
 	var err error
-	if p.Core, err = node.New(p.local.Config, identity, addr, p.peers, p.live, store.NewMemoryIn(capacity), node.Events{
+	if p.Core, err = node.New(p.local.Config, identity, addr, p.peers, p.live, records, node.Events{
 		Gone: func(key []byte, expired bool) { p.Channels.Gone(key, expired) }, GoneMatters: func() bool { return p.Channels.Heeded() },
 	}); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
@@ -68,6 +69,8 @@ func (s indexedStore) Drop(entries []node.Entry) (int, error) {
 	return n, err
 }
 
+func (s indexedStore) Census() census.Store { return census.Of(s.Store) }
+
 func (s indexedStore) Expire(before int64, limit int) ([][]byte, error) {
 	keys, err := s.Store.Expire(before, limit)
 	for _, key := range keys {
@@ -111,9 +114,13 @@ const loadBatch = 4096
 
 // load adds the records from earlier runs to the index.
 func (c *Cache) load(ctx context.Context) {
+	charged := census.Pages
+	for _, d := range c.databases {
+		charged |= census.Database(d.DB)
+	}
 	for _, arc := range c.arcsToLoad() {
 		for from, more := (node.Cursor{}), true; more && ctx.Err() == nil; {
-			entries, err := c.store.List(arc, from, loadBatch)
+			entries, err := census.List(c.store, charged, arc, from, loadBatch)
 			if err != nil {
 				c.log.Warn().Err(err).Msg("cannot list the stored keys, so some of them are not evicted; retrying")
 				pause(ctx, time.Minute, nil)

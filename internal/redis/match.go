@@ -38,6 +38,16 @@ func (m *Matcher) Match(name []byte) bool {
 	return matches
 }
 
+// Prefix returns bytes with which every matching name begins.
+func (m *Matcher) Prefix() []byte {
+	for i, c := range m.Pattern {
+		if c == '*' || c == '?' || c == '[' || c == '\\' {
+			return m.Pattern[:i]
+		}
+	}
+	return m.Pattern
+}
+
 // Err returns [ErrPatternCost] if a result of Match may have been wrong, and otherwise nil.
 func (m *Matcher) Err() error {
 	if m.exceeded.Load() {

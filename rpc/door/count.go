@@ -25,3 +25,6 @@ func (l *localRing) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64,
 	}
 	return nil, errors.ErrUnsupported
 }
+
+// Unwrap lets client.CountKeys find the client.
+func (l *localRing) Unwrap() any { return l.Ring }

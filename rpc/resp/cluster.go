@@ -195,7 +195,7 @@ func clusterKeysIn(ctx context.Context, s *session, args [][]byte) {
 func (s *session) inSlot(ctx context.Context, slot int) (names [][]byte, err error) {
 	wanted := func(name []byte) bool { return ring.Slot(name) == slot }
 	if s.db != 0 || !s.door.slots().ordered {
-		return s.names(ctx, wanted)
+		return s.names(ctx, nil, wanted)
 	}
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()

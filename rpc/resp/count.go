@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
@@ -14,7 +15,7 @@ import (
 // count returns the number of wanted keys in each database. It is exact up to limit keys. Beyond that, it extrapolates
 // in each part of the ring from the keys that it has seen there. Such a sample misses a large tag, or gives it too much
 // weight, so large tags are estimated separately.
-func (d *Door) count(ctx context.Context, limit int, wanted func([]byte) bool) (all [databases]size, err error) {
+func (d *Door) count(ctx context.Context, limit int, wanted func([]byte) bool) (all census.Sizes, err error) {
 	total, exact, err := d.countOutside(ctx, nil, limit, wanted)
 	if err == nil && !exact {
 		if dense := d.denseRanges(ctx); len(dense) > 0 {
@@ -24,7 +25,7 @@ func (d *Door) count(ctx context.Context, limit int, wanted func([]byte) bool) (
 		}
 	}
 	for db, n := range total {
-		all[db] = size{int64(math.Round(n.keys)), int64(math.Round(n.expires))}
+		all[db] = census.Size{Keys: int64(math.Round(n.keys)), Expiring: int64(math.Round(n.expires))}
 	}
 	return all, err
 }

@@ -26,7 +26,7 @@ func TestCountWithTags(t *testing.T) {
 				d.talk(t).ask(mset...)
 				for limit, tolerance := range map[int]int64{keys: 0, maxSampled: keys / 4} {
 					all, err := d.count(t.Context(), limit, func([]byte) bool { return true })
-					if got := all[0].keys; err != nil || got < keys-tolerance || got > keys+tolerance {
+					if got := all[0].Keys; err != nil || got < keys-tolerance || got > keys+tolerance {
 						t.Errorf("limit %d: got %d, %v, want %d ± %d", limit, got, err, keys, tolerance)
 					}
 				}
@@ -57,7 +57,7 @@ func TestCountWithLargeTags(t *testing.T) {
 		c.pushMany("list")
 		const keys = 5001
 		all, err := d.count(t.Context(), 500, func(key []byte) bool { return door.DatabaseOf(key) == 0 })
-		if got := all[0].keys; err != nil || got < keys*85/100 || got > keys*115/100 {
+		if got := all[0].Keys; err != nil || got < keys*85/100 || got > keys*115/100 {
 			t.Errorf("got %d, %v, want %d ± 15%%", got, err, keys)
 		}
 	})

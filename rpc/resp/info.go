@@ -23,7 +23,7 @@ import (
 var infoCommand = command{
 	spec: spec{
 		Name: "info", Syntax: "[section ...]", Arity: -1, Group: "server", Since: "1.0.0",
-		Differs: "returns only the fields that monitoring tools and client libraries read. Key counts above 1,000 are estimates, and `used_memory_peak` is the highest value that `INFO` has reported",
+		Differs: "returns only the fields that monitoring tools and client libraries read. [Key counts](#counting-keys) may be a second old, and `used_memory_peak` is the highest value that `INFO` has reported",
 	},
 	serve: info,
 }
@@ -64,12 +64,12 @@ var sections = []section{
 	}},
 	{"Keyspace", func(_ context.Context, s *session) [][2]any {
 		var lines [][2]any
-		if s.inScript() || !s.visitor.Lists(s.db) { // a script would hold up its tag while the ring is counted
+		if !s.seesKeyspace() {
 			return nil
 		}
 		for db, n := range s.databaseSizes() {
-			if n.keys > 0 && s.visitor.Lists(s.firstDB()+db) {
-				lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.keys, n.expires)})
+			if n.Keys > 0 && s.visitor.Lists(s.firstDB()+db) {
+				lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Keys, n.Expiring)})
 			}
 		}
 		return lines
@@ -80,6 +80,9 @@ func info(ctx context.Context, s *session, args [][]byte) {
 	wanted := strings.Fields(strings.ToLower(string(bytes.Join(args[1:], []byte(" ")))))
 	all := slices.Contains(wanted, "all") || slices.Contains(wanted, "everything")
 	usual := len(wanted) == 0 || slices.Contains(wanted, "default")
+	if slices.Contains(wanted, "keyspace") && s.seesKeyspace() {
+		s.door.sizes.refresh(ctx, s.door)
+	}
 	var text strings.Builder
 	for _, part := range sections {
 		byDefault := usual && part.name != "Commandstats"
@@ -96,6 +99,9 @@ func info(ctx context.Context, s *session, args [][]byte) {
 	}
 	s.Verbatim(text.String())
 }
+
+// seesKeyspace reports whether INFO counts keys. A script would hold up its tag while the ring is counted.
+func (s *session) seesKeyspace() bool { return !s.inScript() && s.visitor.Lists(s.db) }
 
 // inScript reports whether the session runs a command for a script, and therefore has no connection.
 func (s *session) inScript() bool { return s.client == nil }

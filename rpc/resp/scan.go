@@ -14,12 +14,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/door"
+	ringclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 var scanCommands = []command{
@@ -41,7 +43,7 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
-			Differs: "the count is exact up to 20,000 keys. Above that, it is estimated from a sample",
+			Differs: "is not a snapshot; see [Counting keys](#counting-keys)",
 		},
 		mode: walksKeys, serve: dbSize,
 	},
@@ -122,11 +124,13 @@ func partOf(part int) (id ring.ID) {
 func from(id ring.ID) ring.Arc { return ring.Arc{After: id.Prev(), Through: ring.ID{}.Prev()} }
 
 // withScanTimeout replaces the command timeout for a command that scans all keys. If an earlier command has timed out,
-// the scan keeps the expired deadline: a flush must not start after the client has given up.
+// the scan keeps the expired deadline: a flush must not start after the client has given up. The replicas list
+// only the keys of the selected database for the returned context.
 func (s *session) withScanTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if door.Expired(ctx) && !s.ownTimeout {
 		return context.WithDeadline(ctx, time.Time{})
 	}
+	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: census.Database(s.db)})
 	longer, cancel := context.WithTimeout(door.Listing(context.WithoutCancel(ctx), s.db), scanTimeout)
 	return longer, func() {
 		cancel()
@@ -224,7 +228,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 
 func allNames(ctx context.Context, s *session, args [][]byte) {
 	like := redis.Matcher{Pattern: append([]byte{}, args[1]...)}
-	names, err := s.names(ctx, like.Match)
+	names, err := s.names(ctx, like.Prefix(), like.Match)
 	if err = cmp.Or(err, like.Err()); err != nil {
 		s.Fail(failureOf(err))
 		return
@@ -232,10 +236,11 @@ func allNames(ctx context.Context, s *session, args [][]byte) {
 	s.bulks(ctx, names)
 }
 
-// names returns the names of all keys in the selected database that match like.
-func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, error) {
+// names returns the names of all keys in the selected database that match like, which all begin with start.
+func (s *session) names(ctx context.Context, start []byte, like func([]byte) bool) ([][]byte, error) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
+	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: census.Database(s.db), Prefix: append([]byte(s.prefix()), start...)})
 	var names [parts][][]byte
 	var size atomic.Int64
 	prefix := len(s.prefix())
@@ -308,17 +313,19 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	name := string(bytes.ToUpper(args[0]))
-	wanted := func(key []byte) bool {
-		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && s.covers(door.DatabaseOf(key))
+	wanted := census.Database(s.db)
+	if name == "FLUSHALL" {
+		wanted |= s.covered()
 	}
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	if ctx.Err() == nil {
 		ctx = context.WithoutCancel(ctx) // Clear continues for as long as it makes progress
 	}
+	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: wanted})
 	var found atomic.Bool // a key to delete
 	err := s.door.keys.ClearRanges(ctx, s.flushed(name == "FLUSHALL"), func(key []byte) bool {
-		if !wanted(key) {
+		if !wanted.HasKey(key) {
 			return false
 		}
 		found.Store(true)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -49,16 +50,16 @@ func (s *session) randomRange() ring.Arc {
 
 // countShard counts the keys of a single-shard database. If there are more than limit, it extrapolates from the part
 // of the key range that they occupy.
-func (d *Door) countShard(ctx context.Context, db, limit int) (n size, err error) {
+func (d *Door) countShard(ctx context.Context, db, limit int) (n census.Size, err error) {
 	mine := func(key []byte) bool { return door.DatabaseOf(key) == db }
 	err = d.walk(ctx, door.DatabaseArc(db), 0, mine, func(r node.Record) error {
-		if n.keys == int64(limit) {
+		if n.Keys == int64(limit) {
 			factor := (1 << cursorBits) / float64(program.ShardCursor(r.Place)+1)
-			n = size{int64(math.Round(float64(n.keys) * factor)), int64(math.Round(float64(n.expires) * factor))}
+			n = census.Size{Keys: int64(math.Round(float64(n.Keys) * factor)), Expiring: int64(math.Round(float64(n.Expiring) * factor))}
 			return errEnough
 		}
-		if n.keys++; r.Expires != 0 {
-			n.expires++
+		if n.Keys++; r.Expires != 0 {
+			n.Expiring++
 		}
 		return nil
 	})
@@ -66,10 +67,10 @@ func (d *Door) countShard(ctx context.Context, db, limit int) (n size, err error
 }
 
 // recountShards corrects an estimate for the whole ring, whose sample can miss a small single-shard database entirely.
-func (d *Door) recountShards(ctx context.Context, all *[databases]size, limit int) (err error) {
+func (d *Door) recountShards(ctx context.Context, all *census.Sizes, limit int) (err error) {
 	var total int64
 	for _, n := range all {
-		total += n.keys
+		total += n.Keys
 	}
 	for db := door.Databases; db < databases && total >= int64(limit) && err == nil; db++ {
 		all[db], err = d.countShard(ctx, db, limit)

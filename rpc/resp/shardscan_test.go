@@ -79,8 +79,8 @@ func TestSingleShardListing(t *testing.T) {
 			}
 		}
 		c.want(":1200", "dbsize")
-		if n, err := d.countShard(t.Context(), c.s.db, 400); err != nil || n.keys < 1000 || n.keys > 1400 {
-			t.Errorf("the estimate for 1,200 keys is %d, %v", n.keys, err)
+		if n, err := d.countShard(t.Context(), c.s.db, 400); err != nil || n.Keys < 1000 || n.Keys > 1400 {
+			t.Errorf("the estimate for 1,200 keys is %d, %v", n.Keys, err)
 		}
 		c.steps([2]string{"flushdb\r\nflushall\r\ndbsize\r\nrandomkey", "+OK +OK :0 $-1"})
 		if share.Load() > 0 {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -85,3 +86,5 @@ func (s crashingStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
 func (s crashingStore) Drop(entries []node.Entry) (int, error) {
 	return between(func() (int, error) { return s.Store.Drop(entries) })
 }
+
+func (s crashingStore) Census() census.Store { return census.Of(s.Store) }

@@ -5,10 +5,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -85,20 +88,65 @@ func (b *batch) list(w *redis.Reply, name string, args [][]byte) error {
 		return b.scan(w, args)
 	case "randomkey":
 		return b.randomKey(w)
+	case "dbsize":
+		n, err := b.size()
+		if err == nil {
+			w.Integer(n)
+		}
+		return err
 	}
-	var all selection
-	if name == "keys" {
-		all.like = &redis.Matcher{Pattern: append([]byte{}, args[1]...)}
-	}
-	names, _, err := b.page(0, 0, all)
-	switch {
-	case err != nil:
-	case name == "keys":
+	names, _, err := b.page(0, 0, selection{like: &redis.Matcher{Pattern: append([]byte{}, args[1]...)}})
+	if err == nil {
 		w.Bulks(names)
-	default:
-		w.Integer(int64(len(names)))
 	}
 	return err
+}
+
+// size returns the number of keys in the database. It lists them only if the owner has no count.
+func (b *batch) size() (int64, error) {
+	if err := b.writeJournaled(); err != nil {
+		return 0, err
+	}
+	prefix := []byte(b.current.step.Prefix)
+	var known [][]byte // the keys whose state in the batch overrides the stored one
+	var existing, others int64
+	for _, e := range b.entries {
+		if !bytes.HasPrefix(e.key, prefix) || !e.isLoaded() && !e.deleted {
+			continue
+		}
+		known = append(known, e.key)
+		if e.isLoaded() && e.value.Exists() {
+			existing++
+		}
+	}
+	err := census.ErrUncounted
+	if owner, ok := b.tag.(keyCounter); ok {
+		b.wait(func() { others, err = owner.CountOthers(keyspace.DatabaseOf(prefix), known) })
+	}
+	if errors.Is(err, census.ErrUncounted) {
+		names, _, err := b.page(0, 0, selection{})
+		return int64(len(names)), err
+	}
+	if err != nil {
+		b.readErr = err
+		return 0, err
+	}
+	return existing + others, b.checkTime()
+}
+
+// keyCounter is a node.Tag that can count the stored keys of a single-shard database, apart from the given ones.
+type keyCounter interface {
+	CountOthers(db int, keys [][]byte) (int64, error)
+}
+
+// writeJournaled waits until the stores have the keys of the previous batch, which the owner's loop may not have
+// written yet.
+func (b *batch) writeJournaled() error {
+	if owner, ok := b.tag.(interface{ WriteJournaled() error }); ok {
+		b.wait(func() { b.readErr = owner.WriteJournaled() })
+		return b.readErr
+	}
+	return nil
 }
 
 func (b *batch) scan(w *redis.Reply, args [][]byte) error {
@@ -154,12 +202,8 @@ func (s selection) hasType(form node.Form) bool {
 // page examines about count records from a cursor on, or all of them if count is 0. It returns the names of the
 // selected keys, and the next cursor, which is 0 at the end.
 func (b *batch) page(cursor uint64, count int, wanted selection) (names [][]byte, next uint64, err error) {
-	// The owner's loop may run this batch before the stores have the keys of the previous one.
-	if owner, ok := b.tag.(interface{ WriteJournaled() error }); ok {
-		b.wait(func() { b.readErr = owner.WriteJournaled() })
-		if b.readErr != nil {
-			return nil, 0, b.readErr
-		}
+	if err := b.writeJournaled(); err != nil {
+		return nil, 0, err
 	}
 	prefix := []byte(b.current.step.Prefix)
 	gets, next, err := b.candidates(prefix, cursor, count, wanted)

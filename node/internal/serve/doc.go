@@ -108,6 +108,8 @@
 //	watch.go           watches of a key
 //	watchprefix.go     watches of a prefix
 //	listing.go         the lists of keys for scans and prefix watches
+//	listing_skip.go    skipping the records of other databases
+//	count.go           the numbers of keys, for DBSIZE
 //
 // Writes:
 //

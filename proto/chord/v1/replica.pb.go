@@ -1210,7 +1210,11 @@ type ListRequest struct {
 	Sparse bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
 	// Set by a server that compares records, and that continues until it gets an empty page. The replica may return fewer
 	// entries than the limit in order to read fewer bytes, and sets no other field. Older versions ignore this field.
-	ShortPages    bool `protobuf:"varint,9,opt,name=short_pages,json=shortPages,proto3" json:"short_pages,omitempty"`
+	ShortPages bool `protobuf:"varint,9,opt,name=short_pages,json=shortPages,proto3" json:"short_pages,omitempty"`
+	// These fields ask the replica to omit the keys of other Redis databases, and those without the prefix. As in a sparse
+	// request, the last entry may be any record. Servers of earlier releases ignore both fields.
+	Databases     uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
+	Prefix        []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1280,6 +1284,20 @@ func (x *ListRequest) GetShortPages() bool {
 	return false
 }
 
+func (x *ListRequest) GetDatabases() uint32 {
+	if x != nil {
+		return x.Databases
+	}
+	return 0
+}
+
+func (x *ListRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1342,7 +1360,7 @@ type ListResponse struct {
 	// For each entry, whether it is a tombstone. Servers of earlier releases leave this empty.
 	Tombstones    []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
 	Omitted       uint64 `protobuf:"fixed64,5,opt,name=omitted,proto3" json:"omitted,omitempty"` // for a sparse request, the sum of the hashes of the omitted tombstones
-	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse request: the range may continue, even if there are fewer entries than the limit
+	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse or filtered request: the range may continue, even if there are fewer entries than the limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1802,14 +1820,17 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\x98\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xce\x01\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06sparse\x18\x04 \x01(\bR\x06sparse\x12\x1f\n" +
 	"\vshort_pages\x18\t \x01(\bR\n" +
-	"shortPages\"F\n" +
+	"shortPages\x12\x1c\n" +
+	"\tdatabases\x18\n" +
+	" \x01(\aR\tdatabases\x12\x16\n" +
+	"\x06prefix\x18\v \x01(\fR\x06prefix\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xc1\x01\n" +

@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -178,6 +179,8 @@ type keyPage struct {
 func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse bool) (l keyPage, err error) {
 	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
+		filter, _ := ctx.Value(filterKey{}).(census.Filter)
+		request.Databases, request.Prefix = uint32(filter.Databases), filter.Prefix
 		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
 		if err != nil {
 			return err

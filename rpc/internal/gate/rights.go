@@ -57,6 +57,8 @@ var rights = map[string]roles{
 
 	chordv1.RedisService_Connect_FullMethodName: users,
 
+	chordv1.CountService_CountKeys_FullMethodName: processes,
+
 	chordv1.BridgeService_Connect_FullMethodName: processes,
 
 	chordv1.ProgramService_Run_FullMethodName:   processes,

@@ -3,14 +3,15 @@ package server
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// maxSparsePages is how many pages of wire.MaxPage records one sparse listing reads at most.
-const maxSparsePages = 16
+// maxExamined is the number of records after which a listing that omits some of them returns what it has found.
+const maxExamined = 16 * wire.MaxPage
 
 func listResponse(l *node.Listing) *chordv1.ListResponse {
 	tombstones := make([]bool, len(l.Entries))
@@ -22,31 +23,45 @@ func listResponse(l *node.Listing) *chordv1.ListResponse {
 	}
 }
 
-// listSparse lists up to limit keys without their tombstones; see ListRequest.sparse.
-func listSparse(ctx context.Context, p Processor, arc ring.Arc, from node.Cursor, limit int) (*chordv1.ListResponse, error) {
+// listSelected answers a request that is sparse or has a filter.
+func listSelected(ctx context.Context, p Processor, arc ring.Arc, request *chordv1.ListRequest) (*chordv1.ListResponse, error) {
+	filter := census.Filter{Databases: census.Set(request.GetDatabases()), Prefix: request.GetPrefix()}
+	list := p.ListKept
+	if skipper := census.OfProcess(p); skipper != nil && filter.Databases != 0 {
+		list = func(ctx context.Context, arc ring.Arc, from node.Cursor, limit int) (node.Listing, error) {
+			return skipper.ListDatabases(ctx, arc, from, limit, filter.Databases)
+		}
+	}
+	from, limit := node.Cursor{Key: request.GetFromKey()}, int(request.GetLimit())
+	page := limit // enough if the filter selects all keys, as it does in most stores
+	if request.GetSparse() {
+		page = wire.MaxPage
+	}
 	var all node.Listing
 	var omitted uint64
 	more := true
-	for page := 1; more && page <= maxSparsePages && len(all.Entries) < limit; page++ {
-		l, err := p.ListKept(ctx, arc, from, wire.MaxPage)
+	for examined := 0; more && examined < maxExamined && len(all.Entries) < limit; page = min(4*page, wire.MaxPage) {
+		l, err := list(ctx, arc, from, page)
 		if err != nil {
 			return nil, err
 		}
-		if page == 1 {
+		if examined == 0 {
 			all.Deed, all.Owned = l.Deed, l.Owned
 		} else if l.Deed.Filled != all.Deed.Filled || l.Deed.Arc != all.Deed.Arc {
 			return nil, node.ErrNotReady // an election has intervened, so the client must list these keys again
 		}
-		more = len(l.Entries) == wire.MaxPage
+		more, examined = len(l.Entries) == page, examined+len(l.Entries)
 		for i, e := range l.Entries {
 			if len(all.Entries) == limit {
 				break
 			}
-			// If the page limit ends the listing, its last entry must be returned as the client's cursor.
-			last := page == maxSparsePages && i == wire.MaxPage-1
-			if e.Tombstone && !last {
+			switch {
+			case examined >= maxExamined && i == page-1: // the client needs this entry as its cursor
+				all.Entries = append(all.Entries, e)
+			case !filter.Selects(e.Key):
+			case e.Tombstone && request.GetSparse():
 				omitted += e.Hash
-			} else {
+			default:
 				all.Entries = append(all.Entries, e)
 			}
 			from = node.Cursor{Key: e.Key}

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
-	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // numbered is a replica whose keys are the numbers from 1 to size. All of them are deleted, except for those in live.
@@ -28,14 +28,14 @@ func (n numbered) ListKept(_ context.Context, _ ring.Arc, from node.Cursor, limi
 
 // Sparse listings return every live key, account for every tombstone, and need few requests.
 func TestListSparse(t *testing.T) {
-	const most, limit = maxSparsePages * wire.MaxPage, 2
+	const most, limit = maxExamined, 2
 	for _, size := range []int{3 * most, 3*most + 5} {
 		replica := numbered{size: size, live: []int{1, 2, 3, most + 2, 3*most - 1}}
 		var live []int
 		var from node.Cursor
 		records, requests := 0, 0
 		for more := true; more; requests++ {
-			m, err := listSparse(t.Context(), replica, ring.FullArc(), from, limit)
+			m, err := listSelected(t.Context(), replica, ring.FullArc(), &chordv1.ListRequest{FromKey: from.Key, Limit: limit, Sparse: true})
 			if err != nil || len(m.Entries) > limit {
 				t.Fatalf("got %v, %v, want at most %d entries", m, err, limit)
 			}

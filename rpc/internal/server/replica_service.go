@@ -142,8 +142,8 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 		}
 		return &chordv1.ListResponse{Entries: wire.EntriesToProto(entries)}, nil
 	}
-	if m.GetSparse() {
-		return listSparse(ctx, p, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
+	if m.GetSparse() || m.GetDatabases() != 0 || len(m.GetPrefix()) > 0 {
+		return listSelected(ctx, p, arc, m)
 	}
 	l, err := p.ListKept(ctx, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
 	if err != nil {

@@ -1,0 +1,183 @@
+package serve
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// The owner counts keys in its own store, for the same reason that a confirmed read can use that store (confirm.go). A
+// count reflects every write that was acknowledged before it began. It is not a snapshot: it may or may not reflect a
+// write that is in flight, or whose outcome is unknown.
+
+var _ census.Server = (*Server)(nil)
+
+// CountOwned implements census.Server.
+func (s *Server) CountOwned(ctx context.Context, arcs []ring.Arc, databases census.Set) ([]ring.Arc, census.Sizes, error) {
+	var none census.Sizes
+	if _, confirms := s.Peers.(kv.Confirmer); !confirms {
+		return nil, none, census.ErrUncounted
+	}
+	if err := s.Present(); err != nil {
+		return nil, none, err
+	}
+	first, err := s.awaitRange(ctx, arcs[0].After.Next(), &kv.Op{Kind: kv.OpGet})
+	if first == nil {
+		return nil, none, err
+	}
+	ranges, parts := s.ownedParts(arcs)
+	if len(ranges) == 0 {
+		return nil, none, owner.ErrElecting
+	}
+	if err := s.finishJournals(ctx, parts, databases); err != nil {
+		return nil, none, err
+	}
+	sizes, _, err := census.Of(s.replica.Store).Count(parts, databases, s.expiryMillis())
+	if err != nil {
+		return nil, none, err
+	}
+	// If the server has lost a range meanwhile, it may have dropped the records before they were counted.
+	after, _ := s.ownedParts(arcs)
+	if !slices.EqualFunc(ranges, after, func(a, b *owner.Range) bool { return rangeOf(a) == rangeOf(b) }) {
+		return nil, none, owner.ErrElecting
+	}
+	return parts, sizes, s.confirmRanges(ctx, ranges)
+}
+
+// expiryMillis returns the time up to which TTLs have expired, in Unix milliseconds.
+func (s *Server) expiryMillis() int64 { return int64(s.replica.Clock.ExpiryTime() >> 16) }
+
+// ownedParts returns the ranges of this server that overlap some key ranges and serve reads, and the overlapping parts.
+func (s *Server) ownedParts(arcs []ring.Arc) (ranges []*owner.Range, parts []ring.Arc) {
+	get := &kv.Op{Kind: kv.OpGet}
+	for _, keyRange := range s.owner.Ranges.All() {
+		if s.owner.Owning(keyRange.Arc.Through, get) == nil {
+			continue
+		}
+		before := len(parts)
+		for _, arc := range arcs {
+			parts = append(parts, keyRange.Arc.Overlap(arc)...)
+		}
+		if len(parts) > before {
+			ranges = append(ranges, keyRange)
+		}
+	}
+	return ranges, parts
+}
+
+// maxFinishing is how many journals a count waits for at a time.
+const maxFinishing = 256
+
+// finishJournals completes the transactions in some key ranges that may concern the given databases. A transaction
+// takes effect with its journal, so the store's counts can lag behind it; see listing.go.
+func (s *Server) finishJournals(ctx context.Context, arcs []ring.Arc, databases census.Set) error {
+	patience, cancel := s.Runtime.WithTimeout(ctx, s.Config.ReplicaTimeout/2) // well below the timeout of the RPC
+	defer cancel()
+	var journals []kv.Cursor
+	for _, arc := range arcs {
+		found, err := census.Of(s.replica.Store).Journals(arc)
+		if err != nil {
+			return err
+		}
+		journals = append(journals, slices.DeleteFunc(found, isSegment)...)
+	}
+	var failed error
+	for some := range slices.Chunk(journals, maxFinishing) {
+		s.Runtime.Gather(len(some), func(i int) error {
+			tag, _ := ring.BySlot.TagArc(some[i].Key)
+			_, concerned, err := s.skipOthers(ctx, tag, databases)
+			if err == nil && !concerned {
+				return nil
+			}
+			return s.finishWithin(patience, some[i].Key)
+		}, nil, func(_ int, err error) (enough bool) {
+			failed = cmp.Or(failed, err)
+			return false
+		})
+	}
+	switch {
+	case errors.Is(failed, kv.ErrCorrupt), errors.Is(failed, kv.ErrStoreFull):
+		return census.ErrUncounted // a retry would fail too, whereas a listing fails only if it needs a key of that tag
+	case failed != nil:
+		return owner.ErrElecting // the caller retries, and does not take this server for dead
+	}
+	return nil
+}
+
+func isSegment(journal kv.Cursor) bool { return !bytes.Equal(journal.Key, kv.JournalOf(journal.Key)) }
+
+// rangeConfirmation waits for the confirmation of a whole key range.
+type rangeConfirmation struct {
+	keyRange *owner.Range
+	done     func(ok bool)
+}
+
+func (c rangeConfirmation) subject() (*owner.Range, kv.Level) { return c.keyRange, kv.LevelQuorum }
+
+func (c rangeConfirmation) confirmed(_ *outbox, ok bool) { c.done(ok) }
+
+// confirmRanges fails unless a quorum confirms that this server still owns the ranges, of which there is at least one.
+func (s *Server) confirmRanges(ctx context.Context, ranges []*owner.Range) error {
+	var confirmed atomic.Int64
+	err := s.Runtime.Await(ctx, func(wake func()) {
+		var answered atomic.Int64
+		done := func(ok bool) {
+			if ok {
+				confirmed.Add(1)
+			}
+			n := answered.Add(1)
+			if n == int64(len(ranges)) {
+				wake()
+			}
+		}
+		var list []confirmable
+		for _, keyRange := range ranges {
+			list = append(list, rangeConfirmation{keyRange, done})
+		}
+		s.confirm(list)
+	})
+	if err == nil && confirmed.Load() < int64(len(ranges)) {
+		return errUnconfirmed
+	}
+	return err
+}
+
+var errUnconfirmed = fmt.Errorf("%w: too few replicas have confirmed that this server owns the counted keys", kv.ErrConsistency)
+
+// CountOthers returns the number of keys in the turn's single-shard database, apart from the given ones. The Runner
+// calls it after WriteJournaled. The turn keeps out other writes, so this count is a snapshot.
+func (v view) CountOthers(db int, keys [][]byte) (int64, error) {
+	s := v.server
+	arc, ok := s.Placement().TagArc([]byte(keyspace.DatabasePrefix(db)))
+	if !ok || v.keyRange.Node.Doubts() { // see trusts
+		return 0, census.ErrUncounted
+	}
+	v.yield()
+	now := s.expiryMillis()
+	sizes, exact, err := census.Of(s.replica.Store).Count([]ring.Arc{arc}, census.Database(db), now)
+	if err != nil || !exact {
+		return 0, cmp.Or(err, census.ErrUncounted)
+	}
+	n := sizes[db].Keys
+	for _, key := range keys {
+		r, err := s.replica.ReadBy(v.keyRange.Ballot, v.placeOf(key), key)
+		if err != nil {
+			return 0, err
+		}
+		// If a value has expired and been removed since it was counted, its tombstone still has the expiry time.
+		if r.Expires > now || r.Exists() && r.Expires == 0 {
+			n--
+		}
+	}
+	return n, nil
+}
