@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -93,8 +94,15 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 	cutoff := time.Now().Add(-status.ClockOff - collection.AbandonedAfter).UnixMilli()
 	abandoned := func(v node.Version) bool { return status.ClockError == nil && v.Millis() < cutoff }
 	for _, n := range status.Nodes {
+		if !n.Serving {
+			continue
+		}
+		journals, _ := census.Of(s.data.records).Journals(n.View.Arc()) // without counts, list skips nothing and finds them
+		for _, journal := range journals {
+			s.journals = append(s.journals, keyspace.TagOfJournal(journal.Key))
+		}
 		// Bound: each round continues after the previous one, until the key range ends.
-		for cursor, more := (node.Cursor{}), n.Serving; more && ctx.Err() == nil; {
+		for cursor, more := (node.Cursor{}), true; more && ctx.Err() == nil; {
 			sets, hashes, next, failed := s.list(ctx, n.View.Arc(), cursor)
 			err, cursor, more = cmp.Or(err, failed), next, next.Key != nil
 			for prefix, set := range sets {
@@ -112,6 +120,7 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 // never report its keys, and eviction would not count them.
 func (s *pageSweeper) finishTransactions(ctx context.Context) (err error) {
 	var gets []node.Op
+	slices.SortFunc(s.journals, bytes.Compare)
 	for _, key := range slices.CompactFunc(s.journals, bytes.Equal) {
 		gets = append(gets, node.Op{Kind: node.OpGet, Key: key, Bare: true})
 	}
@@ -128,7 +137,7 @@ func (s *pageSweeper) list(ctx context.Context, arc ring.Arc, from node.Cursor) 
 	sets, hashes = make(collection.PageSets), make(map[*collection.PageSet]uint64)
 	for pages := 0; pages < maxSweptPages; {
 		began := time.Now()
-		entries, err := s.core.List(ctx, arc, from, sweepBatch)
+		entries, err := census.List(s.data.records, census.Pages, arc, from, sweepBatch)
 		for _, e := range entries {
 			if set := sets.Add(e.Key); set != nil {
 				hashes[set] += e.Hash
@@ -143,7 +152,7 @@ func (s *pageSweeper) list(ctx context.Context, arc ring.Arc, from node.Cursor) 
 		if err != nil || len(entries) < sweepBatch || !sleepFor(ctx, took) { // leave time for clients
 			return sets, hashes, node.Cursor{}, err
 		}
-		from = node.Cursor{Key: entries[len(entries)-1].Key}
+		from = entries[len(entries)-1].Cursor()
 	}
 	return sets, hashes, from, nil
 }

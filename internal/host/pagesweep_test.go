@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -134,6 +135,18 @@ func testSweepFinishesTransactions(t *testing.T) {
 	for _, was := range left {
 		if r, _, err := p.data.records.GetAt(was.Place, was.Key); err != nil || r.Exists() {
 			t.Errorf("%q is still in the store: %v", was.Key, err)
+		}
+	}
+}
+
+func TestSweepListsNothingWithoutPages(t *testing.T) {
+	records := doortest.NewMeteredStore()
+	s := pageSweeper{process: &process{data: &data{records: records}}}
+	for _, n := range []int{500, 5000} {
+		records.Fill(t, 0, n)
+		records.Fill(t, 16, n)
+		if _, _, _, err := s.list(t.Context(), ring.FullArc(), node.Cursor{}); err != nil || records.Listed.Load() > 0 {
+			t.Errorf("%d keys in each database: listed %d records, %v", n, records.Listed.Load(), err)
 		}
 	}
 }
