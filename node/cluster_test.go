@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -465,6 +466,18 @@ func (w *wire) Grant(ctx context.Context, to node.Member, ballot node.Ballot, ar
 		return node.Granted{}, err
 	}
 	return p.Grant(ctx, to, ballot, arcs)
+}
+
+// Handover implements handover.Caller.
+func (w *wire) Handover(ctx context.Context, to node.Member, req handover.Request) (handover.State, error) {
+	p, err := w.to(ctx, ring.Ref{Addr: to.Addr})
+	if err != nil {
+		return handover.Declined, err
+	}
+	if _, err := p.Grant(ctx, to, node.Ballot{}, nil); err != nil {
+		return handover.Declined, err
+	}
+	return handover.Handle(p.Process, req), nil
 }
 
 func (w *wire) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {

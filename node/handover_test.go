@@ -359,11 +359,12 @@ func TestReliefEndsWithOneNode(t *testing.T) {
 }
 
 // While the old owner is serving, a joining server copies its share slowly, so that clients have priority. If the old
-// owner fails, clients have to wait, so the joining server copies at full speed.
+// owner fails and no replica takes its place, clients have to wait, so the joining server copies at full speed.
 func TestHurriesWhenNobodyServes(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.RepairRate, cfg.BatchRecords = 10_000, 10 // one batch per second
 	inCluster(t, 608, cfg, func(c *cluster) {
+		c.peers = func(w *wire) node.Peers { return struct{ node.Peers }{w} } // without handovers
 		procs := c.bootstrap(4, 1)
 		c.converge(time.Minute)
 		var keys [][]byte

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -58,6 +59,7 @@ type dataRequest struct {
 	ballot   node.Ballot // the ballot that the owner acts under, or asks to be granted
 	replaces []node.Version
 	promises []node.Promise
+	handover *handover.Request
 	ranges   []node.OwnedRange // that are to be confirmed
 
 	said *node.Hello // of who says hello while it waits to start a ring, or has started one
@@ -82,6 +84,7 @@ type dataAnswer struct {
 	parts    []node.PartAnswer
 	hello    *node.Hello
 	granted  node.Granted
+	handover handover.State
 	refused  []bool // ranges
 }
 

@@ -1,6 +1,10 @@
 package sim
 
-import "context"
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/handover"
+)
 
 // handle executes a request at the process of the host and writes the answer down.
 func (h *Host) handle(c *call, a *answer) {
@@ -51,6 +55,9 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	case MethodGrant:
 		d.granted, a.err = p.Grant(ctx, q.member, q.ballot, q.arcs)
 		d.granted.Member.Addr = h.addr
+		if a.err == nil && q.handover != nil {
+			d.handover = handover.Handle(p, *q.handover)
+		}
 	case MethodSettle:
 		a.err = p.Settle(ctx, q.member, q.promises)
 	case MethodApply:

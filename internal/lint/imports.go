@@ -30,6 +30,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/activity", "ring"},
 	{"internal/dataformat", "node/kv"},
 	{"internal/census", "ring node/kv"},
+	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
 	{"internal/replication", "ring"},
@@ -53,14 +54,14 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/activity internal/dataformat internal/reach internal/retry internal/redis"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/handover internal/reach internal/retry internal/redis"
 	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
 )
 
 // nodeHelpers lists the helpers that node may import. They are listed by name, because another helper could bring a
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
-	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/keyindex", "internal/keyspace",
+	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
 	"internal/census", "internal/headroom", "internal/treediff",
 }

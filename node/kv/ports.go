@@ -73,7 +73,8 @@ type Peers interface {
 	// To bring a replica in sync, pass one expected version per record as the last argument. Each write is then a
 	// compare-and-swap: the replica stores records[i] only if its current version of the key equals replaces[i]. An
 	// expected version of zero means that the replica must have no record for the key. The new record may be older than
-	// the record that it replaces. If records[i] has a key but no version, the replica removes its record instead.
+	// the record that it replaces. If records[i] has a key but no version, the replica removes its record instead. A
+	// record that is newer than its expected version also replaces any other older record.
 	//
 	// If the replica rejects the ballot for any record, the error is a SupersededError or ErrNotFilled, and nothing is
 	// stored. The errors ErrAnother and ErrClockSkew also mean that nothing was stored. Apply can also fail with

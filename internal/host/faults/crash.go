@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -40,6 +41,10 @@ func Peers(p *rpc.Peers) node.Peers { return crashingPeers{p} }
 
 func (p crashingPeers) Grant(ctx context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error) {
 	return between(func() (node.Granted, error) { return p.Peers.Grant(ctx, to, title, arcs) })
+}
+
+func (p crashingPeers) Handover(ctx context.Context, to node.Member, req handover.Request) (handover.State, error) {
+	return between(func() (handover.State, error) { return p.Callbacks(p.Peers).(handover.Caller).Handover(ctx, to, req) })
 }
 
 func (p crashingPeers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {

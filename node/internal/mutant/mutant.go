@@ -145,6 +145,22 @@ const (
 	TxnAnew
 	// MessagesOverlap: an owner executes several attempts of one request at the same time.
 	MessagesOverlap
+	// HandoverNever: a candidate copies the records under its own ballot, although the owner could fill it.
+	HandoverNever
+	// InterimNever: after its owner has failed, a key range stays unavailable until the candidate has copied it.
+	InterimNever
+	// FeedNever: an owner does not forward new writes to a server that it is filling.
+	FeedNever
+	// FeedUncommitted: an owner also forwards the writes that have failed.
+	FeedUncommitted
+	// FillOverwrites: a copy replaces a newer record that the owner has forwarded since.
+	FillOverwrites
+	// FillUncompared: an owner reports a replica as in sync without comparing it again after the copy.
+	FillUncompared
+	// MissedUncounted: an owner does not count the writes that a replica has missed.
+	MissedUncounted
+	// RenewBehind: an owner has itself re-elected for a purge although a replica is far behind.
+	RenewBehind
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced
 	// ReceiptsIgnored: an owner runs a program again although it has a receipt.

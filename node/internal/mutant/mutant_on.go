@@ -24,6 +24,8 @@ var names = []string{
 	"own-store-forgotten", "requests-left", "newcomers-witness", "first-ballot-for-all",
 	"confirm-early", "confirm-superseded", "look-underway", "look-once", "unknown-forgotten", "owner-unfilled",
 	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap",
+	"handover-never", "interim-never", "feed-never", "feed-uncommitted", "fill-overwrites", "fill-uncompared",
+	"missed-uncounted", "renew-behind",
 	"read-unsynced",
 	"receipts-ignored", "receipts-dropped", "floor-ignored", "canceled-unwritten", "retry-unrecorded",
 	"abort-keeps-receipts",

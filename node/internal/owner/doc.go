@@ -2,7 +2,7 @@
 // range to the replica set that the ring prescribes, repairs replicas, and drops records that belong on other servers.
 // Package replica is the acceptor. Package serve executes client operations on the ranges that this package has won.
 //
-// Start with Election.elect. Node.takeOver calls it when the ring assigns keys to a virtual node, and
+// Start with Election.run. Node.takeOver leads to it when the ring assigns keys to a virtual node, and
 // Node.maintainGroup leads to it when a replica set has to change.
 //
 // # Relation to Paxos
@@ -64,6 +64,17 @@
 // The argument covers writes that a quorum has synced to disk. It does not cover a forced election (recover.go), which
 // gives up the missing replicas on purpose. The file outdated.go extends it to a replica whose disk was rolled back.
 //
+// # Why an election is short
+//
+// Clients wait from the promises until the result is stored, so records are copied before that, by the serving owner.
+// It fills a candidate (HandoverNever) or a new replica under its own ballot, forwards the new writes (FeedNever), and
+// compares once more (FillUncompared). If the owner is gone, a replica takes its place for that time (InterimNever).
+// Before an election whose time it can choose, an owner synchronizes the replicas that are behind (MissedUncounted,
+// RenewBehind). Clients wait for a long copy only if every majority needs its recipient, or if no owner can fill it.
+//
+// These rules leave the argument above intact. A server that is being filled has an older Promise.Filled than a ballot
+// that has won, so no merge uses its records. learner_model_test.go checks the fill itself.
+//
 // # Files
 //
 // Elections:
@@ -75,6 +86,8 @@
 //	election_spans.go    dividing the key range wherever the voters' states differ
 //	election_quorum.go   which voters form a quorum
 //	election_defer.go    not deposing a better owner
+//	election_handover.go waiting until another server has filled the candidate
+//	handover.go          filling a candidate, and serving as the interim owner
 //	election_merge.go    adopting the newest records
 //	election_install.go  storing the records and the result on the replicas
 //	reconfigure.go       choosing and changing the replica set
@@ -87,6 +100,8 @@
 //
 //	repair.go            the repair loop of a virtual node
 //	repair_replica.go    synchronizing one replica
+//	repair_behind.go     replicas that have missed many writes
+//	feed.go              forwarding new writes to a server that is being filled
 //	grace.go             how long to wait for a replica that is down
 //	corruption.go        restoring records that the local store has lost
 //	sweep.go             dropping records that belong on other servers
@@ -105,5 +120,8 @@
 //	listing.go           listing keys for scans
 //	state_ranges.go      the ranges that the server owns
 //	state_sync.go        which replicas are in sync, and which are down
+//	state_missed.go      how many writes each replica has missed
+//	state_feeds.go       the backlogs of forwarded writes
+//	state_handovers.go   the tasks that run for candidates
 //	state_repairs.go     the queue of virtual nodes that are waiting to repair
 package owner

@@ -55,8 +55,10 @@ func (e *Election) install(ctx context.Context) error {
 	onlyCompletes := !e.every(func(span *Span) bool { return kv.Has(span.group, own) })
 	var errs []error
 	if len(members) > 0 {
+		filling, decided := e.fillContext()
+		defer decided()
 		o.Runtime.Gather(len(members), func(i int) error {
-			return e.fill(o.Context, members[i])
+			return e.fill(filling, members[i])
 		}, nil, func(i int, err error) (enough bool) {
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", members[i].Addr, err))
@@ -100,6 +102,18 @@ func (e *Election) install(ctx context.Context) error {
 		o.conclude(ctx, promise)
 	}
 	return errors.Join(closed...)
+}
+
+// fillContext returns the context for the calls of fill, which ends shortly after the call of decided. A replica that
+// is still being filled by then is far behind. Repair takes over, because it forwards new writes and pauses for clients.
+func (e *Election) fillContext() (ctx context.Context, decided func()) {
+	const unlimited = 24 * time.Hour // Runtime has no other way to create a context that can be canceled
+	o := e.Node.owner
+	if o.few(int(o.replica.Store.Stats().Records)) {
+		return o.Context, func() {}
+	}
+	ctx, cancel := o.Runtime.WithTimeout(o.Context, unlimited)
+	return ctx, func() { o.Runtime.AfterFunc(o.Config.RingTimeout, cancel) }
 }
 
 // since returns Range.Since and Range.Acquired for a span. If this server owned the span before and no other election
@@ -166,8 +180,8 @@ func (e *Election) fill(ctx context.Context, m kv.Member) error {
 	o := e.Node.owner
 	promises := e.promisesOf(m)
 	var granted []kv.Holding
-	if i := slices.IndexFunc(e.Voters, func(v *Voter) bool { return v.Is(m) }); i >= 0 {
-		granted = e.Voters[i].granted
+	if v := e.voter(m); v != nil {
+		granted = v.granted
 	}
 	needsPromise := func(span *Span) bool { return kv.Has(span.group, m) && span.holdingFrom(granted) == nil }
 	if slices.ContainsFunc(e.Spans, needsPromise) {

@@ -12,8 +12,8 @@ import (
 )
 
 // This file gives the candidate the newest records, which corresponds to choosing the value after phase 1 of Paxos.
-// CatchUp copies most records before the promises, while the old owner is still serving. The merge then has little left
-// to copy while the keys are unavailable.
+// The keys are unavailable during the merge, so the candidate gets most records earlier. It normally gets them through a
+// handover (handover.go). CatchUp is for the cases in which no server can fill the candidate.
 
 // CatchUp copies a span's records from the voter that has the newest ones. It only shortens the merge. The voter has
 // promised nothing yet, so its records may change or disappear at any time. Two rules keep the copies from doing harm:
@@ -24,8 +24,8 @@ import (
 //     records, and another candidate could write to the store at the same time (mutant FetchUnpromised).
 func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 	o := e.Node.owner
-	from := source(e.Voters, func(v *Voter) *kv.Holding { return span.holdingFrom(v.Seen) })
-	if from == nil || from == e.Voters[0] {
+	from := span.seenSource(e.Voters)
+	if from == nil || from == e.Voters[0] || span.handedOver {
 		return nil
 	}
 	newest := span.holdingFrom(from.Seen).Deed.Filled
@@ -49,15 +49,18 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 	r := reconcile.Comparison{
 		Replica: o.replica, Peer: from.Member, By: e.Ballot, Direction: reconcile.TakeNewer, Urgent: e.urgent,
 	}
-	// Bound: the loop ends with the first pass that copies at most one batch. The merge copies any later writes.
-	for before := 0; ; before = r.Received {
-		if err := e.pull(ctx, &r, span.Arc); err != nil {
+	// This server rejects the owner's writes, so each pass copies the writes that were made during the previous one. If
+	// the passes do not shrink quickly, they stop pausing for clients. The merge copies whatever is left in the end.
+	previous := 0
+	for pass := range o.Config.MaxAttempts {
+		r.Received = 0
+		if err := e.pull(ctx, &r, span.Arc); err != nil || o.few(r.Received) {
 			return err
 		}
-		if r.Received-before <= o.Config.BatchRecords {
-			return nil
-		}
+		r.Hurry = r.Hurry || (pass > 0 && r.Received > previous/4)
+		previous = r.Received
 	}
+	return nil
 }
 
 // urgent reports whether clients are waiting for this election, because no other server is serving the keys.
@@ -80,6 +83,11 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 		}
 	}
 	return best
+}
+
+// seenSource is source for the responses to the survey.
+func (span *Span) seenSource(voters []*Voter) *Voter {
+	return source(voters, func(v *Voter) *kv.Holding { return span.holdingFrom(v.Seen) })
 }
 
 // merge makes the local store hold the newest records among the voters that have promised the ballot. It uses only the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
@@ -114,18 +115,21 @@ func (e *Election) askOwners(ctx context.Context) {
 	if len(owners) == 0 {
 		return
 	}
-	soon, cancel := o.Runtime.WithTimeout(ctx, finishTime+o.Config.RingTimeout/4)
+	soon, cancel := o.Runtime.WithTimeout(ctx, o.ownerTimeout())
 	defer cancel()
 	e.poll(soon, owners, e.Ballot, e.missingPromises, func(*Span) bool { return false })
 	for _, v := range owners {
 		switch {
-		case v.err == nil && e.wish == nil:
+		case v.err == nil && e.takesOver():
 			e.Node.stopRedirecting()
 		case v.err != nil && soon.Err() != nil:
 			v.asked, v.err = false, nil
 		}
 	}
 }
+
+// ownerTimeout is how long an election waits for an owner that may be down.
+func (o *Owner) ownerTimeout() time.Duration { return finishTime + o.Config.RingTimeout/4 }
 
 // missingPromises returns the key ranges in which a voter is a replica and has not promised yet. It returns nil if a
 // request for the voter's promise has already failed.

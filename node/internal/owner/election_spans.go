@@ -87,6 +87,9 @@ func (e *Election) every(f func(span *Span) bool) bool {
 // owner continues to serve them. They stay out of this election even if the ring assigns them back, because their
 // records have not been copied.
 func (e *Election) narrow() {
+	if !e.replaces.IsZero() {
+		return
+	}
 	var arcs []ring.Arc
 	for _, arc := range e.arcs {
 		arcs = append(arcs, arc.Overlap(e.Node.Snap.Load().Arc)...)

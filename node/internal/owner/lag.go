@@ -61,6 +61,7 @@ func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
 	if m.Addr == n.owner.Address {
 		return
 	}
+	n.owner.missed.add(rng, m, records)
 	var excusedUntil time.Time
 	wrongBallot := errors.Is(err, kv.ErrNotFilled) || errors.Is(err, kv.ErrSuperseded)
 	if last := n.candidacy.Load(); last != nil && wrongBallot {

@@ -86,7 +86,7 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 	}
 	for _, n := range o.Nodes {
 		if o.Ready() && slices.ContainsFunc(ranges, func(rng *Range) bool { return rng.Node == n && blocked(rng) }) {
-			_ = n.renew(ctx, n.Snap.Load().Arc, nil) // the next round tries again
+			_ = n.renewInSync(ctx) // the next round tries again
 		}
 	}
 }

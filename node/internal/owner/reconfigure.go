@@ -25,7 +25,7 @@ import (
 // regroup moves each range in owned to the corresponding replica set in targets. It calls prepare to copy the records
 // to each new replica, and then runs an election. If all ranges have the same target but different ballots, one
 // election merges them into a single range. regroup returns errRenewed if it has run an election.
-func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) error) (err error) {
+func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Range, targets [][]kv.Member, prepare func(*Range, kv.Member) (*feed, error)) (err error) {
 	targetsDiffer := slices.ContainsFunc(targets, func(t []kv.Member) bool {
 		return !kv.SameMembers(t, targets[0], kv.Has)
 	})
@@ -38,12 +38,16 @@ func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Ran
 			continue
 		}
 		for _, m := range targets[i] {
-			if !kv.Has(rng.Group, m) {
-				if err := prepare(rng, m); err != nil {
-					return err
-				}
+			if kv.Has(rng.Group, m) {
+				continue
 			}
+			f, err := prepare(rng, m)
+			if err != nil {
+				return err
+			}
+			defer n.owner.feeds.close(f) // The learner needs the new writes until the election makes it a replica.
 		}
+		rng.syncBehind(ctx) // A replica may have restarted during the copies.
 		err = errRenewed
 		if !mergeRanges {
 			if err := n.renew(ctx, rng.Arc, targets[i]); err != nil {

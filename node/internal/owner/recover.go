@@ -42,7 +42,7 @@ func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	if !n.electing.CompareAndSwap(false, true) {
 		return errBusy
 	}
-	err := n.elect(ctx, arcs, nil, true)
+	err := n.elect(ctx, arcs, true)
 	n.electing.Store(false)
 	n.electAfter(0)
 	return err

@@ -39,16 +39,43 @@ func (o *Owner) WhyUnowned(id ring.ID) error {
 		}
 		return &kv.NotOwnerError{Hint: hint}
 	}
-	current := n.attempt.Load()
-	if current == nil {
-		return ErrElecting
-	}
-	for _, promise := range current.owners {
-		if promise.Arc.Contains(id) && !o.Suspected(kv.RefOf(promise.Group[0])) {
-			return &kv.NotOwnerError{Hint: ring.Ref{ID: promise.Settled.Owner, Addr: promise.Group[0].Addr}}
-		}
+	if incumbent := n.incumbent(id); !incumbent.IsZero() {
+		return &kv.NotOwnerError{Hint: incumbent}
 	}
 	return n.closedAt(id)
+}
+
+// Incumbent returns the owner that serves a ring position until a virtual node of this server is elected, or zero.
+func (o *Owner) Incumbent(id ring.ID) ring.Ref {
+	if n := o.nearestNode(id); n != nil {
+		return n.incumbent(id)
+	}
+	return ring.Ref{}
+}
+
+func (n *Node) incumbent(id ring.ID) ring.Ref {
+	if current := n.attempt.Load(); current != nil {
+		for _, promise := range current.owners {
+			if promise.Arc.Contains(id) && !n.owner.Suspected(kv.RefOf(promise.Group[0])) {
+				return ring.Ref{ID: promise.Settled.Owner, Addr: promise.Group[0].Addr}
+			}
+		}
+	}
+	return ring.Ref{}
+}
+
+// ElectedOwner returns the owner whose writes the local replica accepts at a ring position, or zero if that owner is
+// not another live server. During a handover, which can take minutes, the ring names the candidate instead.
+func (o *Owner) ElectedOwner(id ring.ID) ring.Ref {
+	promise := o.replica.Promises.At(id)
+	if len(promise.Group) == 0 || promise.Filled != promise.Promised {
+		return ring.Ref{}
+	}
+	owner := ring.Ref{ID: promise.Settled.Owner, Addr: promise.Group[0].Addr}
+	if owner.Addr == o.Address || o.Suspected(owner) {
+		return ring.Ref{}
+	}
+	return owner
 }
 
 // nearestNode returns the first virtual node of this server, clockwise from a ring position, that other servers may

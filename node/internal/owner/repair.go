@@ -56,6 +56,7 @@ func (n *Node) repairNow(ctx context.Context) {
 	then := n.state(snap)
 	doubts := n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
+	n.repairOutgoing(ctx, snap.Arc)
 	left, err := n.maintainGroup(ctx, snap, then, nil)
 	renewed = errors.Is(err, errRenewed)
 	if renewed {
@@ -208,8 +209,8 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	if n.state(n.Snap.Load()) != then { // The ring or the ballot has changed, so the targets are obsolete.
 		return 0, ErrElecting
 	}
-	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) error {
-		return n.copyRangeTo(ctx, rng, m, progress, report)
+	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) (*feed, error) {
+		return n.fillLearner(ctx, rng, m, progress, report)
 	})
 	return left, cmp.Or(err, full)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -14,6 +15,9 @@ import (
 // range's ballot, each side gets the other's newer records. Otherwise the replica's records are replaced, because
 // records of different ballots must not be merged (see Election.merge). The replica also gets the election's result if
 // it has missed that.
+//
+// The last step is always a comparison during which the replica accepts writes. Without it, the replica would lack the
+// writes that it has rejected during the copy, and that the feed has not delivered (mutant FillUncompared).
 func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) error {
 	o := n.owner
 	granted, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
@@ -36,9 +40,11 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		}
 	}
 	if !filled {
-		if err := n.copyRangeTo(ctx, rng, m, progress, report); err != nil {
+		f, err := n.fillLearner(ctx, rng, m, progress, report)
+		if err != nil {
 			return err
 		}
+		defer o.feeds.close(f)
 	}
 	if !filled || !told {
 		var promises []kv.Promise
@@ -51,37 +57,68 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		if err := o.replica.CallSettle(ctx, m, promises); err != nil {
 			return err
 		}
-		if !filled {
-			return nil // copyRangeTo has just compared the records.
+		if !filled && mutant.FillUncompared.On() {
+			return nil
 		}
 	}
-	return n.compare(ctx, rng, reconcile.Comparison{
-		Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.Level, Progress: progress,
-	}, report)
+	missed := o.missed.count(rng, m)
+	r := reconcile.Comparison{Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.Level, Progress: progress}
+	if err := n.compare(ctx, rng, &r, report); err != nil {
+		return err
+	}
+	o.missed.subtract(rng, m, missed)
+	if rng.behind(m) {
+		return fmt.Errorf("%s: %w", m.Addr, errBehind)
+	}
+	return nil
 }
 
-// copyRangeTo asks server m to promise the range's ballot, and then replaces its records in the range with the local
-// ones. The server is either about to become a replica, or has missed the election that made it one.
-func (n *Node) copyRangeTo(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) error {
-	if _, err := n.owner.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc}); err != nil {
+// fillPasses limits the comparisons of one fill. Two are enough unless the feed loses records.
+const fillPasses = 4
+
+// fillLearner asks server m to promise the range's ballot, and then replaces its records in the range with the local
+// ones. The server is either about to become a replica, or has missed the election that made it one. It gets the new
+// writes through the returned feed, which the caller must close.
+func (n *Node) fillLearner(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) (*feed, error) {
+	o := n.owner
+	if _, err := o.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc}); err != nil {
 		var by *kv.SupersededError
-		if errors.As(err, &by) && n.owner.Ranges.At(rng.Arc.Through) != nil {
-			n.owner.replica.Promises.Observe(by.Epoch)
+		if errors.As(err, &by) && o.Ranges.At(rng.Arc.Through) != nil {
+			o.replica.Promises.Observe(by.Epoch)
 			// The server has promised a newer ballot, to a candidate that failed or to itself (see sweepPart). It will
 			// accept this owner again only under an even newer ballot.
 			_ = n.renew(ctx, rng.Arc, nil)
 		}
-		return err
+		return nil, err
 	}
-	return n.compare(ctx, rng, reconcile.Comparison{
-		Replica: n.owner.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress,
-	}, report)
+	// The feed opens first. Each write is then either forwarded, or in the local store before the copy begins.
+	f := o.feeds.open(rng, m)
+	isReplica := kv.Has(rng.Group, m)
+	for pass := range fillPasses {
+		f.lost.Store(0)
+		r := reconcile.Comparison{
+			Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress,
+			Urgent: func() bool { return isReplica && !rng.hasQuorum(m, false) },
+		}
+		if err := n.compare(ctx, rng, &r, report); err != nil {
+			o.feeds.close(f)
+			return nil, err
+		}
+		// A replica is compared again by syncReplica. Any other learner is next compared by an election, so a long copy
+		// needs a second pass, for the changes that no feed carries, such as purges.
+		upToDate := o.few(int(f.lost.Load())) && (pass > 0 || o.few(r.Sent))
+		if isReplica || upToDate {
+			break
+		}
+	}
+	f.lost.Store(0)
+	return f, nil
 }
 
 // compare runs a comparison for a range, and passes the result to Events.Reconciled and to the optional callback
 // report.
-func (n *Node) compare(ctx context.Context, rng *Range, r reconcile.Comparison, report func(kv.Repaired)) error {
-	err := n.push(ctx, rng, &r)
+func (n *Node) compare(ctx context.Context, rng *Range, r *reconcile.Comparison, report func(kv.Repaired)) error {
+	err := n.push(ctx, rng, r)
 	if n.owner.Events.Reconciled != nil && (err != nil || r.Sent+r.Received > 0) {
 		n.owner.Events.Reconciled(n.Self, r.Ref(), r.Sent, r.Received, err)
 	}

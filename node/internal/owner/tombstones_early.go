@@ -27,7 +27,7 @@ func (o *Owner) PurgeEarly(ctx context.Context) int {
 	}
 	purged, blocked := o.purgeDisposable(ctx)
 	for _, n := range blocked {
-		_ = n.renew(ctx, n.Snap.Load().Arc, nil) // the next call tries again
+		_ = n.renewInSync(ctx) // the next call tries again
 	}
 	if purged == 0 && len(blocked) > 0 {
 		purged, _ = o.purgeDisposable(ctx)

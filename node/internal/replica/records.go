@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -56,9 +57,12 @@ func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 	return r.Store.Drop(entries)
 }
 
-// Fill writes the records with which a candidate or an owner synchronizes this replica. records[i] replaces exactly the
-// version replaces[i], even if that version is newer. A record without a version only deletes the stored one. Fill
-// returns the versions that are stored afterward.
+// Fill writes the records with which a candidate or an owner synchronizes this replica. records[i] replaces the version
+// replaces[i], even if that version is newer. A record without a version only deletes that version. Fill returns the
+// versions that are stored afterward.
+//
+// A record that is newer than replaces[i] replaces any older version. An owner forwards its new writes in this way
+// while it copies the range, so the two can arrive in any order, and the newer one stays (mutant FillOverwrites).
 //
 // The ballot must be exactly the one that this server has promised. Otherwise a deposed owner could overwrite the
 // records of a newer one, or an older owner could write between the copy and the Settle that certifies it (mutant
@@ -97,7 +101,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		}
 	}
 	if len(put) > 0 {
-		if _, err := r.Replace(put, was); err != nil {
+		if err := r.replaceOrAdvance(put, was); err != nil {
 			return nil, err
 		}
 	}
@@ -120,6 +124,33 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		}
 	}
 	return versions, nil
+}
+
+// replaceOrAdvance is like Replace, but a record that is newer than its expected version also replaces any other older
+// version.
+func (r *Replica) replaceOrAdvance(records []kv.Record, expected []kv.Version) error {
+	if mutant.FillOverwrites.On() {
+		for i := range records {
+			expected[i], _ = r.Store.VersionAt(records[i].Place, records[i].Key)
+		}
+	}
+	replaced, err := r.Replace(records, expected)
+	if err != nil {
+		return err
+	}
+	var rest []kv.Record
+	for i := range records {
+		if !replaced[i] && records[i].Version.Newer(expected[i]) {
+			rest = append(rest, records[i])
+		}
+	}
+	if len(rest) == 0 {
+		return nil
+	}
+	if _, err = r.apply(rest); errors.Is(err, kv.ErrStoreFull) { // Like Replace, this function may use the reserve.
+		_, err = r.replaceOlder(rest)
+	}
+	return err
 }
 
 // ReadBy reads a record from the local store if this server accepts the owner's ballot.

@@ -125,7 +125,8 @@ func (c *commit) end(out *outbox, err error) {
 	c.done(c, out, err)
 }
 
-// publish undoes begin. If the records have been stored, it also reports them to the watches and to Events.Gone.
+// publish undoes begin. If the records have been stored, it also reports them to the watches, to learners and to
+// Events.Gone.
 func (c *commit) publish(stored, quorum bool) {
 	s := c.turn.server
 	underway, watched := &s.replica.Requests().Underway, s.replica.Watched.Load() != nil
@@ -137,6 +138,9 @@ func (c *commit) publish(stored, quorum bool) {
 	}
 	if watched {
 		replica.WakeAll(c.watched.End())
+	}
+	if stored || mutant.FeedUncommitted.On() {
+		s.owner.Forward(c.records)
 	}
 	if stored {
 		for _, g := range c.gone {

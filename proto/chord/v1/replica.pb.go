@@ -239,10 +239,16 @@ func (x *Deed) GetSyncedMembers() []*Member {
 }
 
 type GrantRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	To            *Member                `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
-	Title         *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // if unset, the replica reports its state and promises nothing
-	Arcs          []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	To    *Member                `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	Title *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // if unset, the replica reports its state and promises nothing
+	Arcs  []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	// If this field is set, the caller is a candidate for the key range "wanted". It asks the recipient to serve that
+	// range until it has copied the records to the caller. Older versions ignore this field and the next three.
+	Candidate     *Member `protobuf:"bytes,4,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	Wanted        *Arc    `protobuf:"bytes,5,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	InSync        *Title  `protobuf:"bytes,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"` // the ballot under which the candidate is in sync, if any
+	Replaces      *Title  `protobuf:"bytes,7,opt,name=replaces,proto3" json:"replaces,omitempty"`           // if set, the recipient should first take the range over from the owner with this ballot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +300,34 @@ func (x *GrantRequest) GetTitle() *Title {
 func (x *GrantRequest) GetArcs() []*Arc {
 	if x != nil {
 		return x.Arcs
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetCandidate() *Member {
+	if x != nil {
+		return x.Candidate
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetWanted() *Arc {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetInSync() *Title {
+	if x != nil {
+		return x.InSync
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetReplaces() *Title {
+	if x != nil {
+		return x.Replaces
 	}
 	return nil
 }
@@ -362,6 +396,9 @@ type GrantResponse struct {
 	// by older versions.
 	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
 	Repairing        bool  `protobuf:"varint,8,opt,name=repairing,proto3" json:"repairing,omitempty"` // it owns a key range whose replicas are not all in sync; never set by older versions
+	// The response to a candidate. 0: declined. 1: the recipient does not serve the range. 2: it is copying, but wants to
+	// give up the range soon. 3: it is copying. 4: the candidate has the records, and should run its election.
+	Handover uint32 `protobuf:"varint,9,opt,name=handover,proto3" json:"handover,omitempty"`
 	// The next three fields are set only if the request has no key ranges, and never by older versions.
 	Threatened    bool  `protobuf:"varint,12,opt,name=threatened,proto3" json:"threatened,omitempty"`                         // tombstones will soon stop its writes
 	FreeBytes     int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`          // on its disk; 0 if it has none, or if unknown
@@ -454,6 +491,13 @@ func (x *GrantResponse) GetRepairing() bool {
 		return x.Repairing
 	}
 	return false
+}
+
+func (x *GrantResponse) GetHandover() uint32 {
+	if x != nil {
+		return x.Handover
+	}
+	return 0
 }
 
 func (x *GrantResponse) GetThreatened() bool {
@@ -1450,7 +1494,8 @@ type ReplicaCall struct {
 	Terms []byte `protobuf:"bytes,6,opt,name=terms,proto3" json:"terms,omitempty"`
 	// Set only while the owner brings a replica in sync. The list has one version per record. Each record replaces the
 	// stored record that has the listed version, even if the stored record is newer. If a record has no version of its
-	// own, the stored record is removed instead.
+	// own, the stored record is removed instead. A record that is newer than the listed version also replaces any other
+	// older record, except on older versions of the server.
 	Replaces []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
 	// If this field is set, the call asks whether the replica still recognizes the owners of these key ranges, and
 	// carries no records or keys. Each entry holds the owner's epoch (8 bytes), the owner's node ID (20) and both ends of
@@ -1746,14 +1791,18 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06before\x18\x05 \x03(\v2\x10.chord.v1.MemberR\x06before\x12'\n" +
 	"\x06filled\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06filled\x12'\n" +
 	"\x06synced\x18\a \x01(\v2\x0f.chord.v1.TitleR\x06synced\x127\n" +
-	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"z\n" +
+	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"\xa8\x02\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +
-	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
+	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12.\n" +
+	"\tcandidate\x18\x04 \x01(\v2\x10.chord.v1.MemberR\tcandidate\x12%\n" +
+	"\x06wanted\x18\x05 \x01(\v2\r.chord.v1.ArcR\x06wanted\x12(\n" +
+	"\ain_sync\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06inSync\x12+\n" +
+	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfc\x02\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x03\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1762,7 +1811,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
 	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
 	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\x12\x1c\n" +
-	"\trepairing\x18\b \x01(\bR\trepairing\x12\x1e\n" +
+	"\trepairing\x18\b \x01(\bR\trepairing\x12\x1a\n" +
+	"\bhandover\x18\t \x01(\rR\bhandover\x12\x1e\n" +
 	"\n" +
 	"threatened\x18\f \x01(\bR\n" +
 	"threatened\x12\x1d\n" +
@@ -1928,57 +1978,61 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	1,  // 8: chord.v1.GrantRequest.to:type_name -> chord.v1.Member
 	0,  // 9: chord.v1.GrantRequest.title:type_name -> chord.v1.Title
 	24, // 10: chord.v1.GrantRequest.arcs:type_name -> chord.v1.Arc
-	2,  // 11: chord.v1.Holding.deed:type_name -> chord.v1.Deed
-	11, // 12: chord.v1.Holding.summary:type_name -> chord.v1.Summary
-	1,  // 13: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
-	4,  // 14: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
-	1,  // 15: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
-	2,  // 16: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
-	25, // 17: chord.v1.Want.have:type_name -> chord.v1.Version
-	25, // 18: chord.v1.Want.trace_from:type_name -> chord.v1.Version
-	25, // 19: chord.v1.Found.version:type_name -> chord.v1.Version
-	26, // 20: chord.v1.Found.record:type_name -> chord.v1.Record
-	25, // 21: chord.v1.Found.given:type_name -> chord.v1.Version
-	24, // 22: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
-	11, // 23: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
-	24, // 24: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
-	18, // 25: chord.v1.OutlineResponse.changes:type_name -> chord.v1.Entry
-	25, // 26: chord.v1.OutlineResponse.replaces:type_name -> chord.v1.Version
-	24, // 27: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
-	18, // 28: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
-	24, // 29: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
-	25, // 30: chord.v1.Entry.version:type_name -> chord.v1.Version
-	18, // 31: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
-	2,  // 32: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
-	26, // 33: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
-	8,  // 34: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
-	25, // 35: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	26, // 36: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
-	25, // 37: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 38: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 39: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	27, // 40: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
-	20, // 41: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 42: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 43: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 44: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 45: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 46: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 47: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 48: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 49: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 50: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 51: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 52: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 53: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 54: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 55: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 56: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	50, // [50:57] is the sub-list for method output_type
-	43, // [43:50] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	1,  // 11: chord.v1.GrantRequest.candidate:type_name -> chord.v1.Member
+	24, // 12: chord.v1.GrantRequest.wanted:type_name -> chord.v1.Arc
+	0,  // 13: chord.v1.GrantRequest.in_sync:type_name -> chord.v1.Title
+	0,  // 14: chord.v1.GrantRequest.replaces:type_name -> chord.v1.Title
+	2,  // 15: chord.v1.Holding.deed:type_name -> chord.v1.Deed
+	11, // 16: chord.v1.Holding.summary:type_name -> chord.v1.Summary
+	1,  // 17: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
+	4,  // 18: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
+	1,  // 19: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
+	2,  // 20: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
+	25, // 21: chord.v1.Want.have:type_name -> chord.v1.Version
+	25, // 22: chord.v1.Want.trace_from:type_name -> chord.v1.Version
+	25, // 23: chord.v1.Found.version:type_name -> chord.v1.Version
+	26, // 24: chord.v1.Found.record:type_name -> chord.v1.Record
+	25, // 25: chord.v1.Found.given:type_name -> chord.v1.Version
+	24, // 26: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
+	11, // 27: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
+	24, // 28: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
+	18, // 29: chord.v1.OutlineResponse.changes:type_name -> chord.v1.Entry
+	25, // 30: chord.v1.OutlineResponse.replaces:type_name -> chord.v1.Version
+	24, // 31: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
+	18, // 32: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
+	24, // 33: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
+	25, // 34: chord.v1.Entry.version:type_name -> chord.v1.Version
+	18, // 35: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
+	2,  // 36: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
+	26, // 37: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
+	8,  // 38: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
+	25, // 39: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
+	26, // 40: chord.v1.ReplicaCall.part_records:type_name -> chord.v1.Record
+	25, // 41: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 42: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 43: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	27, // 44: chord.v1.ReplicaReply.part_errors:type_name -> chord.v1.ItemError
+	20, // 45: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 46: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 47: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 48: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 49: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 50: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 51: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 52: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 53: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 54: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 55: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 56: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 57: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 58: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 59: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 60: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	54, // [54:61] is the sub-list for method output_type
+	47, // [47:54] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

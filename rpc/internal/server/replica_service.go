@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -33,7 +34,19 @@ func (r replicaService) Grant(ctx context.Context, m *chordv1.GrantRequest) (*ch
 	if err != nil {
 		return nil, err
 	}
-	return wire.GrantedToProto(granted), nil
+	resp := wire.GrantedToProto(granted)
+	if m.GetCandidate() == nil {
+		return resp, nil
+	}
+	req, err := wire.HandoverFromProto(m)
+	if err != nil {
+		return nil, wire.Invalid(err)
+	}
+	if err := gate.SpeaksFor(ctx, req.Candidate.Process); err != nil {
+		return nil, err
+	}
+	resp.Handover = uint32(handover.Handle(p, req))
+	return resp, nil
 }
 
 func (r replicaService) Settle(ctx context.Context, m *chordv1.SettleRequest) (*chordv1.SettleResponse, error) {

@@ -1,0 +1,43 @@
+package doortest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// A request for a handover reaches the owner over an encrypted connection. Other tests would not notice if it did not,
+// because the candidate then copies the records itself.
+func TestHandoverRPC(t *testing.T) {
+	servers := Start(t, 2)
+	owned, foreign := servers[0].Core.OwnedArcs()[0], servers[1].Core.OwnedArcs()[0]
+	g, err := servers[0].Core.Grant(t.Context(), node.Member{}, node.Ballot{}, []ring.Arc{owned})
+	if err != nil {
+		t.Fatal(err)
+	}
+	promise := g.Holdings[0].Deed
+	owner, candidate := promise.Group[0], promise.Group[1]
+	foreignBallot := node.Ballot{Epoch: promise.Filled.Epoch, Owner: foreign.Through}
+	caller := servers[1].peers.Callbacks(servers[1].peers).(handover.Caller)
+	for _, test := range []struct {
+		name string
+		req  handover.Request
+		want handover.State
+		err  error
+	}{
+		{"in sync", handover.Request{Candidate: candidate, Arc: owned, InSync: promise.Filled}, handover.Ready, nil},
+		{"behind", handover.Request{Candidate: candidate, Arc: owned}, handover.Filling, nil},
+		{"for another server", handover.Request{Candidate: owner, Arc: owned}, handover.Declined, access.ErrDenied},
+		{"without a candidate", handover.Request{Arc: owned}, handover.Declined, node.ErrInvalid},
+		{"to a replica", handover.Request{Candidate: candidate, Arc: foreign}, handover.NotServing, nil},
+		{"to an interim owner", handover.Request{Candidate: candidate, Arc: foreign, Replaces: foreignBallot}, handover.Filling, nil},
+	} {
+		if got, err := caller.Handover(t.Context(), owner, test.req); got != test.want || !errors.Is(err, test.err) {
+			t.Errorf("%s: got %v, %v; want %v, %v", test.name, got, err, test.want, test.err)
+		}
+	}
+}

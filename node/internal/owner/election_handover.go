@@ -1,0 +1,183 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file is the candidate's side of a handover; see handover.go. It only postpones elections, so a wrong or late
+// response costs time, but does not affect safety.
+
+// These errors mean that an election has left out some keys, and that the candidate must ask again soon.
+var (
+	errFilling = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: the current owner is copying the records to it")
+	errInterim = errlike.New(errFilling, "this virtual node is not the owner yet: it lacks the records, so a replica is taking over for now")
+)
+
+// awaitHandovers removes the spans that another server will serve until it has filled this one. If the candidate went
+// on, it would promise its own ballot, and thereby reject the writes that it needs to catch up (mutant HandoverNever).
+func (e *Election) awaitHandovers(ctx context.Context) error {
+	if mutant.HandoverNever.On() {
+		return nil
+	}
+	var kept []*Span
+	var errs []error
+	for _, span := range e.Spans {
+		if err := e.requestHandover(ctx, span); err != nil {
+			errs = append(errs, err)
+		} else {
+			kept = append(kept, span)
+		}
+	}
+	e.limitTo(kept)
+	return errors.Join(errs...)
+}
+
+// requestHandover returns nil if the election should proceed for a span.
+func (e *Election) requestHandover(ctx context.Context, span *Span) error {
+	o := e.Node.owner
+	self := o.replica.Self()
+	from := span.seenSource(e.Voters)
+	responded := func(m kv.Member) bool { return e.voter(m) != nil && e.voter(m).Seen != nil }
+	if from == nil || !kv.Most(span.newest.Group, responded) { // Nobody can serve the keys; the election is forced.
+		return nil
+	}
+	newest := span.holdingFrom(from.Seen).Deed.Filled
+	req := handover.Request{Candidate: self, Arc: span.Arc}
+	if !slices.ContainsFunc(o.replica.Promises.Within(span.Arc), func(p kv.Promise) bool { return p.Filled != newest }) {
+		req.InSync = newest
+	}
+	owner := span.newest.Group[0]
+	if owner.Is(self) {
+		return nil
+	}
+	state := e.callHandover(ctx, owner, req)
+	switch state {
+	case handover.Ready:
+		span.handedOver = true
+		return nil
+	case handover.Filling:
+		return errFilling
+	case handover.NotServing:
+		e.owners = slices.DeleteFunc(slices.Clone(e.owners), func(p kv.Promise) bool { return p.Arc == span.Arc })
+	case handover.Yielding:
+	default:
+		return nil
+	}
+	// An interim owner helps only if it has a quorum without this server. Otherwise nobody can serve the keys before
+	// the copy has ended.
+	usable := func(m kv.Member) bool { return !m.Is(self) && e.mayRespond(m) }
+	if kv.Most(span.newest.Group, usable) && !mutant.InterimNever.On() {
+		far := e.farBehind(ctx, span, newest, req.InSync == newest)
+		if !far {
+			return nil
+		}
+		req.Replaces = newest
+		// The order is fixed, so that repeated requests do not start competing elections.
+		for _, m := range append(slices.Clone(span.newest.Group[1:]), owner) {
+			if !usable(m) {
+				continue
+			}
+			if state := e.callHandover(ctx, m, req); state == handover.Filling {
+				return errInterim
+			}
+		}
+	}
+	if state == handover.Yielding {
+		return errFilling
+	}
+	return nil
+}
+
+// voter returns the voter that is replica m, or nil if another server has responded at its address.
+func (e *Election) voter(m kv.Member) *Voter {
+	if i := slices.IndexFunc(e.Voters, func(v *Voter) bool { return v.Is(m) }); i >= 0 {
+		return e.Voters[i]
+	}
+	return nil
+}
+
+// mayRespond reports whether nothing suggests that replica m is down.
+func (e *Election) mayRespond(m kv.Member) bool {
+	v := e.voter(m)
+	return v != nil && v.err == nil && !e.Node.owner.Suspected(kv.RefOf(m))
+}
+
+// callHandover sends a request to replica m. A server that does not respond counts as not serving.
+func (e *Election) callHandover(ctx context.Context, m kv.Member, req handover.Request) (state handover.State) {
+	o := e.Node.owner
+	caller, ok := o.Peers.(handover.Caller)
+	if !ok {
+		caller, ok = o.Callbacks.(handover.Caller)
+	}
+	if !ok {
+		return handover.Declined
+	}
+	if !e.mayRespond(m) {
+		return handover.NotServing
+	}
+	call := func(ctx context.Context) (err error) {
+		state, err = caller.Handover(ctx, m, req)
+		return err
+	}
+	// One lost message must not abort a handover. But a server that has shown no sign of life may be the reason for the
+	// election. It gets only the time that askOwners, which skips failed voters, would otherwise spend on it.
+	v, last := e.voter(m), e.Node.attempt.Load()
+	if v.Seen != nil || (last != nil && last.filling) {
+		v.err = o.CallRing(ctx, kv.RefOf(m), call)
+	} else {
+		v.err = o.Timed(ctx, kv.RefOf(m), o.ownerTimeout(), call)
+	}
+	if v.err != nil {
+		return handover.NotServing
+	}
+	return state
+}
+
+// farBehind estimates whether this server lacks more than a few of the records of the newest ballot. If it is in sync
+// under that ballot, it has usually missed only the last writes, and a sample decides.
+func (e *Election) farBehind(ctx context.Context, span *Span, newest kv.Ballot, inSync bool) bool {
+	o := e.Node.owner
+	from := span.seenSource(e.Voters[1:])
+	if from == nil {
+		return false
+	}
+	theirs := span.holdingFrom(from.Seen)
+	count := int(theirs.Summary.Count)
+	if theirs.Deed.Filled != newest || o.few(count) {
+		return false
+	}
+	ours, err := o.replica.Store.Digest([]ring.Arc{theirs.Deed.Arc})
+	if err != nil || ours[0] == theirs.Summary {
+		return false
+	}
+	if !inSync || !o.few(count-int(ours[0].Count)) {
+		return true
+	}
+	sample, err := o.replica.CallList(ctx, kv.RefOf(from.Member), span.Arc, kv.Cursor{}, o.Config.BatchRecords)
+	if err != nil || len(sample) == 0 {
+		return false
+	}
+	lacking := 0
+	for _, entry := range sample {
+		if own, err := o.replica.Store.VersionAt(entry.Place, entry.Key); err != nil || entry.Version.Newer(own) {
+			lacking++
+		}
+	}
+	return !o.few(lacking * (count / len(sample)))
+}
+
+// keepReplaced limits the election of an interim owner to the spans that no other server has won since the request.
+func (e *Election) keepReplaced() {
+	e.limitTo(slices.DeleteFunc(e.Spans, func(span *Span) bool {
+		from := span.seenSource(e.Voters)
+		return from != nil && span.holdingFrom(from.Seen).Deed.Filled.Newer(e.replaces)
+	}))
+}
