@@ -160,6 +160,21 @@ func TestCensusIsTakenDuringWrites(t *testing.T) {
 	wantCensus(t, openPebble(t, "records", opts), rng)
 }
 
+// An older build does not maintain the census, so its writes must make the store count again.
+func TestCensusAfterAnOlderBuild(t *testing.T) {
+	for _, keepsCheckpoint := range []bool{true, false} {
+		opts, rng := inMemory(manualOptions()), rand.New(rand.NewPCG(6, 0))
+		s := openPebble(t, "records", opts)
+		noError(t, stir(s, rng, 100), s.Checkpoint(), s.WriteAsOlderBuild(lease("older", "v", 1, 200), keepsCheckpoint))
+		for range 2 {
+			s = crashAndOpen(t, s, opts)
+			wantUncounted(t, s)
+		}
+		noError(t, s.TakeCensus())
+		wantCensus(t, s, rng)
+	}
+}
+
 // The write that repairs a corrupt record counts its key a second time.
 func TestCensusAfterCorruption(t *testing.T) {
 	opts, records := inMemory(manualOptions()), []kv.Record{put("a", "v", 1), put("b", "v", 1)}
