@@ -110,6 +110,12 @@ func TestReconcileReadsOnlyWhatWasMissed(t *testing.T) {
 			compare("later writes reached both", 0, reconcile.Level)
 		}
 
+		if n > 10_000 { // the list of recent writes grows with the store
+			w.write(t, missed, ours)
+			w.write(t, 8000, ours, theirs)
+			compare("many later writes reached both", 0, reconcile.Level)
+		}
+
 		// The peer has a few writes that reach this server only after each RPC.
 		inFlight := func(call func()) {
 			rng, time := w.rng.Uint64(), w.time

@@ -40,8 +40,8 @@ type Store interface {
 	// PageLimit lowers the limit of a listing that starts at the given position, so that it reads about maxBytes at most.
 	PageLimit(from ring.ID, limit int, maxBytes int64) int
 	// Explain searches the store's recent writes for those that another replica has missed. The key ranges must be
-	// disjoint, and excess[i] is this store's hash of arcs[i] minus the other replica's. An explanation is found only if
-	// its changes add up to exactly that amount.
+	// disjoint, and excess[i] is this store's hash of arcs[i] minus the other replica's, which must differ. An
+	// explanation is found only if its changes add up to exactly that amount.
 	Explain(arcs []ring.Arc, excess []uint64) []Explanation
 }
 

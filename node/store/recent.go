@@ -43,6 +43,8 @@ type indexedWrite struct {
 const (
 	indexedWriteBytes = 16
 	segmentBytes      = 64 << 10
+	firstSegments     = 8 // are searched first; they hold about 6,000 writes
+	sampleRanges      = 8
 )
 
 // add appends the writes of a journal entry. The store has the given number of records.
@@ -102,34 +104,52 @@ func (r *recentWrites) Explain(arcs []ring.Arc, excess []uint64) []treediff.Expl
 	segments := slices.Clone(r.segments)
 	r.mu.Unlock()
 	found := make([]treediff.Explanation, len(arcs))
-	histories := make([]history, len(arcs))
-	// Most replicas have missed far fewer writes than the list holds, so the search goes back in growing steps.
-	for step := 8; ; step *= 4 {
-		var open []wantedSpan
-		for i, h := range histories {
-			if !found[i].Found && h.tried < treediff.MaxChanges {
-				found[i] = h.explain(excess[i])
-				histories[i].tried = len(h.writes)
-			}
-			if !found[i].Found && len(h.writes) < treediff.MaxChanges {
-				for _, s := range spans(arcs[i]) {
-					open = append(open, wantedSpan{digitsOf(s.first), digitsOf(s.last), &histories[i]})
-				}
-			}
+	open := make([]*history, len(arcs))
+	for i := range arcs {
+		open[i] = &history{arc: arcs[i], excess: excess[i], result: &found[i]}
+	}
+	older := segments[:max(0, len(segments)-firstSegments)]
+	open = search(segments[len(older):], open)
+	// If this store is the one that is behind, every search fails after it has gone through the whole list. A sample
+	// shows whether the older writes are worth searching.
+	var sample, rest []*history
+	for i, h := range open {
+		if i%max(1, len(open)/sampleRanges) == 0 {
+			sample = append(sample, h)
+		} else {
+			rest = append(rest, h)
 		}
-		if len(open) == 0 || len(segments) == 0 {
-			return found
-		}
+	}
+	failed := search(older, sample)
+	if len(failed) < len(sample) {
+		search(older, rest)
+	}
+	return found
+}
+
+// search tries to explain key ranges by adding the writes in segments to their histories. It returns those that remain
+// unexplained. Most replicas have missed far fewer writes than the list holds, so it goes back in growing steps.
+func search(segments []segment, open []*history) []*history {
+	for step := firstSegments; len(segments) > 0 && len(open) > 0; step *= 4 {
 		older := max(0, len(segments)-step)
 		collect(segments[older:], open)
-		segments = segments[:older]
+		for _, h := range open {
+			if len(h.writes) > h.tried {
+				*h.result, h.tried = h.explain(), len(h.writes)
+			}
+		}
+		segments, open = segments[:older], slices.DeleteFunc(open, func(h *history) bool { return h.result.Found })
 	}
+	return open
 }
 
 // history holds the latest writes to a key range.
 type history struct {
+	arc    ring.Arc
+	excess uint64   // this store's hash of the range minus the other replica's
 	writes [][]byte // newest first; each starts with an encoded write
 	tried  int      // the length of writes at the last search
+	result *treediff.Explanation
 }
 
 // wantedSpan is a span whose writes belong to a history.
@@ -138,8 +158,14 @@ type wantedSpan struct {
 	history     *history
 }
 
-// collect appends the writes in segments to the histories of their spans, newest first.
-func collect(segments []segment, wanted []wantedSpan) {
+// collect appends the writes in segments to the histories of their key ranges, newest first.
+func collect(segments []segment, histories []*history) {
+	wanted := make([]wantedSpan, 0, len(histories))
+	for _, h := range histories {
+		for _, s := range spans(h.arc) {
+			wanted = append(wanted, wantedSpan{digitsOf(s.first), digitsOf(s.last), h})
+		}
+	}
 	slices.SortFunc(wanted, func(a, b wantedSpan) int { return a.first.compare(b.first) })
 	low := wanted[0].first.hi
 	width := wanted[len(wanted)-1].last.hi - low
@@ -161,13 +187,10 @@ func collect(segments []segment, wanted []wantedSpan) {
 	}
 }
 
-// explain searches for a run of consecutive writes that another replica has missed, given how much this store's hash
-// exceeds that replica's. The replica may have received the writes after the run. It then lags only in the keys whose
-// last write is in the run, and has the versions that those keys had before the run.
-func (h history) explain(excess uint64) treediff.Explanation {
-	if excess == 0 {
-		return treediff.Explanation{Found: true}
-	}
+// explain searches for a run of consecutive writes that the other replica has missed. That replica may have received the
+// writes after the run. It then lags only in the keys whose last write is in the run, and has the versions that those
+// keys had before the run.
+func (h *history) explain() treediff.Explanation {
 	// For each key, the net effect of the writes since the start of the run. The most recently written key is first.
 	net := make([]keyWrite, 0, treediff.MaxChanges)
 	var hashes [treediff.MaxChanges]uint64
@@ -186,7 +209,7 @@ func (h history) explain(excess uint64) treediff.Explanation {
 		sum := uint64(0)
 		for end := len(net) - 1; end >= 0; end-- { // each end of the run
 			sum += hashes[end]
-			if sum == excess {
+			if sum == h.excess {
 				return explanationOf(net[end:])
 			}
 		}
