@@ -315,6 +315,28 @@ func TestServingNeedsOwners(t *testing.T) {
 	})
 }
 
+// A failover is reported as an outage if it has to copy many records to a replica that is behind.
+func TestBehindDuringFailover(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, slowRepair)
+		p := w.servers[2]
+		p.cut.Store(true)
+		w.write(6000)
+		for _, p := range w.servers {
+			p.delay.Store(int64(100 * time.Millisecond))
+		}
+		p.cut.Store(false)
+		w.await(p.cfg.Listen+" is behind", "records copied")
+		w.servers[1].crash()
+		w.await("no-owner now", "have no owner and are unavailable")
+		for _, p := range w.servers {
+			p.delay.Store(0)
+		}
+		w.await("The remaining servers are serving clients")
+	})
+}
+
 // Writes in flight, routine comparisons and the re-elections that purge tombstones do not make a ring look unhealthy,
 // even if one replica is always the last to respond.
 func TestHealthyRingDoesNotFlap(t *testing.T) {

@@ -32,9 +32,9 @@ type candidacy struct {
 
 // announce records that the election is running, until the returned function is called.
 func (e *Election) announce() (end func()) {
-	began := e.Node.owner.Steady()
-	e.Node.candidacy.Store(&candidacy{began: began, running: true, had: e.had})
-	return func() { e.Node.candidacy.Store(&candidacy{began: began}) }
+	c := &candidacy{began: e.Node.owner.Steady(), running: true, had: e.had}
+	e.Node.candidacy.Store(c)
+	return func() { e.Node.candidacy.CompareAndSwap(c, &candidacy{began: c.began}) }
 }
 
 // resetLags discards what the node knows about the replicas of the ranges that it has won, except for the replicas that
@@ -107,6 +107,10 @@ func (n *Node) recheck(ctx context.Context) {
 		return
 	}
 	for _, m := range behind {
+		_, running := n.owner.catchUps.at(m.Addr)
+		if slices.ContainsFunc(running, func(t *transfer) bool { return t.node == n }) {
+			continue
+		}
 		if _, err := n.owner.replica.CallGrant(ctx, m, kv.Ballot{}, nil); err == nil {
 			n.repairAfter(0)
 			return
@@ -142,7 +146,7 @@ func (n *Node) track(ctx context.Context, r *reconcile.Comparison, arc ring.Arc,
 	if r.Progress == nil {
 		r.Progress = &reconcile.Progress{Began: o.Steady()}
 	}
-	t := &transfer{to: behind.Addr, arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
+	t := &transfer{node: n, to: behind.Addr, arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
 	o.catchUps.begin(behind, t, o.Steady())
 	err := r.Perform(ctx, arc)
 	o.catchUps.end(t, err, o.Steady())

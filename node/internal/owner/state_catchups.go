@@ -31,6 +31,7 @@ type catchUp struct {
 
 // transfer is a running comparison with a server that is behind.
 type transfer struct {
+	node     *Node
 	to       string // the address of that server
 	arc      ring.Arc
 	progress *reconcile.Progress
