@@ -225,7 +225,9 @@ func TestBehindAfterBriefCut(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		p.cut.Store(false)
 		time.Sleep(100 * time.Millisecond)
-		w.await(p.cfg.Listen+" is behind", "have missed writes")
+		if r := w.examine(); r.Sentence != p.cfg.Listen+" is behind." || !strings.Contains(r.Detail, "missed writes; 0% of about 200 records") {
+			t.Fatalf("got %v, want the missed writes before any comparison", r)
+		}
 		status, err := chordv1.NewAdminServiceClient(dial(t, p.cfg.Listen)).Status(t.Context(), &chordv1.StatusRequest{AskOwners: true})
 		if err != nil {
 			t.Fatal(err)
@@ -281,6 +283,35 @@ func TestBehindWhileFilled(t *testing.T) {
 			w.awaitHealthy()
 		})
 	}
+}
+
+// After a dead replica has been dropped, the report says that both other servers are needed until the refill has ended.
+func TestBehindAfterDrop(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, func(cfg *Config) {
+			cfg.MaxMemory, cfg.TombstoneGrace, cfg.RepairRate = 2<<20, 10*time.Second, 16<<10
+		})
+		w.write(400)
+		p := w.servers[2]
+		p.crash()
+		w.await("The remaining servers are serving clients")
+		const short = "2 replicas instead of 3, and need both"
+		for i := 0; i < 3000 && replication.Of(w.servers[0].core).SmallestSet == 3; i++ {
+			key := fmt.Append(nil, i, strings.Repeat("k", 900))
+			for _, op := range []node.Op{{Kind: node.OpPut, Key: key}, {Kind: node.OpDelete, Key: key}} {
+				if _, err := w.servers[0].core.Do(t.Context(), op); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(30 * time.Millisecond)
+		}
+		w.await(short, "needs a full copy")
+		time.Sleep(30 * time.Second) // A purge in flight would make the digests in awaitHealthy differ.
+		w.servers[2] = w.start(p.cfg, 9)
+		w.await(p.cfg.Listen+" is behind", "until the copy ends, some keys have "+short)
+		w.awaitHealthy()
+	})
 }
 
 // A copy that does not advance is a finding, which gives the reason.
