@@ -94,7 +94,7 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 		why = append(why, closedText(closed))
 	}
 	if share := s.GetReplication().GetOwnerlessShare(); share > 0 {
-		why = append(why, fmt.Sprintf("%.1f%% of all keys are unavailable until this server has taken them over", 100*share))
+		why = append(why, fmt.Sprintf("%.1f%% of all keys are unavailable until this server has finished an election or a copy", 100*share))
 	}
 	for _, n := range s.GetNodes() {
 		if !n.GetServing() {

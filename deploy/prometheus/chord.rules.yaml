@@ -28,7 +28,7 @@ groups:
         for: 30s
         labels: {severity: now}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has taken them over'
+          summary: '{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has finished an election or a copy'
           description: 'Run chord doctor to see the progress, and start any servers that are down. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
       - alert: ChordLostRecords
         expr: 'chord_store_lost_stretches > 0'

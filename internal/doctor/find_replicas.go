@@ -12,19 +12,16 @@ const waitForSync = "wait, and do not stop another server until this finding has
 // splitNetwork reports whether the network keeps servers from agreeing on owners and replicas. Other rules report that.
 func (x *exam) splitNetwork() bool { return len(x.net.groups) > 1 || x.cutOffViewpoint() }
 
-// noOwner finds the keys whose election takes so long that their clients notice.
+// noOwner finds the keys whose clients are waiting for a slow election, or for a replica to be filled.
 func noOwner(x *exam) (all []Finding) {
 	if x.replicas.unowned == 0 || x.splitNetwork() {
 		return nil
 	}
 	for _, p := range x.replicas.where(func(s *replication.Status) bool { return s.Ownerless > 0 }) {
-		why := p.Addr + " has not finished taking them over"
-		if l, ok := x.replicas.of(p.Addr); ok {
-			why += "; " + DescribeLag(l)
-		}
+		why := p.Addr + " can serve them once it is elected and a majority of their replicas has the records"
 		all = append(all, Finding{
-			Process: p.ID, Addr: p.Addr, What: part(p.Replication.Ownerless) + " have no owner and are unavailable", Why: why,
-			Do: []Step{{Text: "start any servers that are down"}, p.readLog("if the takeover makes no progress, read the server's log")},
+			Process: p.ID, Addr: p.Addr, What: part(p.Replication.Ownerless) + " have no active owner and are unavailable", Why: why,
+			Do: []Step{{Text: "start any servers that are down"}, p.readLog("if no copy makes progress, read the server's log")},
 		})
 	}
 	return all

@@ -61,7 +61,7 @@ func TestReplicas(t *testing.T) {
 		{"a slow failover", func(v *View, s reports) {
 			fail(v)
 			s[0].Incoming, s[0].Ownerless = 0.25, 0.25
-		}, "no-owner now, away soon", "25.0% of keys have no owner and are unavailable."},
+		}, "no-owner now, away soon", "25.0% of keys have no active owner and are unavailable."},
 		{"after the failover", func(v *View, s reports) {
 			fail(v)
 			takeOver(s)

@@ -80,12 +80,12 @@ func Rules() []Rule {
 		},
 		{
 			ID: "no-owner", Severity: Now, find: noOwner,
-			Means:   "Some keys are unavailable because their new owner has not finished taking them over.",
+			Means:   "Some keys are unavailable until their new owner, or a replica that their quorum needs, has received the records.",
 			Do:      "Run `chord doctor` to see the progress, and start any servers that are down.",
 			Section: behindSection,
 			Alerts: []Alert{{
 				Name: "ChordKeysWithoutOwner", Expr: "chord_ownership_vacant_share > 0", For: "30s",
-				Summary: "{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has taken them over",
+				Summary: "{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has finished an election or a copy",
 			}},
 		},
 		{

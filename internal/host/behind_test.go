@@ -225,9 +225,7 @@ func TestBehindAfterBriefCut(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		p.cut.Store(false)
 		time.Sleep(100 * time.Millisecond)
-		if r := w.examine(); r.Sentence != p.cfg.Listen+" is behind." || !strings.Contains(r.Detail, "missed writes; 0% of about 200 records") {
-			t.Fatalf("got %v, want the missed writes before any comparison", r)
-		}
+		w.await(p.cfg.Listen+" is behind", "have missed writes", "of about 200 records")
 		status, err := chordv1.NewAdminServiceClient(dial(t, p.cfg.Listen)).Status(t.Context(), &chordv1.StatusRequest{AskOwners: true})
 		if err != nil {
 			t.Fatal(err)
@@ -360,7 +358,7 @@ func TestBehindDuringFailover(t *testing.T) {
 		p.cut.Store(false)
 		w.await(p.cfg.Listen+" is behind", "records copied")
 		w.servers[1].crash()
-		w.await("no-owner now", "have no owner and are unavailable")
+		w.await("no-owner now", "have no active owner and are unavailable")
 		for _, p := range w.servers {
 			p.delay.Store(0)
 		}

@@ -24,13 +24,14 @@ type Status struct {
 	Outgoing float64 `json:"outgoing_share"`
 	Incoming float64 `json:"incoming_share"`
 	// Ownerless is the part of Incoming that has had no owner for longer than a normal failover takes. It excludes the
-	// ranges that the server reports as having no quorum.
+	// ranges that the server reports as having no quorum. It also includes the ranges that the server owns, but cannot
+	// serve until it has filled a replica.
 	Ownerless float64 `json:"ownerless_share"`
 }
 
 // Node summarizes the state of one virtual node.
 type Node struct {
-	Unowned  bool // it does not own all of the range that the ring assigns to it
+	Unowned  bool // it is not serving all of the range that the ring assigns to it
 	Degraded bool // one of its replicas is down or behind
 }
 

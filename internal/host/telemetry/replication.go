@@ -25,7 +25,7 @@ var (
 	descLagIdle     = desc("replica_idle_seconds", "Time since the copy to the replica last advanced; 0 if the replica is down or in sync.", "replica")
 	descSmallestSet = desc("replica_set_min_size", "Members of the smallest replica set among the key ranges that this server owns; absent if it owns none.")
 	descOutgoing    = desc("ownership_outgoing_share", "Fraction of the ring that this server owns although the ring assigns it elsewhere.")
-	descOwnerless   = desc("ownership_vacant_share", "Fraction of the ring that is unavailable because this server has not finished taking it over, excluding chord_node_closed_share.")
+	descOwnerless   = desc("ownership_vacant_share", "Fraction of the ring that is unavailable until this server has taken it over or has filled a replica for its quorum, excluding chord_node_closed_share.")
 )
 
 // Describe implements prometheus.Collector.

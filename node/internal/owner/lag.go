@@ -42,6 +42,7 @@ func (e *Election) announce() (end func()) {
 func (e *Election) resetLags(won []*Range) {
 	for _, rng := range won {
 		for _, m := range rng.Group[1:] {
+			e.Node.lags.setFilled(m, rng.Arc, true) // until it rejects the new ballot
 			unknown := []ring.Arc{rng.Arc}
 			for _, old := range e.had {
 				if old.Node == rng.Node && old.Acquired == rng.Acquired && kv.Has(old.Group, m) {
@@ -66,6 +67,12 @@ func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
 	wrongBallot := errors.Is(err, kv.ErrNotFilled) || errors.Is(err, kv.ErrSuperseded)
 	if last := n.candidacy.Load(); last != nil && wrongBallot {
 		excusedUntil = last.began.Add(renewalTime)
+	}
+	if errors.Is(err, kv.ErrNotFilled) {
+		n.lags.setFilled(m, rng.Arc, false)
+		if rng.Filling(m) {
+			records = 0 // The feed delivers them, so they add nothing to the records that are left to copy.
+		}
 	}
 	n.lags.miss(m, rng.Arc, records, excusedUntil)
 	n.recheckSoon()
@@ -123,6 +130,9 @@ func (n *Node) push(ctx context.Context, rng *Range, r *reconcile.Comparison) er
 	member := kv.Has(rng.Group, r.Peer)
 	if member && r.Direction == reconcile.GiveAll {
 		n.Missed(rng, r.Peer, 0, kv.ErrNotFilled)
+	}
+	if r.Direction == reconcile.Level {
+		n.lags.setFilled(r.Peer, rng.Arc, true)
 	}
 	before := n.lags.begin(r.Peer)
 	if member && covers(before.verified, rng.Arc) { // a routine comparison

@@ -17,7 +17,12 @@ func (o *Owner) Replication() *replication.Status {
 	for i, n := range o.Nodes {
 		serving[i] = n.serving(now)
 		for _, rng := range serving[i] {
-			s.Owned = append(s.Owned, rng.Arc)
+			if rng.waitsForFill(now) {
+				s.Ownerless += rng.Arc.Share()
+				s.Nodes[i].Unowned = true
+			} else {
+				s.Owned = append(s.Owned, rng.Arc)
+			}
 			if behind := append(n.membersBehind(rng, now), n.futureMembers(rng, now)...); len(behind) > 0 {
 				s.Behind = append(s.Behind, behind...)
 				s.Nodes[i].Degraded = true
@@ -61,6 +66,26 @@ func (n *Node) serving(now time.Time) []*Range {
 	return own
 }
 
+// waitsForFill reports whether the owner cannot serve the range until it has filled a replica. Such a replica responds,
+// but rejects reads and writes, so it cannot take the place of one that is down.
+func (rng *Range) waitsForFill(now time.Time) bool {
+	n := rng.Node
+	unfilled := func(m kv.Member) bool {
+		known := n.lags.of(m)
+		rejects := slices.ContainsFunc(known.unfilled, func(arc ring.Arc) bool { return len(arc.Overlap(rng.Arc)) > 0 })
+		return rejects && !known.inSync(rng.Arc, now) && !n.isDown(m, now)
+	}
+	usable := func(m kv.Member) bool { return !unfilled(m) && !n.isDown(m, now) }
+	return slices.ContainsFunc(rng.Group, unfilled) && !kv.Most(rng.Group, usable)
+}
+
+// isDown reports whether a replica is unreachable. A replica stays absent until its repair has ended, so a transfer is
+// the first sign of its return.
+func (n *Node) isDown(m kv.Member, now time.Time) bool {
+	receiver, _ := n.owner.catchUps.at(m.Addr)
+	return n.owner.Suspected(kv.RefOf(m)) || n.absent(m, now) > 0 && receiver.IsZero()
+}
+
 // membersBehind returns the members of a range's replica set that are not in sync.
 func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.Lag) {
 	o := n.owner
@@ -70,10 +95,9 @@ func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.La
 			continue
 		}
 		l := replication.Lag{Addr: m.Addr, Share: rng.Arc.Share()}
-		// A replica stays absent until its repair has ended, so a transfer is the first sign of its return.
 		receiver, _ := o.catchUps.at(m.Addr)
 		switch {
-		case o.Suspected(kv.RefOf(m)), absent && receiver.IsZero():
+		case n.isDown(m, now):
 			l.State = replication.Down
 		case !receiver.IsZero() && !receiver.Is(m): // The server has lost its data.
 			l.State, l.Left = replication.Filling, n.leftToFill(receiver, rng.Arc)

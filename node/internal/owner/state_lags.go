@@ -20,6 +20,7 @@ type lag struct {
 	kv.Member
 	verified []ring.Arc // where the replica is in sync
 	prepared []ring.Arc // where it has been sent all records, but is not in the replica set yet
+	unfilled []ring.Arc // where it rejects requests, because it lacks the records of the ballot
 	setbacks uint64     // counts the events that invalidate a running comparison
 	missed   int64      // the records that it has missed since the start of the last complete comparison
 
@@ -92,6 +93,17 @@ func (s *lags) miss(m kv.Member, arc ring.Arc, records int, excusedUntil time.Ti
 	l.verified = outside(l.verified, arc)
 	l.missed += int64(records)
 	l.setbacks++
+}
+
+// setFilled records whether a replica has the records of the owner's ballot in a key range.
+func (s *lags) setFilled(m kv.Member, arc ring.Arc, filled bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.entry(m)
+	l.unfilled = outside(l.unfilled, arc)
+	if !filled {
+		l.unfilled = append(l.unfilled, arc)
+	}
 }
 
 // reset discards what is known about the records of the server at addr in a key range. It reports whether the node has

@@ -129,7 +129,7 @@ type NodeStatus struct {
 	Settled       bool                   `protobuf:"varint,6,opt,name=settled,proto3" json:"settled,omitempty"`    // it owns its range and all intended replicas are in sync, apart from deferred ones
 	Group         []*Ref                 `protobuf:"bytes,7,rep,name=group,proto3" json:"group,omitempty"`         // replica set
 	Share         float64                `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"`       // fraction of the ring that it owns
-	Unowned       bool                   `protobuf:"varint,9,opt,name=unowned,proto3" json:"unowned,omitempty"`    // it does not own all of its range yet; never set by older versions
+	Unowned       bool                   `protobuf:"varint,9,opt,name=unowned,proto3" json:"unowned,omitempty"`    // it is not serving all of its range yet; never set by older versions
 	Degraded      bool                   `protobuf:"varint,10,opt,name=degraded,proto3" json:"degraded,omitempty"` // a replica of its range is down or behind; never set by older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -537,7 +537,7 @@ type ReplicationStatus struct {
 	SmallestSet    uint32                 `protobuf:"varint,3,opt,name=smallest_set,json=smallestSet,proto3" json:"smallest_set,omitempty"`           // size of their smallest replica set; 0 if there is none
 	OutgoingShare  float64                `protobuf:"fixed64,4,opt,name=outgoing_share,json=outgoingShare,proto3" json:"outgoing_share,omitempty"`    // owned, although the ring assigns it elsewhere
 	IncomingShare  float64                `protobuf:"fixed64,5,opt,name=incoming_share,json=incomingShare,proto3" json:"incoming_share,omitempty"`    // assigned to the server, but not owned by it
-	OwnerlessShare float64                `protobuf:"fixed64,6,opt,name=ownerless_share,json=ownerlessShare,proto3" json:"ownerless_share,omitempty"` // the part of incoming_share whose election is overdue, apart from StatusResponse.closed
+	OwnerlessShare float64                `protobuf:"fixed64,6,opt,name=ownerless_share,json=ownerlessShare,proto3" json:"ownerless_share,omitempty"` // unavailable until an overdue election or the fill of a replica ends; excludes StatusResponse.closed
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
