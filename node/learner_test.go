@@ -200,6 +200,9 @@ func TestReturnUnderLoad(t *testing.T) {
 		{name: "replica without its disk", server: 1, empty: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			if test.server != 0 {
+				testtier.FullOnly(t)
+			}
 			inBusyRing(t, node.DefaultConfig(), 3, nil, func(r *busyRing) {
 				p := r.servers[test.server]
 				if test.graceful {
@@ -222,7 +225,8 @@ func TestReturnUnderLoad(t *testing.T) {
 
 // A ring grows from three servers to five, and shrinks again. Each change replaces a majority of the replica set.
 func TestGrowAndShrinkUnderLoad(t *testing.T) {
-	for _, late := range testtier.Pick([][]int{{0, 1}}, [][]int{{0, 1}, {1, 2}, {0, 2}}) {
+	testtier.FullOnly(t)
+	for _, late := range [][]int{{0, 1}, {1, 2}, {0, 2}} {
 		t.Run(fmt.Sprint(late), func(t *testing.T) {
 			inBusyRing(t, node.DefaultConfig(), 5, late, func(r *busyRing) {
 				r.underLoad(shortElection, func() {
@@ -272,6 +276,7 @@ func TestOwnerFailsDuringAHandover(t *testing.T) {
 
 // With five replicas, a failover does not need a successor that has the owner's ballot but has missed its writes.
 func TestFailoverPastAReplicaThatIsBehind(t *testing.T) {
+	testtier.FullOnly(t)
 	cfg := node.DefaultConfig()
 	cfg.Replicas = 5
 	inBusyRing(t, cfg, 5, nil, func(r *busyRing) {
@@ -293,6 +298,26 @@ func TestRepairDuringAHandover(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if n := r.lacking(r.servers[2], r.servers[1]); n > 0 || r.servers[0].Owned() > 0 {
 			r.t.Errorf("the replica lacks %d records, and the candidate owns %d key ranges", n, r.servers[0].Owned())
+		}
+	})
+}
+
+// Tombstones are purged during a long handover, which still ends, and the deleted key does not come back.
+func TestPurgeDuringAHandover(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.TombstoneGrace, cfg.RepairRate, cfg.BatchBytes = time.Minute, 100, 1000
+	inBusyRing(t, cfg, 4, []int{0}, func(r *busyRing) {
+		candidate, owner, key := r.servers[0], r.servers[1], []byte(r.keys[0])
+		r.enter(0)
+		time.Sleep(time.Second)
+		r.do(owner, node.Op{Kind: node.OpDelete, Key: key})
+		time.Sleep(2 * cfg.TombstoneGrace)
+		if at := r.with(key); slices.Contains(at, owner.addr) || candidate.Owned() > 0 {
+			r.t.Errorf("the tombstone is on %v, and the candidate owns %d key ranges", at, candidate.Owned())
+		}
+		r.converge(5 * time.Minute)
+		if at := r.with(key); len(at) > 0 {
+			r.t.Errorf("after the handover, the key is on %v", at)
 		}
 	})
 }

@@ -164,14 +164,31 @@ func (n *Node) repairOutgoing(ctx context.Context, assigned ring.Arc) {
 	}
 }
 
-// awaitElection returns when the range has a new ballot, or when the candidate has fallen behind again or has not used
+// renewOutgoing gives a new ballot to the ranges that the node is copying to candidates outside their replica sets, so
+// that tombstones can be purged during a long handover. The election does not involve such a candidate, whose fill
+// continues under the old ballot.
+func (n *Node) renewOutgoing(ctx context.Context, assigned ring.Arc) {
+	o := n.owner
+	for _, rng := range without(o.Ranges.of(n, ring.FullArc()), assigned) {
+		for _, arc := range o.handovers.filling(rng.Arc) {
+			part := *rng
+			part.Arc = arc
+			catchesUp := func(m kv.Member) bool { return part.Filling(m) || part.behind(m) }
+			if !slices.ContainsFunc(part.Group, catchesUp) {
+				_ = part.renewInterim(ctx, nil) // The next purge tries again.
+			}
+		}
+	}
+}
+
+// awaitElection returns when the range has a new owner, or when the candidate has fallen behind again or has not used
 // its chance. The feed is nil if the candidate is a replica.
 func (rng *Range) awaitElection(ctx context.Context, candidate kv.Member, f *feed) {
 	o := rng.Node.owner
 	ctx, cancel := o.Runtime.WithTimeout(ctx, resultLife*o.Config.RingTimeout)
 	defer cancel()
 	// Bound: ctx has a deadline.
-	for rng.stillOwned() && !rng.behind(candidate) && (f == nil || o.few(int(f.lost.Load()))) {
+	for len(o.Ranges.Unowned(rng.Node, rng.Arc)) == 0 && !rng.behind(candidate) && (f == nil || o.few(int(f.lost.Load()))) {
 		if err := o.Runtime.Sleep(ctx, o.Config.MinTimeout); err != nil {
 			return
 		}

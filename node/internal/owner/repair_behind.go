@@ -49,6 +49,7 @@ func (rng *Range) syncBehind(ctx context.Context) {
 // RenewBehind). It returns errBusy while a replica is being filled, because the new ballot would interrupt the copy.
 func (n *Node) renewInSync(ctx context.Context) error {
 	arc := n.Snap.Load().Arc
+	n.renewOutgoing(ctx, arc)
 	for _, rng := range n.owner.Ranges.of(n, arc) {
 		if mutant.RenewBehind.On() {
 			break

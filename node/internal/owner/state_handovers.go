@@ -55,6 +55,18 @@ func (s *handovers) candidates(arc ring.Arc) (members []kv.Member) {
 	return members
 }
 
+// filling returns the parts of a key range whose candidates are still waiting.
+func (s *handovers) filling(arc ring.Arc) (parts []ring.Arc) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.tasks {
+		if t.state == handover.Filling {
+			parts = append(parts, t.arc.Overlap(arc)...)
+		}
+	}
+	return parts
+}
+
 // add registers a task. It returns nil if a concurrent request has registered one for any of the keys.
 func (s *handovers) add(candidate kv.Member, arc ring.Arc) *handoverTask {
 	s.mu.Lock()
