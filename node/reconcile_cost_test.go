@@ -116,18 +116,21 @@ func TestReconcileReadsOnlyWhatWasMissed(t *testing.T) {
 			compare("many later writes reached both", 0, reconcile.Level)
 		}
 
-		// The peer has a few writes that reach this server only after each RPC.
-		inFlight := func(call func()) {
-			rng, time := w.rng.Uint64(), w.time
-			w.rng = rand.New(rand.NewPCG(rng, 0))
-			w.write(t, 50, theirs)
-			call()
-			w.rng, w.time = rand.New(rand.NewPCG(rng, 0)), time
+		// The peer gets the same writes, but is always one batch behind.
+		delayed := w
+		w.rng, delayed.rng = rand.New(rand.NewPCG(3, 4)), rand.New(rand.NewPCG(3, 4))
+		w.write(t, 50, ours)
+		p.calls.around = func(call func()) {
 			w.write(t, 50, ours)
+			delayed.write(t, 50, theirs)
+			call()
 		}
-		p.calls.around = inFlight
-		compare("in sync, with writes in flight", 0, reconcile.Level)
+		if err := p.Reconcile(t.Context(), there, ballot, reconcile.Level); err != nil || ours.scanned()+theirs.scanned() > 0 {
+			t.Errorf("%d keys, writes in flight: read %d records (%v), want none", n, ours.scanned()+theirs.scanned(), err)
+		}
 		p.calls.around = nil
+		delayed.write(t, 50, theirs)
+		p.wantEqual(t)
 
 		ballot.Epoch++
 		for _, server := range []*node.Process{p.Process, p.calls.peer} {
