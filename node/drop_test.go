@@ -277,6 +277,72 @@ func TestSnapshotAfterADrop(t *testing.T) {
 	})
 }
 
+// slowToFill is a store that takes 20 ms for each record that is copied to it.
+type slowToFill struct{ node.Store }
+
+func (s slowToFill) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
+	time.Sleep(time.Duration(len(records)) * 20 * time.Millisecond)
+	return s.Store.Replace(records, stored)
+}
+
+// A refill can take longer than a cache has room for its tombstones. The elections of the purges must not keep the
+// refill from ending either. The server returns either after its drop, or at once but without its data.
+func TestPurgesContinueDuringTheRefill(t *testing.T) {
+	for _, c := range []struct {
+		dead    int
+		dropped bool
+	}{{0, true}, {2, true}, {0, false}, {2, false}} {
+		cfg := dropConfig()
+		cfg.BatchRecords = 16
+		inDropRing(t, cfg, func(c *cluster) { c.cache = prefixCache{} }, func(r *dropRing) {
+			dead, via := r.procs[c.dead], r.procs[1]
+			arc := r.promiseAt(via, ring.Hash([]byte(doomed))).Arc
+			keys := 0
+			nextKey := func() string {
+				for keys++; !arc.Contains(ring.Hash(fmt.Append(nil, "c", keys))); {
+					keys++
+				}
+				return fmt.Sprint("c", keys)
+			}
+			for range 400 {
+				r.put(via, nextKey(), "v")
+			}
+			if c.dropped {
+				r.drop(dead)
+			} else {
+				r.deleteWithout(dead)
+			}
+			back := r.bringBack(dead, slowToFill{store.NewMemory()})
+			r.setFar(back.addr, 200*time.Millisecond) // Each comparison then spans the election of a purge.
+			setFree(scarce, via)
+			time.Sleep(3 * time.Second)
+			rounds, ballots := 0, make(map[node.Ballot]bool)
+			for ; r.promiseAt(back, arc.Through).Filled.IsZero(); rounds++ {
+				ballots[r.promiseAt(back, arc.Through).Promised] = true
+				for range 4 {
+					r.do(via, node.Op{Kind: node.OpDelete, Key: []byte(nextKey())})
+				}
+				time.Sleep(400 * time.Millisecond) // so that the purge does not overtake the forwarded tombstones
+				for range 8 {
+					for _, p := range r.all() {
+						p.PurgeEvicted(r.t.Context())
+					}
+				}
+				if kept := back.store.Stats().Tombstones; kept > 20 {
+					r.t.Fatalf("%+v: the server that is being filled keeps %d purged tombstones", c, kept)
+				}
+				if left := via.store.Stats().Tombstones; left > 20 || rounds > 300 {
+					r.t.Fatalf("%+v: after %d rounds, %d tombstones are left, and the refill has not ended", c, rounds, left)
+				}
+			}
+			if rounds < 10 || len(ballots) > 4 {
+				r.t.Errorf("%+v: the refill took %d rounds and %d ballots, want a long one that is not restarted", c, rounds, len(ballots))
+			}
+			r.wantRefilled()
+		})
+	}
+}
+
 // unrefillable is a store that cannot remove the key doomed until it is released, so its refill does not end.
 type unrefillable struct {
 	node.Store

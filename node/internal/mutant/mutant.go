@@ -205,6 +205,12 @@ const (
 	DropInVain
 	// DropTooMany: an owner drops replicas even if too few remain.
 	DropTooMany
+	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
+	RefillBlocksPurge
+	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.
+	LearnerUnpurged
+	// PurgeRestartsFill: a candidate that was filled under an earlier ballot of the same owner is not ready.
+	PurgeRestartsFill
 	// DroppedWitness: a replica that has missed a purge still counts as a witness for earlier requests.
 	DroppedWitness
 	// BackupUnrefilled: a backup does not wait for the refill of a replica that has missed a purge.

@@ -82,8 +82,8 @@ func (o *Owner) threatenedArcs(ctx context.Context) (arcs []ring.Arc) {
 				continue
 			}
 			asked = append(asked, m)
-			resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
-			if err == nil && (resp.Headroom.Threatened || mutant.DropUnthreatened.On()) {
+			threat := o.askThreatened(ctx, m)
+			if threat {
 				threatened = append(threatened, m)
 			}
 		}
@@ -92,6 +92,12 @@ func (o *Owner) threatenedArcs(ctx context.Context) (arcs []ring.Arc) {
 		}
 	}
 	return arcs
+}
+
+// askThreatened reports whether replica m responds that tombstones threaten its store.
+func (o *Owner) askThreatened(ctx context.Context, m kv.Member) bool {
+	resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+	return err == nil && (resp.Headroom.Threatened || mutant.DropUnthreatened.On())
 }
 
 // dropBlockers drops the replicas that are down from each of the given key ranges in which the next purge would then
@@ -156,7 +162,11 @@ func (o *Owner) dropAt(ctx context.Context, at ring.ID) {
 			n.repairAfter(0)
 		}
 	}
-	if current := o.Ranges.At(at); current != nil && current.Ballot == rng.Ballot && !unfinished {
+	switch {
+	case unfinished || !rng.stillOwned():
+	case n.Snap.Load().Arc.Contains(at):
 		_ = n.renew(ctx, rng.Arc, rest)
+	default: // The range is being handed over, possibly to a server that has returned without its data.
+		_ = rng.renewInterim(ctx, rest)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -166,7 +167,7 @@ func (n *Node) repairOutgoing(ctx context.Context, assigned ring.Arc) {
 
 // renewOutgoing gives a new ballot to the ranges that the node is copying to candidates outside their replica sets, so
 // that tombstones can be purged during a long handover. The election does not involve such a candidate, whose fill
-// continues under the old ballot.
+// continues under the old ballot (mutants RefillBlocksPurge and PurgeRestartsFill).
 func (n *Node) renewOutgoing(ctx context.Context, assigned ring.Arc) {
 	o := n.owner
 	for _, rng := range without(o.Ranges.of(n, ring.FullArc()), assigned) {
@@ -174,7 +175,7 @@ func (n *Node) renewOutgoing(ctx context.Context, assigned ring.Arc) {
 			part := *rng
 			part.Arc = arc
 			catchesUp := func(m kv.Member) bool { return part.Filling(m) || part.behind(m) }
-			if !slices.ContainsFunc(part.Group, catchesUp) {
+			if !slices.ContainsFunc(part.Group, catchesUp) && !mutant.RefillBlocksPurge.On() {
 				_ = part.renewInterim(ctx, nil) // The next purge tries again.
 			}
 		}
@@ -187,6 +188,9 @@ func (rng *Range) awaitElection(ctx context.Context, candidate kv.Member, f *fee
 	o := rng.Node.owner
 	ctx, cancel := o.Runtime.WithTimeout(ctx, resultLife*o.Config.RingTimeout)
 	defer cancel()
+	if mutant.PurgeRestartsFill.On() && !rng.stillOwned() {
+		return
+	}
 	// Bound: ctx has a deadline.
 	for len(o.Ranges.Unowned(rng.Node, rng.Arc)) == 0 && !rng.behind(candidate) && (f == nil || o.few(int(f.lost.Load()))) {
 		if err := o.Runtime.Sleep(ctx, o.Config.MinTimeout); err != nil {

@@ -110,6 +110,9 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.Member, wanted bool) error {
 	self := o.replica.Self()
 	if own.Settled.Newer(theirs.Settled) {
+		if kv.Has(o.handovers.candidates(own.Arc), owner) {
+			return nil // The candidate has found this owner, and a newer ballot would make it reject its own refill.
+		}
 		return o.replica.CallSettle(ctx, owner, []kv.Promise{{
 			Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before,
 			Synced: own.Synced, SyncedMembers: own.SyncedMembers,

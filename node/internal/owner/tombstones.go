@@ -121,6 +121,7 @@ func (rng *Range) collect(ctx context.Context, page []kv.Entry, due func(kv.Entr
 		if err == nil && dropped > 0 && o.Events.Collected != nil {
 			o.Events.Collected(rng.Node.Self, dropped)
 		}
+		rng.purgeOnLearners(entries)
 		total += dropped
 	}
 	return total
@@ -136,12 +137,7 @@ func (rng *Range) purgeOnOthers(entries []kv.Entry, early bool) (purged []kv.Ent
 	}
 	done := 0
 	answers := make([][]kv.Version, len(others))
-	removed := make([]kv.Record, len(entries))
-	versions := make([]kv.Version, len(entries))
-	for i, t := range entries {
-		removed[i] = kv.Record{Place: t.Place, Key: t.Key}
-		versions[i] = t.Version
-	}
+	removed, versions := removalsOf(entries)
 	o.Runtime.Gather(len(others), func(i int) (err error) {
 		answers[i], err = o.replica.CallApply(o.Context, others[i], rng.Ballot, removed, versions)
 		return err
@@ -161,6 +157,32 @@ func (rng *Range) purgeOnOthers(entries []kv.Entry, early bool) (purged []kv.Ent
 		}
 	}
 	return purged
+}
+
+// purgeOnLearners asks the servers that are about to become replicas to drop purged tombstones, which would otherwise
+// fill their stores during a long copy (mutant LearnerUnpurged). It does not wait. A lost request or a late older value
+// does no harm, because the election that adds a learner replaces its records.
+func (rng *Range) purgeOnLearners(entries []kv.Entry) {
+	o := rng.Node.owner
+	for _, f := range o.feeds.all() {
+		own := slices.DeleteFunc(slices.Clone(entries), func(t kv.Entry) bool { return !f.arc.Contains(t.Place) })
+		if len(own) == 0 || kv.Has(rng.Group, f.to) || mutant.LearnerUnpurged.On() {
+			continue
+		}
+		removed, versions := removalsOf(own)
+		o.Runtime.Go(func() { _, _ = o.replica.CallApply(o.Context, f.to, f.by, removed, versions) })
+	}
+}
+
+// removalsOf returns the arguments with which Peers.Apply removes the given records.
+func removalsOf(entries []kv.Entry) ([]kv.Record, []kv.Version) {
+	removed := make([]kv.Record, len(entries))
+	versions := make([]kv.Version, len(entries))
+	for i, t := range entries {
+		removed[i] = kv.Record{Place: t.Place, Key: t.Key}
+		versions[i] = t.Version
+	}
+	return removed, versions
 }
 
 // batch returns how many of the records fit into one message, which is at least one.

@@ -128,7 +128,9 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 			stored = append(stored, v)
 			continue
 		}
-		if sentIsNewer || (batch[i].Version.IsZero() && v == replaces[i]) {
+		// A tombstone that the peer lacks may have been purged since it was listed. There is then nothing to remove.
+		notRemoved := batch[i].Version.IsZero() && v == replaces[i] && !v.IsZero()
+		if sentIsNewer || notRemoved {
 			return errlike.New(kv.ErrInvalid, "the replica was sent version %v of the record at %v, but then reported version %v", batch[i].Version, batch[i].Place, v)
 		}
 	}
