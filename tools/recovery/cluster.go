@@ -134,20 +134,35 @@ func (c *cluster) avoid(servers ...int) {
 
 // probe returns nil if a path on a server's admin port responds with 200.
 func (c *cluster) probe(ctx context.Context, server int, path string) error {
+	_, err := c.checks(ctx, server, path)
+	return err
+}
+
+// joined returns nil if a server has joined the ring. Unlike readiness, that does not wait for the end of an outage.
+func (c *cluster) joined(ctx context.Context, server int) error {
+	checks, err := c.checks(ctx, server, "/readyz")
+	if strings.Contains(checks, "[+] joined") {
+		return nil
+	}
+	return err
+}
+
+// checks is like probe, but also returns the response. After a failure, the response has one line for each check.
+func (c *cluster) checks(ctx context.Context, server int, path string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.addr(server, adminPort)+path, nil)
 	if err != nil {
-		return err
+		return "", err
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusOK {
-		_, failed, _ := strings.Cut(string(body), "[-] ") // the body has one line for each check
+		_, failed, _ := strings.Cut(string(body), "[-] ")
 		failed, _, _ = strings.Cut(failed, "\n")
-		return fmt.Errorf("%s of server %d: %s", path, server, cmp.Or(failed, response.Status))
+		err = fmt.Errorf("%s of server %d: %s", path, server, cmp.Or(failed, response.Status))
 	}
-	return err
+	return string(body), err
 }

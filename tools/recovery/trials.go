@@ -115,7 +115,10 @@ func (b *bench) outageWith(ctx context.Context, d dataset, result row) (seconds 
 		// The owner dies before the replica returns, so that it cannot repair the replica first.
 		r.servers[r.owner].kill()
 		r.clients.lap()
-		if err := r.startReady(ctx, r.last); err != nil {
+		if err := r.start(r.last); err != nil {
+			return err
+		}
+		if err := b.await(ctx, "the replica", func(ctx context.Context) error { return r.joined(ctx, r.last) }); err != nil {
 			return err
 		}
 		startup := r.clients.lap()
