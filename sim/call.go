@@ -51,6 +51,7 @@ type dataRequest struct {
 	arc     ring.Arc
 	cursor  node.Cursor
 	limit   int
+	short   bool // see treediff.WithShortPages
 	op      node.Op
 	batch   *opBatch    // of a DoAll
 	parts   []node.Part // of an Exchange

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -30,6 +31,14 @@ func (d disk) TreeDiff() treediff.Store {
 		return nil
 	}
 	return treediff.Of(d.h.mem)
+}
+
+// Census passes the store's counts on to census.Of.
+func (d disk) Census() census.Store {
+	if d.h.mem == nil {
+		d.h.mem = newMemory()
+	}
+	return census.Of(d.h.mem)
 }
 
 // undo describes how to roll back a write that is not synced yet.

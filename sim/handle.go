@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/treediff"
 )
 
 // handle executes a request at the process of the host and writes the answer down.
@@ -75,6 +76,9 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	case MethodName:
 		d.entries, a.err = p.Name(ctx, q.unnamed)
 	case MethodList:
+		if q.short {
+			ctx = treediff.WithShortPages(ctx)
+		}
 		d.entries, a.err = p.List(ctx, q.arc, q.cursor, q.limit)
 	case MethodDo:
 		d.result, a.err = p.Serve(ctx, q.op)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -138,7 +139,7 @@ func (p hostPeers) Name(ctx context.Context, to ring.Ref, unnamed []node.Unnamed
 
 // List implements node.Peers.
 func (p hostPeers) List(ctx context.Context, to ring.Ref, arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error) {
-	a, err := p.data(ctx, MethodList, to, dataRequest{arc: arc, cursor: from, limit: limit})
+	a, err := p.data(ctx, MethodList, to, dataRequest{arc: arc, cursor: from, limit: limit, short: treediff.ShortPages(ctx)})
 	return a.entries, err
 }
 
