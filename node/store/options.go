@@ -128,7 +128,9 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
 	o.Levels[0].BlockSize = 4 << 10 // a read that misses the caches loads a whole block for one record
-	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionBalanced })
+	// Zstandard would make tables of text about 30% smaller. But without cgo, Pebble creates a decoder for each block,
+	// which makes it several times as expensive to read or copy records.
+	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
 	return o
 }
 
