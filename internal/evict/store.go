@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/treediff"
@@ -44,6 +45,10 @@ func (s indexedStore) Prompt() bool {
 func (s indexedStore) Prefetch(keys []node.Cursor) (cached bool) {
 	p, ok := s.Store.(interface{ Prefetch([]node.Cursor) bool })
 	return ok && p.Prefetch(keys)
+}
+
+func (s indexedStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	return bulk.Read(s.Store, arc, from, limit)
 }
 
 func (s indexedStore) Apply(records []node.Record) ([]node.Version, error) {

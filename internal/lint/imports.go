@@ -28,6 +28,7 @@ var ours = []struct{ dir, imports string }{
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
 	{"internal/activity", "ring"},
+	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
 	{"internal/census", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
@@ -63,7 +64,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/census", "internal/headroom", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/headroom", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

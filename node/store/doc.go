@@ -93,6 +93,8 @@
 //
 //   - pebble.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
 //   - pebble_write.go, pebble_read.go, pebble_snapshot.go: writes, syncs and reads.
+//   - pebble_ingest.go, pebble_bottom.go, pebble_droprange.go, pebble_fence.go: writing and dropping whole key ranges.
+//   - pebble_readbatch.go: reading them.
 //   - pebble_promises.go, pebble_synced.go, pebble_restored.go: election state, and its use after a restore.
 //   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
 //   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.

@@ -101,6 +101,24 @@ func (p *Pebble) Abandon() error {
 	return p.db.Close()
 }
 
+// Ingestions returns how often the store has ingested tables.
+func (p *Pebble) Ingestions() int { return int(p.db.Metrics().Ingest.Count) }
+
+// LastLevelEntries returns the number of keys in the last level.
+func (p *Pebble) LastLevelEntries() (n int) {
+	levels := must(p.db.SSTables(pebble.WithProperties()))
+	for _, table := range levels[len(levels)-1] {
+		n += int(table.Properties.NumEntries)
+	}
+	return n
+}
+
+// LoggedBytes returns the number of bytes that the store has written to its log.
+func (p *Pebble) LoggedBytes() int { return int(p.db.Metrics().WAL.BytesIn) }
+
+// JoinLeaves merges the small leaves of the hash tree in memory.
+func (p *Pebble) JoinLeaves() { p.tree.root.joinAll() }
+
 // Flush writes the memtables to tables.
 func (p *Pebble) Flush() error { return p.db.Flush() }
 

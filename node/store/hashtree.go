@@ -191,6 +191,27 @@ func (t *treeBuilder) add(d delta) {
 	}
 }
 
+// makeRoom gives an empty tree the shape that some records need, without adding them.
+func (t *treeBuilder) makeRoom(expected []delta) {
+	for _, d := range expected {
+		if t.at.holds(d.prefix) {
+			t.add(d)
+		}
+	}
+	t.root.clearSums()
+	t.recent = t.recent[:0]
+}
+
+func (b *block) clearSums() {
+	b.count.Store(0)
+	b.hash.Store(0)
+	if kids := b.kids.Load(); kids != nil {
+		for i := range kids {
+			kids[i].clearSums()
+		}
+	}
+}
+
 // join finds the highest block on the path to prefix that has at most joinAt records, and turns it into a leaf. It ignores
 // size classes.
 func (b *block) join(at site, prefix digits) {

@@ -12,6 +12,7 @@ import (
 //	'w' | digits (12) | size class | old version (16) | new version (16) | length of the key (uvarint) | key
 //	'd' | digits (12) | size class | change of the sum (8) | change of the count (8)
 //	's' | digits (12) | depth | the stored form of the block at that site
+//	'l' | digits (12) | depth: the block at that site is a leaf
 //	'i' | changes of the time index's counters (3 * 8)
 //	'k' | changes of the census, up to the end of the entry; see tally.append
 //	'u'   the census is no longer valid
@@ -19,6 +20,7 @@ const (
 	itemWrite  byte = 'w'
 	itemDelta  byte = 'd'
 	itemShape  byte = 's'
+	itemLeaf   byte = 'l'
 	itemCounts byte = 'i'
 
 	itemCensus   byte = 'k'
@@ -124,6 +126,11 @@ func replay(entry []byte, root *block, counts *indexCounts, keys *censusState) (
 			if b := root.find(at); b != nil && b.summary() == shape.summary() {
 				b.reshape(&shape)
 			}
+		case entry[0] == itemLeaf && len(entry) >= itemHeaderBytes:
+			if b := root.find(site{decodeDigits(entry[1:]), int(entry[itemHeaderBytes-1])}); b != nil {
+				b.kids.Store(nil)
+			}
+			entry = entry[itemHeaderBytes:]
 		case entry[0] == itemCounts && len(entry) > indexCountsBytes:
 			*counts = counts.plus(decodeIndexCounts(entry[1:]))
 			entry = entry[1+indexCountsBytes:]

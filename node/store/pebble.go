@@ -31,6 +31,7 @@ type Pebble struct {
 	compactions *compactions
 
 	stripes [stripeCount]stripe
+	fence   fence
 	unsynced
 	broken atomic.Pointer[error] // the fatal error, once one has occurred
 
@@ -41,6 +42,7 @@ type Pebble struct {
 
 	census      censusState
 	expiryFloor expiryFloor
+	snapshots   snapshots
 
 	lifecycle
 	counts
@@ -126,7 +128,7 @@ func (p *Pebble) open() error {
 		return err
 	}
 	p.db = db
-	if err := p.space.opened(); err != nil {
+	if err := errors.Join(p.removeUningested(), p.space.opened()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {

@@ -11,7 +11,7 @@ import (
 // unless the disk has corruption that the store has not found yet. Three rules ensure this:
 //
 //   - A commit updates the cache before it updates the database. Until both agree, the epoch of each of its stripes is
-//     odd, and reads under those stripes bypass the cache.
+//     odd, and reads under those stripes bypass the cache. So do reads within a fence; see pebble_fence.go.
 //   - A read that misses adds its result only if the epoch and the cache's generation have not changed since the miss.
 //   - Whenever the database may have lost a record, the cache is cleared before the store acts on the loss. This covers
 //     corruption, salvage and failed commits. Otherwise a cached version would make the store refuse the repair.
@@ -66,7 +66,11 @@ func (p *Pebble) loadVersions() {
 type ticket struct{ epoch, generation uint64 }
 
 func (p *Pebble) ticket(id ring.ID) ticket {
-	return ticket{p.stripes[stripeOf(id)].epoch.Load(), p.cache.generation.Load()}
+	t := ticket{p.stripes[stripeOf(id)].epoch.Load(), p.cache.generation.Load()}
+	if p.fence.raised.Load().holds(id) {
+		t.epoch |= 1
+	}
+	return t
 }
 
 func (t ticket) committing() bool { return t.epoch%2 == 1 }
@@ -185,7 +189,7 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 		if !ok {
 			return err
 		}
-		if len(diskKey) == 0 || diskKey[0] != recordSpace {
+		if len(diskKey) == 0 || diskKey[0] != recordSpace || kind == pebble.InternalKeyKindRangeDelete {
 			continue
 		}
 		at, ok := p.cache.lock(placeIn(diskKey), userKey(diskKey))

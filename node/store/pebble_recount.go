@@ -80,7 +80,9 @@ type recounted struct {
 // Writes continue during the read. recount pauses commits only twice. During the first pause, it opens an iterator,
 // which sees a snapshot, and starts to collect the deltas of later commits. During the second pause, it adds those
 // deltas to the sums of the snapshot, and compares the result with the tree.
-func (p *Pebble) recount(prefix digits) (recounted, error) {
+//
+// The optional deltas are the records that the leaf is about to get, in order. The leaf is split to make room for them.
+func (p *Pebble) recount(prefix digits, expected ...delta) (recounted, error) {
 	t := &p.tree
 	t.recounts.Lock()
 	defer t.recounts.Unlock()
@@ -97,6 +99,7 @@ func (p *Pebble) recount(prefix digits) (recounted, error) {
 		return found, err
 	}
 	build := treeBuilder{at: at}
+	build.makeRoom(expected)
 	var unsound []damage
 	err = p.build(&build, it, func(d damage) {
 		unsound = append(unsound, d)

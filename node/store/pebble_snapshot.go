@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -15,19 +17,52 @@ import (
 type Snapshot struct {
 	store    *Pebble
 	snapshot *pebble.Snapshot
+	excised  *excised
+}
+
+// excised holds the records that ingestReplacing has removed from a Pebble snapshot.
+type excised struct {
+	raw   sync.Map // disk values by disk key
+	bytes int      // guarded by snapshots.mu
+}
+
+// snapshots lists the open snapshots of a store.
+type snapshots struct {
+	mu   sync.Mutex
+	open []*Snapshot
 }
 
 // Snapshot returns a view of the store's current contents. The caller must close it before closing the store.
-func (p *Pebble) Snapshot() *Snapshot { return &Snapshot{p, p.db.NewSnapshot()} }
+func (p *Pebble) Snapshot() *Snapshot {
+	p.snapshots.mu.Lock()
+	defer p.snapshots.mu.Unlock()
+	s := &Snapshot{p, p.db.NewSnapshot(), new(excised)}
+	p.snapshots.open = append(p.snapshots.open, s)
+	return s
+}
+
+// preserve copies the snapshot's records in a span to memory. It reports false if they are unreadable, or if all such
+// copies would exceed a quarter of a memtable.
+func (s *Snapshot) preserve(within keySpan) bool {
+	records, ok := readRaw(s.snapshot, within, int(s.store.opts.MemTableBytes/4)-s.excised.bytes)
+	for _, r := range records {
+		s.excised.raw.Store(string(r.diskKey), r.raw)
+		s.excised.bytes += len(r.diskKey) + len(r.raw)
+	}
+	return ok
+}
 
 // GetAt returns the record that a key had when the snapshot was taken. See [Pebble.GetAt].
 func (s *Snapshot) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error) {
 	diskKey := appendDiskKey(nil, placeOf(at, key), key)
 	raw, closer, err := s.snapshot.Get(diskKey)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return kv.Record{}, false, nil
-	}
-	if err == nil {
+		preserved, ok := s.excised.raw.Load(string(diskKey))
+		if !ok {
+			return kv.Record{}, false, nil
+		}
+		r, err = decodeRecord(diskKey, preserved.([]byte))
+	} else if err == nil {
 		r, err = decodeRecord(diskKey, raw)
 		err = errors.Join(err, closer.Close())
 	}
@@ -42,4 +77,10 @@ func (s *Snapshot) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err erro
 }
 
 // Close releases the snapshot.
-func (s *Snapshot) Close() error { return s.snapshot.Close() }
+func (s *Snapshot) Close() error {
+	all := &s.store.snapshots
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.open = slices.DeleteFunc(all.open, func(open *Snapshot) bool { return open.snapshot == s.snapshot })
+	return s.snapshot.Close()
+}

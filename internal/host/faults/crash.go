@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/treediff"
@@ -79,6 +80,10 @@ func (s crashingStore) Strained() error {
 		return s.Strained()
 	}
 	return s.Writable()
+}
+
+func (s crashingStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	return bulk.Read(s.Store, arc, from, limit)
 }
 
 func (s crashingStore) SetDeeds(gone []ring.ID, promises []node.Promise) error {

@@ -1,0 +1,156 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/chordkv/chord/ring"
+)
+
+// A change of thousands of adjacent keys would lock all stripes, and so stop every write for tens of milliseconds. It
+// raises a fence around its span instead. Writes within the span wait in lockStripes, and reads within the span bypass
+// the cache. All other keys are unaffected.
+//
+// There is one fence at a time, so such changes use at most one CPU.
+type fence struct {
+	turn   sync.Mutex
+	raised atomic.Pointer[fencedSpan]
+
+	dropped int64 // bytes under range deletions since noteDropped last started a flush
+}
+
+type fencedSpan struct {
+	span
+	lowered chan struct{}
+}
+
+// holds reports whether a ring position is fenced. f may be nil.
+func (f *fencedSpan) holds(id ring.ID) bool { return f != nil && !id.Less(f.first) && !f.last.Less(id) }
+
+// around returns the fenced span if it contains any of the ring positions, and otherwise nil.
+func (f *fence) around(ids []ring.ID) *fencedSpan {
+	if raised := f.raised.Load(); raised != nil && slices.ContainsFunc(ids, raised.holds) {
+		return raised
+	}
+	return nil
+}
+
+// raiseFence gives the caller exclusive write access to a span. It also excludes recounts, checkpoints and salvage,
+// so the caller must not call exclude.
+func (p *Pebble) raiseFence(s span) (lower func()) {
+	p.fence.turn.Lock()
+	f := &fencedSpan{s, make(chan struct{})}
+	p.fence.raised.Store(f)
+	for i := range p.stripes {
+		// Wait for the writes that have not seen the fence, and invalidate the tickets of such reads.
+		p.stripes[i].mu.Lock()
+		p.stripes[i].epoch.Add(2)
+		p.stripes[i].mu.Unlock()
+	}
+	p.tree.recounts.Lock()
+	return func() {
+		p.tree.recounts.Unlock()
+		p.fence.raised.Store(nil)
+		close(f.lowered)
+		p.fence.turn.Unlock()
+	}
+}
+
+// keyRun is the keys of one call of Apply, Replace or Drop.
+type keyRun struct {
+	len int
+	at  func(i int) place
+}
+
+func comparePlaces(a, b place) int {
+	if x, y := prefixOf(a.id), prefixOf(b.id); x != y {
+		return cmp.Compare(x, y)
+	}
+	return cmp.Or(a.id.Compare(b.id), bytes.Compare(a.key, b.key))
+}
+
+// ascending reports whether the keys are distinct, have their ring positions, and are in the store's order.
+func (r keyRun) ascending() bool {
+	for i := 1; i < r.len; i++ {
+		if comparePlaces(r.at(i-1), r.at(i)) >= 0 {
+			return false
+		}
+	}
+	return !r.at(0).id.IsZero()
+}
+
+func (r keyRun) span() span { return span{r.at(0).id, r.at(r.len - 1).id} }
+
+// storedHeads returns the stored head of each key of an ascending run, from one pass over the run's span. It returns
+// nil if the span has more than maxOthers records of other keys, or if it cannot be read. The caller then handles the
+// keys one by one, which also deals with corruption and reports any error.
+func (p *Pebble) storedHeads(run keyRun, maxOthers int) []head {
+	heads := make([]head, run.len)
+	next, others, sound := 0, 0, true
+	within := run.span()
+	err := p.scan(place{id: within.first}, within.last, func(id ring.ID, key []byte, h head) bool {
+		stored := place{id, key}
+		for next < run.len && comparePlaces(run.at(next), stored) < 0 {
+			next++
+		}
+		if next < run.len && comparePlaces(run.at(next), stored) == 0 {
+			heads[next] = h
+			next++
+		} else {
+			others++
+		}
+		return sound && others <= maxOthers
+	}, func(damage) { sound = false })
+	if err != nil || !sound || others > maxOthers {
+		return nil
+	}
+	return heads
+}
+
+// recache updates the cache for a fenced key. A zero head means that the key has no record. Unless its bucket has to
+// stay complete, a new key is left out, because it would evict a key that clients use.
+func (p *Pebble) recache(key place, h head) {
+	at, ok := p.cache.lock(key.id, key.key)
+	if !ok {
+		return
+	}
+	defer at.unlock()
+	switch {
+	case h.version.IsZero():
+		at.remove()
+	case at.slot >= 0 || at.complete:
+		at.set(h, nil)
+	}
+}
+
+// leafSums adds up the writes of a fenced change for each leaf of the hash tree, whose shape cannot change meanwhile.
+// An item for each key would make the journal a third as large as small records, and would displace clients' writes
+// from recentWrites.
+type leafSums struct {
+	root   *block
+	leaves []site
+	deltas []delta
+}
+
+// add adds a write. The writes must be in the store's order.
+func (s *leafSums) add(w keyWrite) {
+	if n := len(s.leaves); n == 0 || !s.leaves[n-1].holds(w.prefix) {
+		leaf, at := s.root.leaf(site{}, w.prefix)
+		s.leaves = append(s.leaves, at)
+		s.deltas = append(s.deltas, delta{prefix: w.prefix, size: sizeClass(leaf.largest.Load())})
+	}
+	sum, d := &s.deltas[len(s.deltas)-1], w.delta()
+	sum.count, sum.hash, sum.size = sum.count+d.count, sum.hash+d.hash, max(sum.size, d.size)
+}
+
+// into sets a change's deltas and journal entry. A crash may lose the checkpoint that has merged a leaf's children,
+// among which a sum cannot be divided. The entry therefore merges them again.
+func (s *leafSums) into(c *change) {
+	c.deltas = s.deltas
+	for i, at := range s.leaves {
+		c.journal = appendDelta(appendItemHeader(c.journal, itemLeaf, at.prefix, byte(at.depth)), s.deltas[i])
+	}
+}

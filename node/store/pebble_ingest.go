@@ -1,0 +1,209 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// A large batch of records in the store's order is written as a table, which Pebble ingests. That saves the log, the
+// memtable and, by pebble_bottom.go, the compactions. The result is the same as that of any other write.
+//
+// The batch's entries in the hash tree's journal and in the time index form a second table. Pebble ingests both tables
+// atomically, so they agree after a crash.
+const (
+	recordsTable = "ingest-records.sst"
+	metaTable    = "ingest-meta.sst"
+
+	// minIngestRecords excludes the batches of clients' large values, which may be in order by chance.
+	minIngestRecords = 10
+)
+
+// ingest is write for a batch of the given size that is worth a table. For any other batch, it does nothing and reports
+// false.
+func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, was kv.Version) *kv.Record) (done bool, err error) {
+	if size < bulk.MinBytes || len(records) < minIngestRecords || p.space.full.Load() {
+		return false, nil
+	}
+	run := keyRun{len(records), func(i int) place { return place{records[i].Place, records[i].Key} }}
+	if !run.ascending() {
+		return false, nil
+	}
+	p.splitFor(records)
+	defer p.raiseFence(run.span())()
+	stored := p.storedHeads(run, run.len)
+	if stored == nil {
+		return false, nil
+	}
+	c := &change{batch: p.db.NewBatch()}
+	defer func() { err = errors.Join(err, c.batch.Close()) }()
+	chosen := make([]*kv.Record, 0, len(records))
+	sums, same := leafSums{root: p.tree.root}, make([]slot, 1)
+	for i, was := range stored {
+		same[0].record = i
+		r := choose(same, was.version)
+		if r == nil {
+			continue
+		}
+		chosen = append(chosen, r)
+		sums.add(keyWrite{digitsOf(r.Place), r.Key, was.version, r.Version, classOf(len(r.Key) + encodedBytes(r))})
+		c.diskKey = appendDiskKey(c.diskKey[:0], r.Place, r.Key)
+		if err := c.index(c.diskKey, was, headOf(r)); err != nil {
+			return true, err
+		}
+		if !was.version.IsZero() {
+			p.space.noteGarbage()
+		}
+	}
+	sums.into(c)
+	// Ingested tables are durable at once. The deltas and the caller's result depend on the stored heads, so those must
+	// be durable too.
+	if p.opts.Sync == SyncAlways {
+		err = p.syncSeen()
+	} else {
+		err = p.syncLog()
+	}
+	if err != nil || len(chosen) == 0 {
+		return true, err
+	}
+	if err := p.commitTables(c, run.span(), chosen); err != nil {
+		return true, errors.Join(err, p.removeUningested())
+	}
+	for _, r := range chosen {
+		p.recache(place{r.Place, r.Key}, headOf(r))
+	}
+	return true, nil
+}
+
+// splitFor splits the leaves of the hash tree that a sorted batch alone would crowd. To split them afterward, the store
+// would have to read the batch again.
+func (p *Pebble) splitFor(records []kv.Record) {
+	var expected []delta
+	for len(records) > 0 {
+		_, at := p.tree.root.leaf(site{}, digitsOf(records[0].Place))
+		var leaf block
+		for expected = expected[:0]; len(records) > 0 && at.holds(digitsOf(records[0].Place)); records = records[1:] {
+			r := &records[0]
+			d := delta{prefix: digitsOf(r.Place), count: 1, size: classOf(len(r.Key) + encodedBytes(r))}
+			leaf.add(at, d)
+			expected = append(expected, d)
+		}
+		if leaf.crowded(at) {
+			_, _ = p.recount(at.prefix, expected...) // after an error, maintainTree splits the leaf
+		}
+	}
+}
+
+// commitTables is like commit, for sorted records in a fenced span. The change's batch holds only their metadata.
+func (p *Pebble) commitTables(c *change, fenced span, records []*kv.Record) (err error) {
+	var within keySpan
+	within.start, within.end = diskBounds(place{id: fenced.first}, fenced.last)
+	kept, excise := p.planExcise(within)
+	if err := p.writeTable(recordsTable, func(table *sstable.Writer) error { return addMerged(table, records, kept) }); err != nil {
+		return err
+	}
+	p.tree.lanes[0].RLock()
+	defer p.tree.lanes[0].RUnlock()
+	if err := p.addJournal(c); err != nil {
+		return err
+	}
+	if err := p.writeTable(metaTable, func(table *sstable.Writer) error { return addSorted(table, c.batch) }); err != nil {
+		return err
+	}
+	paths := []string{p.fs.PathJoin(p.dir, metaTable), p.fs.PathJoin(p.dir, recordsTable)}
+	if excise {
+		err = p.ingestReplacing(paths, within)
+	} else {
+		err = p.db.Ingest(context.Background(), paths)
+	}
+	if err != nil {
+		p.cache.clear()
+		return uncertain(err)
+	}
+	p.account(c)
+	return nil
+}
+
+// addMerged adds sorted records to a table, and those of the kept records that have other keys.
+func addMerged(table *sstable.Writer, records []*kv.Record, kept []rawRecord) (err error) {
+	var diskKey, raw []byte
+	for _, r := range records {
+		diskKey = appendDiskKey(diskKey[:0], r.Place, r.Key)
+		for ; len(kept) > 0 && err == nil && !less(diskKey, kept[0].diskKey); kept = kept[1:] {
+			if less(kept[0].diskKey, diskKey) {
+				err = table.Set(kept[0].diskKey, kept[0].raw)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		n := encodedBytes(r)
+		raw = slices.Grow(raw[:0], n)[:n]
+		encodeRecord(raw, diskKey, r)
+		err = table.Set(diskKey, raw)
+	}
+	for ; len(kept) > 0 && err == nil; kept = kept[1:] {
+		err = table.Set(kept[0].diskKey, kept[0].raw)
+	}
+	return err
+}
+
+// writeTable creates and syncs a table in the store's directory.
+func (p *Pebble) writeTable(name string, fill func(*sstable.Writer) error) error {
+	file, err := p.fs.Create(p.fs.PathJoin(p.dir, name), compactionCategory)
+	if err != nil {
+		return err
+	}
+	o := p.pebbleOptions()
+	o.EnsureDefaults()
+	table := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(0, p.db.TableFormat()))
+	return errors.Join(fill(table), table.Close())
+}
+
+// addSorted adds the sets and deletes of a batch to a table. The last operation on a key wins.
+func addSorted(table *sstable.Writer, b *pebble.Batch) error {
+	type operation struct {
+		key, value []byte
+		kind       pebble.InternalKeyKind
+		number     int
+	}
+	ops := make([]operation, 0, b.Count())
+	for reader := b.Reader(); len(reader) > 0; {
+		kind, key, value, _, err := reader.Next()
+		if err != nil {
+			return err
+		}
+		ops = append(ops, operation{key, value, kind, len(ops)})
+	}
+	slices.SortFunc(ops, func(a, b operation) int {
+		if c := bytes.Compare(a.key, b.key); c != 0 {
+			return c
+		}
+		return b.number - a.number
+	})
+	for _, op := range slices.CompactFunc(ops, func(a, b operation) bool { return bytes.Equal(a.key, b.key) }) {
+		if err := table.Raw().Add(pebble.MakeInternalKey(op.key, 0, op.kind), op.value, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeUningested removes the tables that an error or a crash has left behind.
+func (p *Pebble) removeUningested() (err error) {
+	for _, name := range []string{recordsTable, metaTable} {
+		if failed := p.fs.Remove(p.fs.PathJoin(p.dir, name)); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}

@@ -1,0 +1,72 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+func init() {
+	bulk.ReaderOf = func(s kv.Store) bulk.Reader {
+		if p, ok := s.(*Pebble); ok {
+			return batchReader{p}
+		}
+		return nil
+	}
+}
+
+// batchReader reads records with one iterator, and leaves the record cache to the clients.
+type batchReader struct{ *Pebble }
+
+// ReadBatch implements bulk.Reader. A batch never wraps around identifier 0, so that another store can ingest it.
+func (p batchReader) ReadBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit) ([]kv.Record, error) {
+	if err := p.usable(); err != nil {
+		return nil, err
+	}
+	parts, at := spansAfter(arc, from)
+	records, err := p.readSpan(at, parts[0].last, limit)
+	if err == nil && len(records) == 0 && len(parts) > 1 {
+		records, err = p.readSpan(place{id: parts[1].first}, parts[1].last, limit)
+	}
+	if err != nil {
+		return nil, storeError(fmt.Sprintf("read %v", arc), err)
+	}
+	return records, nil
+}
+
+func (p batchReader) readSpan(at place, last ring.ID, limit bulk.Limit) (records []kv.Record, err error) {
+	const chunkBytes = 128 << 10
+	lower, upper := diskBounds(at, last)
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return nil, err
+	}
+	var chunk []byte // the records share a few large allocations
+	size := 0
+	err = p.walk(it, lower, last, func(id ring.ID, key []byte, _ head) bool {
+		raw, _ := it.ValueAndErr() // walk has read and verified the value
+		body := bodyOf(raw)
+		n := len(key) + len(body)
+		if n > len(chunk) {
+			chunk = make([]byte, max(n, chunkBytes))
+		}
+		copy(chunk[copy(chunk, key):], body)
+		r := recordOf(id, chunk[:len(key):len(key)], chunk[len(key):n:n])
+		chunk = chunk[n:]
+		size += r.Size()
+		if !limit.Allows(len(records)+1, size) {
+			return false
+		}
+		if records == nil {
+			records = make([]kv.Record, 0, min(limit.Records, limit.Bytes/size+1))
+		}
+		records = append(records, r)
+		return true
+	}, p.exclude)
+	return records, errors.Join(err, closeWalked(it))
+}
