@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -29,9 +30,9 @@ const (
 
 const (
 	readBufferBytes = 16 << 10 // a larger message is collected in a buffer of its own
-	// maxPooled is the size of the largest message whose buffer is reused. A full batch fits, and so does a value of the
-	// default maximum size.
-	maxPooled  = wire.MaxBatchBytes + 64<<10
+	// maxPooled is the size of the largest message whose buffer is reused. A batch of a bulk copy fits, and so does a
+	// value of the default maximum size.
+	maxPooled  = bulk.MaxBytes + 256<<10
 	lingerTime = time.Second // how long End waits for the other end to close the connection
 )
 

@@ -19,7 +19,8 @@ type Link struct {
 	liveness *liveness
 	frames   *Frames // nil if all traffic uses gRPC
 
-	takesParts atomic.Bool
+	takesParts    atomic.Bool
+	maxValueBytes atomic.Uint32
 
 	programs, replies transfers // limit the large programs and replies in flight
 }
@@ -46,6 +47,9 @@ func Dial(addr string, within time.Duration, ask func(ctx context.Context) error
 // TakesParts reports whether the server accepted wire.ReplicaCall.Parts when a stream was last opened. If it has been
 // replaced by an older release since then, it rejects such a call.
 func (l *Link) TakesParts() bool { return l.takesParts.Load() }
+
+// MaxValueBytes returns the server's Config.MaxValueBytes from when a stream was last opened, or 0 if it is unknown.
+func (l *Link) MaxValueBytes() int { return int(l.maxValueBytes.Load()) }
 
 // Ops returns a batcher of client operations. If sizes is not nil, it receives the number of calls in each message.
 func (l *Link) Ops(sizes prometheus.Observer) *KVBatcher {

@@ -26,6 +26,7 @@ type remote struct {
 	via      string // the bridge; empty if the connections are direct
 	conn     *link.Link
 	replica  *link.ReplicaBatcher
+	bulk     *link.ReplicaBatcher // a second stream, so that the batches of a bulk copy do not delay clients' writes
 	ops      *link.KVBatcher
 	watching sync.WaitGroup
 	calls    atomic.Int64                 // in flight; changes from 0 only under Peers.mu
@@ -51,6 +52,7 @@ func (p *Peers) newRemote(addr, via string) (*remote, error) {
 	r := &remote{
 		addr: addr, via: via, conn: conn,
 		replica: conn.Records(count.Batches("ReplicaService", "sent")), ops: conn.Ops(count.Batches("KVService", "sent")),
+		bulk: conn.Records(count.Batches("ReplicaService", "sent")),
 	}
 	if p.lost != nil {
 		r.watching.Go(func() { r.watch(p.lost) })
@@ -79,6 +81,7 @@ func (r *remote) release() {
 // close fails all calls and waits for the remote's goroutines to exit.
 func (r *remote) close() {
 	r.replica.Close()
+	r.bulk.Close()
 	r.ops.Close()
 	_ = r.conn.Close() // it fails only if the connection is closed already
 	r.watching.Wait()

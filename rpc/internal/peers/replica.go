@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -71,15 +72,24 @@ func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr
 func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
+	r, err := p.acquire(to.Addr)
+	if err != nil {
+		return nil, err
+	}
+	defer r.release()
+	stream, limit := r.replica, wire.MaxBatchBytes
+	if bulk.Marked(ctx) {
+		stream, limit = r.bulk, wire.BulkLimit(min(p.local.Config.MaxValueBytes, r.conn.MaxValueBytes()))
+	}
 	versions := make([]node.Version, 0, len(records))
 	terms := wire.Terms{To: to, By: by}
 	for len(records) > 0 {
-		call, n, bytes := applyCall(terms, records)
+		call, n, bytes := applyCall(terms, records, limit)
 		if replaces != nil {
 			call.Replaces, replaces = replaces[:n], replaces[n:]
 		}
-		reply, err := p.callReplica(ctx, to.Addr, &call, bytes)
-		if err != nil {
+		reply, err := stream.Call(ctx, &call, bytes)
+		if err = p.replyError(r, reply, err); err != nil {
 			return nil, err
 		}
 		got, err := versionsIn(reply, to, n)
@@ -92,13 +102,13 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 	return versions, nil
 }
 
-// applyCall builds a call that stores as many of the records as fit in a message, and at least one. It also returns the
-// number of records in the call and the call's size.
-func applyCall(terms wire.Terms, records []node.Record) (call wire.ReplicaCall, n, bytes int) {
+// applyCall builds a call that stores as many of the records as fit in limit bytes, and at least one. It also returns
+// the number of records in the call and the call's size.
+func applyCall(terms wire.Terms, records []node.Record, limit int) (call wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(records) && n < wire.MaxItems {
 		size := records[n].Size()
-		if n > 0 && bytes+size > wire.MaxBatchBytes {
+		if n > 0 && bytes+size > limit {
 			break
 		}
 		bytes += size
@@ -205,7 +215,7 @@ func partCall(to node.Member, part *node.Part) (call wire.ReplicaCall, bytes int
 	if len(part.Wants) > 0 {
 		call, _, bytes = fetchCall(terms, part.Wants)
 	} else {
-		call, _, bytes = applyCall(terms, part.Records)
+		call, _, bytes = applyCall(terms, part.Records, wire.MaxBatchBytes)
 	}
 	return call, bytes
 }

@@ -15,6 +15,12 @@ const MaxPage = 1024
 // ItemOverhead is a generous estimate of the encoded size of a call or record, excluding its key and value.
 const ItemOverhead = 64
 
+// BulkLimit replaces MaxBatchBytes for a batch of a bulk copy. Such a batch also uses the room that MessageLimit leaves
+// for a transaction. The argument is the smaller Config.MaxValueBytes of the two servers.
+func BulkLimit(maxValueBytes int) int {
+	return ItemOverhead + MaxBatchBytes + node.MaxTxnBytes(maxValueBytes)
+}
+
 // MessageLimit returns the maximum size of a message between servers with this configuration. It allows for a full
 // batch plus the largest transaction, and for a full listing of the longest keys.
 func MessageLimit(cfg node.Config) int {
