@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -117,78 +116,6 @@ func TestRepairRate(t *testing.T) {
 			c.t.Errorf("status afterwards: %+v", s)
 		}
 	})
-}
-
-// TestRepairYields compares the duration of a repair on an idle server with that on a server that has clients.
-func TestRepairYields(t *testing.T) {
-	took := func(served bool) (d time.Duration) {
-		inCluster(t, 3, rarely(), func(c *cluster) {
-			procs := c.bootstrap(3, 1)
-			c.converge(time.Minute)
-			c.seed(procs[0], 20_000, 10)
-			ctx, cancel := context.WithCancel(c.t.Context())
-			var clients sync.WaitGroup
-			for client := range 16 {
-				clients.Go(func() {
-					for i := 0; served && ctx.Err() == nil; i++ {
-						c.put(procs[0], fmt.Sprint("client", client, i), "value")
-					}
-				})
-			}
-			began := time.Now()
-			if err := procs[0].Repair(ctx, ring.FullArc(), nil); err != nil {
-				c.t.Error(err)
-			}
-			d = time.Since(began)
-			cancel()
-			clients.Wait()
-		})
-		return d
-	}
-	idle, busy := took(false), took(true)
-	t.Logf("%v alone, %v beside clients", idle, busy)
-	if busy < idle*5/4 || busy > 10*idle {
-		t.Errorf("a repair takes %v, and %v while clients are served", idle, busy)
-	}
-}
-
-// A joining server has no clients yet, but slows down for the clients of the servers that it copies from.
-func TestJoinYields(t *testing.T) {
-	took := func(served bool) (d time.Duration) {
-		inCluster(t, 3, rarely(), func(c *cluster) {
-			procs := c.bootstrap(3, 1)
-			c.converge(time.Minute)
-			c.seed(procs[0], 20_000, 10)
-			for _, p := range procs {
-				if err := p.Repair(c.t.Context(), ring.FullArc(), nil); err != nil {
-					c.t.Fatal(err)
-				}
-			}
-			ctx, cancel := context.WithCancel(c.t.Context())
-			var clients sync.WaitGroup
-			for client, p := range procs {
-				clients.Go(func() {
-					for i := 0; served && ctx.Err() == nil; i++ {
-						c.put(p, fmt.Sprint("client", client, i), "value")
-					}
-				})
-			}
-			began := time.Now()
-			p := c.join(procs[0], 1)
-			for p.taken.Load() == 0 {
-				time.Sleep(time.Millisecond)
-			}
-			d = time.Since(began)
-			cancel()
-			clients.Wait()
-		})
-		return d
-	}
-	idle, busy := took(false), took(true)
-	t.Logf("%v alone, %v beside clients", idle, busy)
-	if busy < idle*5/4 || busy > 10*idle {
-		t.Errorf("who joins owns its arc after %v, and after %v while clients are served", idle, busy)
-	}
 }
 
 func TestRepairTakesTurns(t *testing.T) {

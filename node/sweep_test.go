@@ -70,6 +70,42 @@ func TestSweepYieldsToAClaimant(t *testing.T) {
 	})
 }
 
+// paged is a store that counts the listings of records to drop, and those that start at the beginning of their range.
+type paged struct {
+	*store.Memory
+	pages, restarts atomic.Int64
+}
+
+func (s *paged) List(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error) {
+	if limit > 1 {
+		s.pages.Add(1)
+		if from.Key == nil {
+			s.restarts.Add(1)
+		}
+	}
+	return s.Memory.List(arc, from, limit)
+}
+
+// The sweep passes over a key range once, in growing pages. On disk, each restart would step over all dropped records.
+func TestSweepIsLinear(t *testing.T) {
+	const n, servers = 5000, 6
+	cfg := node.DefaultConfig()
+	cfg.BatchRecords, cfg.RepairInterval = 4, 1000*time.Hour
+	inCluster(t, 360, cfg, func(c *cluster) {
+		s := &paged{Memory: store.NewMemory()}
+		p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.1.1:7400", s)
+		c.assemble([]*process{p, c.start(1), c.start(1), c.start(1), c.start(1), c.start(1)})
+		c.converge(time.Minute)
+		time.Sleep(time.Minute)
+		c.seed(p, n, 1)
+		time.Sleep(5 * cfg.SweepInterval)
+		dropped := n - s.Stats().Records
+		if dropped < n/5 || s.restarts.Load() > servers || s.pages.Load() > 10*servers {
+			c.t.Errorf("dropped %d records in %d pages, with %d restarts", dropped, s.pages.Load(), s.restarts.Load())
+		}
+	})
+}
+
 // An owner that does not know the newest replica set of its key range learns it from the replicas, even if the range
 // has no records.
 func TestKeepersAreKnownWhereNothingIsStored(t *testing.T) {

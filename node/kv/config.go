@@ -125,6 +125,8 @@ type Config struct {
 	BatchRecords int
 	// BatchBytes is the size limit of one message of a bulk transfer. The limit is soft: a message may exceed it by one
 	// record.
+	//
+	// If the receiver lacks most records and stores them quickly, messages grow beyond BatchRecords and BatchBytes.
 	BatchBytes int
 	// MaxClockAhead is the tolerated clock skew. A server rejects a version if the version's timestamp is further in
 	// the future than this duration.

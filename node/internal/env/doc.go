@@ -22,7 +22,7 @@
 //   - timers.go: periodic and delayed tasks.
 //   - agreed.go: the time on which the servers agree.
 //   - disposable.go: the tombstones that may be purged early.
-//   - pace.go: the throttling of background transfers.
+//   - pace.go, state_latencies.go, state_turns.go: the throttling of background transfers.
 //   - note.go: trace events for the consistency checker.
 //   - state_latch.go: the latch with which an election waits for the writes in flight.
 //   - addrset.go, state_lapsing.go: sets of addresses, without and with expiry.

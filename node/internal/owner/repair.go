@@ -18,8 +18,8 @@ import (
 // prescribes. It runs soon after the ring or the owner changes, and every Config.RepairInterval. Without it, a replica
 // that has missed writes, or has failed for good, would leave keys with too few copies (mutant RepairNever).
 //
-// A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records so that
-// clients have priority (Env.Rest).
+// A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records if it
+// delays clients (Env.Rest).
 
 // repairAfter schedules a repair to run after d, unless one is already scheduled to run earlier.
 func (n *Node) repairAfter(d time.Duration) { n.owner.After(&n.nextRepair, d, n.repair) }

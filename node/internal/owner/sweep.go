@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -157,18 +158,36 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 // clear drops the records of a key range in batches. It stops if this server promises a ballot newer than the given
 // one, because that candidate may rely on the remaining records.
 func (o *Owner) clear(ctx context.Context, arc ring.Arc, ballot kv.Ballot) error {
+	// Each page continues after the previous one. A listing from the start would step over all dropped records again.
+	var from kv.Cursor
+	limit := o.Config.BatchRecords
 	// Bound: the key range holds a finite number of records.
 	for ctx.Err() == nil {
-		entries, err := o.replica.Store.List(arc, kv.Cursor{}, o.Config.BatchRecords)
-		if err != nil || len(entries) == 0 {
-			return err
+		began := o.BeginBatch()
+		entries, err := o.replica.Store.List(arc, from, limit)
+		n := 0
+		if err == nil && len(entries) > 0 {
+			n, err = o.replica.DropBy(ballot, entries)
 		}
-		n, err := o.replica.DropBy(ballot, entries)
+		took := o.EndBatch(began)
 		if n > 0 && o.Events.Dropped != nil {
 			o.Events.Dropped(arc, n)
 		}
-		if err != nil || n == 0 {
-			return fmt.Errorf("cannot delete the records of key range %v: %w", arc, cmp.Or(err, kv.ErrStore))
+		if err != nil {
+			return fmt.Errorf("cannot delete the records of key range %v: %w", arc, err)
+		}
+		if len(entries) < limit {
+			return nil
+		}
+		from = entries[limit-1].Cursor()
+		// Large pages need few range deletions and syncs, but every new promise waits for the page that is being dropped.
+		if took < o.Config.ReplicaTimeout/100 {
+			limit = min(2*limit, bulk.MaxRecords)
+		} else {
+			limit = max(limit/2, o.Config.BatchRecords)
+		}
+		if err := o.Rest(ctx, took, 0); err != nil {
+			return err
 		}
 	}
 	return ctx.Err()

@@ -20,6 +20,8 @@
 //	reconcile.go  finding the keys that differ, by comparing hashes
 //	explain.go    finding them among recent writes, without reading records
 //	transfer.go   comparing full lists, copying records, and pausing for clients
+//	gaps.go       finding the parts of a range in which one server lacks most records
+//	stream.go     sending such a part in bulk
 //	pager.go      reading a list of entries page by page
 //	progress.go   progress counters for status reports
 //	restore.go    special cases for restoring a ring from backups

@@ -22,7 +22,7 @@ import (
 //     compare the hash of each record, and ask the peer for the keys of the hashes that this server lacks.
 //  4. Copy the differing records in batches, as Direction prescribes.
 //
-// If the record counts show that most records differ, a comparison of the full key lists replaces steps 2 and 3.
+// Where the record counts show that one server lacks most records, a bulk copy replaces steps 2 to 4; see gaps.go.
 type Comparison struct {
 	Replica   *replica.Replica
 	Peer      kv.Member
@@ -102,11 +102,10 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	if us == them || nothingToTake {
 		return nil
 	}
-	mostDiffer := us.Count/4 > them.Count || them.Count/4 > us.Count || us.Count == 0 || them.Count == 0
-	if mostDiffer {
-		return r.compareLists(ctx, arc) // Hashes would save nothing.
+	open, err := r.copyGaps(ctx, arc, us, them)
+	if err != nil {
+		return err
 	}
-	open := []ring.Arc{arc}
 	return r.descend(ctx, open)
 }
 

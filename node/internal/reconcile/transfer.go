@@ -93,7 +93,13 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 		}
 		full := size >= portion.Of(r.Replica.Config.BatchBytes) || len(batch) >= r.Replica.Config.BatchRecords
 		if len(batch) > 0 && (full || i == len(all)-1) {
-			if err := r.apply(ctx, batch, replaces, size); err != nil {
+			began := r.Replica.BeginBatch()
+			err := r.apply(ctx, batch, replaces)
+			took := r.Replica.EndBatch(began)
+			if err != nil {
+				return err
+			}
+			if err := r.moved(ctx, took, len(batch), 0, size); err != nil {
 				return err
 			}
 			batch, replaces, size = batch[:0:0], replaces[:0:0], 0
@@ -102,13 +108,11 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 	return nil
 }
 
-// apply sends one batch to the peer, and verifies the versions that the peer reports afterward. The argument size is
-// the batch's size in bytes.
+// apply sends one batch to the peer, and verifies the versions that the peer reports afterward.
 //
 // The peer's list can omit records that are stored next to corrupt data. A record then fails to replace the unlisted
 // older version, so apply sends it again, this time naming that version.
-func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv.Version, size int) error {
-	began := r.Replica.Runtime.Now()
+func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv.Version) error {
 	if r.Direction != GiveAll {
 		replaces = nil
 	}
@@ -134,77 +138,79 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 			return errlike.New(kv.ErrInvalid, "the replica was sent version %v of the record at %v, but then reported version %v", batch[i].Version, batch[i].Place, v)
 		}
 	}
-	r.Sent += len(batch) - len(unlisted)
-	if err := r.moved(ctx, began, len(batch), 0, size); err != nil {
-		return err
-	}
 	if len(unlisted) == 0 {
 		return nil
 	}
-	return r.apply(ctx, unlisted, stored, 0)
+	return r.apply(ctx, unlisted, stored)
 }
 
 // fetch copies the peer's records of the given keys into the local store, in batches. With TakeAll or TakeLinked, it
 // also deletes the local records of keys that the peer lacks. A response may cover only a prefix of the requested keys.
 func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 	for len(all) > 0 {
-		began := r.Replica.Runtime.Now()
-		part := all[:min(r.batch(), len(all))]
-		wants := make([]kv.Want, len(part))
-		for i, d := range part {
-			wants[i] = kv.Want{Key: d.key}
-		}
-		found, err := r.Replica.CallFetch(ctx, r.Peer, r.peerBallot(), wants)
+		began := r.Replica.BeginBatch()
+		found, batch, err := r.fetchBatch(ctx, all[:min(r.batch(), len(all))])
+		took := r.Replica.EndBatch(began)
 		if err != nil {
 			return err
 		}
-		if len(found) == 0 || len(found) > len(wants) {
-			return errlike.New(kv.ErrInvalid, "the replica returned %d records for %d keys", len(found), len(wants))
-		}
-		// Slow down for the peer's clients. A server that owns ranges paces itself by its own clients instead.
-		if found[0].Busy && !r.Replica.Overseer.OwnsAny() {
-			r.Replica.Pace.Busy.Store(began.UnixNano())
-		}
-		batch := make([]kv.Record, 0, len(found))
-		replaces := make([]kv.Version, 0, len(found))
-		size := 0
-		for i, f := range found {
-			d := part[i]
-			if f.Record.Version.IsZero() { // The peer lacks the key, or has dropped it since the comparison.
-				if r.Direction == TakeAll || r.Direction == TakeLinked {
-					batch = append(batch, kv.Record{Place: d.place, Key: d.key})
-					replaces = append(replaces, d.ours)
-				}
-				continue
-			}
-			if !bytes.Equal(f.Record.Key, d.key) {
-				return errlike.New(kv.ErrInvalid, "the replica returned a different record than requested")
-			}
-			r.Replica.Clock.Follow(f.Record.Version.Time)
-			batch = append(batch, f.Record)
-			replaces = append(replaces, d.ours)
-			size += f.Record.Size()
-		}
-		switch {
-		case r.Linked != nil:
-			err = r.storeRestored(batch, replaces)
-		case r.Direction == Level:
-			_, err = r.Replica.ApplyBy(r.By, batch)
-			r.Replica.Remember(batch)
-		default:
-			_, err = r.Replica.Fill(r.By, batch, replaces)
-		}
-		if err != nil {
-			return err
-		}
-		r.Received += len(batch)
+		size := sizeOf(batch)
 		r.averageSize = size / max(1, len(batch))
-		if err := r.moved(ctx, began, 0, len(batch), size); err != nil {
+		if err := r.moved(ctx, took, 0, len(batch), size); err != nil {
 			return err
+		}
+		// A server without ranges has no clients whose latency it could watch, so it leaves half of the time to the peer's.
+		if found[0].Busy && !r.hurries() && !r.Replica.Overseer.OwnsAny() {
+			if err := r.Replica.Runtime.Sleep(ctx, took); err != nil {
+				return err
+			}
 		}
 		all = all[len(found):]
 	}
 	return nil
+}
+
+// fetchBatch makes one RPC of fetch. It returns the response, and the records that it has passed to the store.
+func (r *Comparison) fetchBatch(ctx context.Context, part []difference) (found []kv.Found, batch []kv.Record, err error) {
+	wants := make([]kv.Want, len(part))
+	for i, d := range part {
+		wants[i] = kv.Want{Key: d.key}
+	}
+	found, err = r.Replica.CallFetch(ctx, r.Peer, r.peerBallot(), wants)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(found) == 0 || len(found) > len(wants) {
+		return nil, nil, errlike.New(kv.ErrInvalid, "the replica returned %d records for %d keys", len(found), len(wants))
+	}
+	batch = make([]kv.Record, 0, len(found))
+	replaces := make([]kv.Version, 0, len(found))
+	for i, f := range found {
+		d := part[i]
+		if f.Record.Version.IsZero() { // The peer lacks the key, or has dropped it since the comparison.
+			if r.Direction == TakeAll || r.Direction == TakeLinked {
+				batch = append(batch, kv.Record{Place: d.place, Key: d.key})
+				replaces = append(replaces, d.ours)
+			}
+			continue
+		}
+		if !bytes.Equal(f.Record.Key, d.key) {
+			return nil, nil, errlike.New(kv.ErrInvalid, "the replica returned a different record than requested")
+		}
+		r.Replica.Clock.Follow(f.Record.Version.Time)
+		batch = append(batch, f.Record)
+		replaces = append(replaces, d.ours)
+	}
+	switch {
+	case r.Linked != nil:
+		err = r.storeRestored(batch, replaces)
+	case r.Direction == Level:
+		_, err = r.Replica.ApplyBy(r.By, batch)
+		r.Replica.Remember(batch)
+	default:
+		_, err = r.Replica.Fill(r.By, batch, replaces)
+	}
+	return found, batch, err
 }
 
 // peerBallot returns the ballot under which the peer must be in sync for its records to be used, or zero for any. The
@@ -237,9 +243,11 @@ func (r *Comparison) portion() env.Portion {
 	return r.Replica.Portion(r.roundTrip)
 }
 
-// moved reports a batch that was copied since began. Unless the comparison is urgent, it then pauses, so that client
-// traffic has priority.
-func (r *Comparison) moved(ctx context.Context, began time.Time, sent, received, bytes int) error {
+// moved reports a batch that took the given time to copy. Unless the comparison is urgent, it then pauses if the rate
+// limit or the clients' latency requires that.
+func (r *Comparison) moved(ctx context.Context, took time.Duration, sent, received, bytes int) error {
+	r.Sent += sent
+	r.Received += received
 	r.Progress.add(sent+received, bytes)
 	if r.Replica.Events.Moved != nil {
 		r.Replica.Events.Moved(r.Ref(), sent, received, bytes)
@@ -247,7 +255,6 @@ func (r *Comparison) moved(ctx context.Context, began time.Time, sent, received,
 	if r.hurries() {
 		return nil
 	}
-	took := r.Replica.Runtime.Now().Sub(began)
 	r.roundTrip = min(r.roundTrip, took)
-	return r.Replica.Rest(ctx, took, took-r.roundTrip, bytes)
+	return r.Replica.Rest(ctx, took, bytes)
 }

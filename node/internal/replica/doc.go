@@ -42,6 +42,7 @@
 //	acceptor.go        promises, election results and the ballot check
 //	exchange.go        batches of writes and reads from owners
 //	records.go         other access to the store under a ballot
+//	fill_bulk.go       storing the large batches of a bulk copy
 //	handle.go          the remaining RPC handlers
 //	call.go            RPCs to other replicas
 //	start.go           the forms of those RPCs that do not block

@@ -29,6 +29,9 @@ func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records
 		return nil, err
 	}
 	r.Clock.Follow(newestOf(records).Time)
+	if r.isBulk(records, replaces) {
+		return r.fillBulk(by, records, replaces)
+	}
 	return r.Fill(by, records, replaces)
 }
 
@@ -36,6 +39,9 @@ func (r *Replica) Apply(ctx context.Context, to kv.Member, by kv.Ballot, records
 // election. A majority must still know a request after its record has been overwritten. Otherwise a new owner would
 // apply a retry of the request again (mutant RequestsLeft).
 func (r *Replica) Remember(records []kv.Record) {
+	if len(records) > r.Config.BatchRecords {
+		records = r.withoutOld(records)
+	}
 	for i := 1; i < len(records); i++ {
 		if request := records[i].Request; request != (kv.RequestID{}) {
 			r.Requests().Prefetch(request)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
@@ -28,15 +29,18 @@ type storeWrite struct {
 	id             uint64
 	records        []kv.Record
 	oldest, newest uint64 // bounds of the records' Version.Time
+	first, last    uint64 // bounds of the records' prefixes, which save readers from searching a large batch of adjacent keys
 	waiting        []func()
 }
 
 // begin registers a write before the store sees it, and returns the ID to pass to end.
 func (u *unsynced) begin(records []kv.Record) (id uint64) {
-	w := storeWrite{records: records, oldest: math.MaxUint64}
+	w := storeWrite{records: records, oldest: math.MaxUint64, first: math.MaxUint64}
 	for i := range records {
 		t := records[i].Version.Time
 		w.oldest, w.newest = min(w.oldest, t), max(w.newest, t)
+		prefix := binary.BigEndian.Uint64(records[i].Place[:])
+		w.first, w.last = min(w.first, prefix), max(w.last, prefix)
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -77,7 +81,8 @@ func (u *unsynced) contains(at ring.ID, v kv.Version, wake func()) bool {
 	defer u.mu.Unlock()
 	for i := range u.writes {
 		w := &u.writes[i]
-		if v.Time < w.oldest || v.Time > w.newest {
+		prefix := binary.BigEndian.Uint64(at[:])
+		if v.Time < w.oldest || v.Time > w.newest || prefix < w.first || prefix > w.last {
 			continue
 		}
 		for j := range w.records {

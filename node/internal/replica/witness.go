@@ -64,3 +64,27 @@ func (r *Replica) IssuedAfter(issued int64, age time.Duration) (kv.Version, bool
 	}
 	return kv.Version{Time: hlc.WallOf(first)}, true
 }
+
+// withoutOld returns the records of a bulk copy whose requests may still be retried. Millions of older requests would
+// displace all others, and this server would be a witness for no key. The age of a record depends on clocks, so the
+// server does stop being a witness for earlier requests in the key ranges of the records that it omits.
+func (r *Replica) withoutOld(records []kv.Record) (recent []kv.Record) {
+	now := r.Clock.Wall()
+	isOld := func(rec *kv.Record) bool { return rec.Version.Time+hlc.SpanOf(RequestMemory+RequestDelay) < now }
+	var marked *kv.Promise
+	for i := range records {
+		if rec := &records[i]; isOld(rec) && (marked == nil || !marked.Arc.Contains(rec.Place)) {
+			marked = r.Promises.At(rec.Place)
+			r.memory.joined(marked.Arc, r.Steady().Sub(r.Began))
+		}
+	}
+	if marked == nil {
+		return records
+	}
+	for i := range records {
+		if !isOld(&records[i]) {
+			recent = append(recent, records[i])
+		}
+	}
+	return recent
+}

@@ -23,6 +23,7 @@ type job struct {
 	keyRange *owner.Range // and thus the ballot; a turn replaces it if there has been an election since the arrival
 	began    uint64       // start of the operation, for the self-check; see Env.Turn
 	arrived  time.Time    // set only for a program
+	sampled  env.Stamp    // not 0 if the latency of the job is measured; see Env.Sample
 	kind     jobKind
 	tagged   bool // the job waits in the queue of its key's hash tag, and not in the queue of its key
 
@@ -142,6 +143,9 @@ func (s *Server) admit(j *job) (err error) {
 // start starts admitted jobs. It overwrites the slice, and does not block.
 func (s *Server) start(jobs []*job) {
 	s.Pace.Served.Add(uint64(len(jobs)))
+	if len(jobs) > 0 {
+		jobs[0].sampled = s.Sample()
+	}
 	var reads, recalls []*job
 	queued := jobs[:0]
 	for _, j := range jobs {

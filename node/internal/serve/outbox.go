@@ -29,6 +29,9 @@ func (o *outbox) succeed(j *job, r kv.Result) {
 	if j.began != 0 {
 		o.server.Saw(j.began, j.place, j.Op, &r, nil)
 	}
+	if j.sampled != 0 {
+		o.server.Sampled(j.sampled)
+	}
 	o.add(j, kv.Answer{Result: r})
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -17,6 +18,7 @@ type nearBatch struct {
 	ops      []kv.Op
 	answer   func(i int, r kv.Result, err error)
 	fallBack func(indexes []int) // must not block
+	sampled  env.Stamp           // see Env.Sample
 
 	// mu guards the fields below once the first RPC has been sent. A decided read no longer changes.
 	mu        sync.Mutex

@@ -1,0 +1,98 @@
+package env
+
+import (
+	"sync"
+	"time"
+)
+
+// latencies decides how long background transfers pause. It learns the usual tail latency from the client operations
+// that overlap no batch, and compares the other operations with it. Each delayed operation lengthens the pauses, and
+// each timely one shortens them a little, so they settle where about 1% of the operations are delayed.
+//
+// If clients have become slower for another reason, the operations during the pauses are slow too. They raise the usual
+// latency, and the pauses end.
+type latencies struct {
+	mu        sync.Mutex
+	batches   int32 // in progress
+	samples   int32 // in the current window
+	lastBatch Stamp // when the last batch ended
+
+	// The highest latencies in the current and the previous window of undisturbed operations. usual is the lower value
+	// of the last two full windows, so that one outlier does not raise it.
+	current, previous, usual time.Duration
+
+	rest        int32 // the length of a pause, in units of 1/restUnit of the batch's duration
+	lastDelayed Stamp
+}
+
+const (
+	windowSamples = 64
+	// An operation is delayed if it takes more than delayFactor times the usual tail latency.
+	delayFactor = 2
+
+	restUnit = 400
+	restStep = 100 // added for a delayed operation; any other operation subtracts 1
+	// maxRest leaves a transfer a quarter of the time, because keys lack a replica until the transfer ends.
+	maxRest = 3 * restUnit
+	// calmTime without a delayed operation ends the pauses, even if there are too few operations to shorten them.
+	calmTime = time.Second
+)
+
+func (l *latencies) beginBatch() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.batches++
+}
+
+func (l *latencies) endBatch(now Stamp) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.batches--
+	l.lastBatch = now
+}
+
+// observe records a client operation.
+func (l *latencies) observe(began, now Stamp) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	took := time.Duration(now - began)
+	if l.calm(now) {
+		l.rest = 0
+	}
+	undisturbed := l.batches == 0 && l.lastBatch <= began
+	if undisturbed {
+		l.learn(took)
+	}
+	// While the usual latency is unknown, every operation counts as delayed. That causes the pauses in which to learn it.
+	if !undisturbed && took > delayFactor*l.usual {
+		l.rest, l.lastDelayed = min(l.rest+restStep, maxRest), now
+	} else {
+		l.rest = max(l.rest-1, 0)
+	}
+}
+
+func (l *latencies) learn(took time.Duration) {
+	l.current = max(l.current, took)
+	l.samples++
+	switch {
+	case l.previous == 0:
+		l.usual = l.current
+	case l.samples == windowSamples:
+		l.usual = min(l.current, l.previous)
+	}
+	if l.samples == windowSamples {
+		l.previous, l.current, l.samples = l.current, 0, 0
+	}
+}
+
+func (l *latencies) calm(now Stamp) bool { return time.Duration(now-l.lastDelayed).Abs() > calmTime }
+
+// restFactor returns the length of the pause after a batch, as a multiple of the batch's duration.
+func (l *latencies) restFactor(now Stamp) float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.calm(now) {
+		return 0
+	}
+	return float64(l.rest) / restUnit
+}
