@@ -97,12 +97,12 @@ func (c *cluster) isAside(p *process) bool {
 func (c *cluster) awaitAside(p *process, want bool, within time.Duration) time.Duration {
 	c.t.Helper()
 	began := time.Now()
-	c.eventually(within, func() error {
-		if got := c.isAside(p); got != want {
-			return fmt.Errorf("%s stands aside: got %v, want %v", p.addr, got, want)
+	for c.isAside(p) != want {
+		if time.Since(began) > within {
+			c.t.Fatalf("after %v, %s stands aside: got %v, want %v", within, p.addr, !want, want)
 		}
-		return nil
-	})
+		time.Sleep(5 * delay) // a copy can fill a server again within a few round trips
+	}
 	return time.Since(began)
 }
 
