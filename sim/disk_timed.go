@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/storework"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -15,7 +16,10 @@ import (
 // other tasks to invalidate what the caller knows. The checks use the plain disk, which has no such delays.
 type timedDisk struct{ disk }
 
-var _ node.Store = timedDisk{}
+var (
+	_ node.Store  = timedDisk{}
+	_ bulk.Reader = timedDisk{}
+)
 
 // serverStore returns the store for a server that starts on the host.
 func (h *Host) serverStore() node.Store {
@@ -85,6 +89,16 @@ func (d timedDisk) List(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry
 	entries, err := d.disk.List(arc, from, limit)
 	d.charge(len(entries))
 	return entries, err
+}
+
+// ReadBatch implements bulk.Reader. Like a store.Pebble, it reads each record once, and does not wait for a sync.
+func (d timedDisk) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	if d.h.mem == nil {
+		return nil, nil
+	}
+	records, err := bulk.Read(d.h.mem, arc, from, limit)
+	d.charge(len(records))
+	return records, err
 }
 
 // Digest implements node.Store. Only the records that the hash tree cannot answer for take time.
