@@ -21,11 +21,11 @@ type catchUps struct {
 type catchUp struct {
 	kv.Member // only the address is set until the first transfer
 	running   []*transfer
-	copied    int64     // records, by the transfers that have ended
-	err       error     // of the last transfer
-	began     time.Time // the start of the first transfer
-	used      time.Time // the last transfer or report
-	advanced  time.Time // when a report last found progress
+	copied    int64         // records, by the transfers that have ended
+	err       error         // of the last transfer
+	busy      time.Duration // for how long transfers have run; waiting for the next one says nothing about the rate
+	used      time.Time     // the last transfer or report
+	advanced  time.Time     // when a report last found progress
 	reported  replication.Lag
 }
 
@@ -49,8 +49,12 @@ func (s *catchUps) entry(addr string, now time.Time) *catchUp {
 		i = len(s.all)
 		s.all = append(s.all, &catchUp{Member: kv.Member{Addr: addr}, advanced: now})
 	}
-	s.all[i].used = now
-	return s.all[i]
+	c := s.all[i]
+	if len(c.running) > 0 {
+		c.busy += now.Sub(c.used)
+	}
+	c.used = now
+	return c
 }
 
 func (s *catchUps) begin(m kv.Member, t *transfer, now time.Time) {
@@ -58,7 +62,7 @@ func (s *catchUps) begin(m kv.Member, t *transfer, now time.Time) {
 	defer s.mu.Unlock()
 	c := s.entry(m.Addr, now)
 	if !c.Is(m) {
-		c.Member, c.began, c.copied = m, now, 0
+		c.Member, c.busy, c.copied = m, 0, 0
 	}
 	c.running = append(c.running, t)
 }
@@ -127,7 +131,7 @@ func (s *catchUps) addProgress(l *replication.Lag, now time.Time) {
 	}
 	l.IdleMS = now.Sub(c.advanced).Milliseconds()
 	if l.Copied > 0 && !l.Stalled() {
-		l.LeftMS = int64(float64(now.Sub(c.began).Milliseconds()) * float64(l.Left) / float64(l.Copied))
+		l.LeftMS = int64(float64(c.busy.Milliseconds()) * float64(l.Left) / float64(l.Copied))
 	}
 	c.reported = *l
 }
