@@ -74,7 +74,7 @@ func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
 			records = 0 // The feed delivers them, so they add nothing to the records that are left to copy.
 		}
 	}
-	n.lags.miss(m, rng.Arc, records, excusedUntil)
+	n.lags.miss(m, rng.Arc, excusedUntil)
 	n.recheckSoon()
 }
 

@@ -102,8 +102,9 @@ func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.La
 		case !receiver.IsZero() && !receiver.Is(m): // The server has lost its data.
 			l.State, l.Left = replication.Filling, n.leftToFill(receiver, rng.Arc)
 		default:
-			l.State, l.Left = replication.Unchecked, o.leftToCopy(m.Addr, rng.Arc, known.missed)
-			if known.missed > 0 || l.Left > 0 {
+			missed := int64(o.missed.count(rng, m))
+			l.State, l.Left = replication.Unchecked, o.leftToCopy(m.Addr, rng.Arc, missed)
+			if missed > 0 || l.Left > 0 {
 				l.State = replication.Missed
 			}
 		}

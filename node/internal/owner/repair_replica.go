@@ -105,7 +105,7 @@ func (n *Node) fillLearner(ctx context.Context, rng *Range, m kv.Member, progres
 			return nil, err
 		}
 		// A replica is compared again by syncReplica. Any other learner is next compared by an election, so a long copy
-		// needs a second pass, for the changes that no feed carries, such as purges.
+		// needs a second pass, for the changes that the feed has not carried.
 		upToDate := o.few(int(f.lost.Load())) && (pass > 0 || o.few(r.Sent))
 		if isReplica || upToDate {
 			break

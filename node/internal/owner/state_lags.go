@@ -22,7 +22,6 @@ type lag struct {
 	prepared []ring.Arc // where it has been sent all records, but is not in the replica set yet
 	unfilled []ring.Arc // where it rejects requests, because it lacks the records of the ballot
 	setbacks uint64     // counts the events that invalidate a running comparison
-	missed   int64      // the records that it has missed since the start of the last complete comparison
 
 	excused      []ring.Arc // where it was in sync until it rejected a write during a renewal; see renewalTime
 	excusedUntil time.Time
@@ -68,7 +67,6 @@ func (s *lags) compared(before lag, arc ring.Arc, member bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.entry(before.Member)
-	l.missed = max(0, l.missed-before.missed)
 	switch {
 	case !member:
 		l.prepared = append(outside(l.prepared, arc), arc)
@@ -80,7 +78,7 @@ func (s *lags) compared(before lag, arc ring.Arc, member bool) {
 
 // miss records that a replica lacks some records. If excusedUntil is not zero, a replica that was in sync is still
 // reported as such until then.
-func (s *lags) miss(m kv.Member, arc ring.Arc, records int, excusedUntil time.Time) {
+func (s *lags) miss(m kv.Member, arc ring.Arc, excusedUntil time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.entry(m)
@@ -91,7 +89,6 @@ func (s *lags) miss(m kv.Member, arc ring.Arc, records int, excusedUntil time.Ti
 		l.excused, l.excusedUntil = append(outside(l.excused, arc), arc), excusedUntil
 	}
 	l.verified = outside(l.verified, arc)
-	l.missed += int64(records)
 	l.setbacks++
 }
 
