@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/raced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -70,7 +70,7 @@ func TestIncompleteReplicaSetsAreDetected(t *testing.T) {
 }
 
 func TestWaitsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		o, began := options{timeout: time.Minute}, time.Now()
 		err := o.await(t.Context(), "a test", func(context.Context) error { return errors.New("still behind") })
 		if err == nil || !strings.Contains(err.Error(), "still behind") || time.Since(began) != o.timeout {
