@@ -11,7 +11,7 @@ import (
 // 8 ring nodes and 4 to 32 successors, and checked by TestEstimateMemory. The collector needs room besides: up to as
 // much again, unless GOGC or GOMEMLIMIT say otherwise.
 const (
-	perProcess   = 1400 // for the host and its process
+	perProcess   = 2000 // for the host and its process
 	perRingNode  = 2000
 	perSuccessor = 10   // for each entry of a successor list
 	perTable     = 3000 // for the round trips to candidates for fingers, of a process that chooses among 16
