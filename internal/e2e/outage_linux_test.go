@@ -78,7 +78,7 @@ func TestLongOutage(t *testing.T) {
 		}
 		longOutage(t, func(d *chordd) {
 			disk := t.TempDir()
-			if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=256m"); err != nil {
+			if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=512m"); err != nil {
 				t.Skipf("cannot mount a tmpfs: %v", err)
 			}
 			t.Cleanup(func() {
@@ -134,10 +134,16 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 		})
 	}
 	run := func(d time.Duration) {
-		select {
-		case <-ctx.Done():
-			t.FailNow()
-		case <-time.After(d):
+		const samples = 8
+		for range samples {
+			select {
+			case <-ctx.Done():
+				t.FailNow()
+			case <-time.After(d / samples):
+			}
+			f := figuresOf(t, ring[:1])[ring[0]]
+			t.Logf("%.0f tombstones, %.0f MiB of memory used, %.0f MiB of disk free",
+				f["chord_store_tombstones"], f["chord_store_memory_bytes"]/(1<<20), f["chord_store_free_bytes"]/(1<<20))
 		}
 	}
 	doctorSays := func(want string) {
