@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -325,7 +326,7 @@ func (x *drilled) finish() error {
 	}
 	err := x.w.Run(x.began + drillRest)
 	if err == nil {
-		open := x.open()
+		open := cmp.Or(x.open(), errNeverQuiet)
 		x.checker.report(CheckHeal, fmt.Sprintf("the ring had not recovered %v after the drill started: %v", drillRest, open), x.checker.concerned(open)...)
 		err = x.w.err
 	}
@@ -344,6 +345,8 @@ func (x *drilled) quiet() bool {
 	}
 	return true
 }
+
+var errNeverQuiet = errors.New("the ring is correct, but some task or message was always pending")
 
 // errFinished ends a drill whose ring has come to rest.
 var errFinished = errors.New("sim: the drill is over")

@@ -25,27 +25,24 @@ import (
 // The check does not run in the repair loop, because a repair can wait for minutes behind the copy of another range.
 // docs/decisions/0041-dropping-a-dead-replica.md has the argument, and drop_model_test.go checks it.
 
-// watchTombstones starts a task that drops replicas when necessary, unless that task is running. The task ends when
+// watchTombstones starts a periodic check that drops replicas when necessary, unless that check is active. It ends when
 // this server's replica sets have no replica that is down.
-func (o *Owner) watchTombstones() {
+func (o *Owner) watchTombstones() { o.checkTombstonesAfter(0) }
+
+func (o *Owner) checkTombstonesAfter(pause time.Duration) {
 	if o.Config.TombstoneGrace == 0 || !o.watching.CompareAndSwap(false, true) {
 		return
 	}
-	o.Runtime.Go(func() {
-		incomplete := func(rng *Range) bool { return len(rng.survivors(0)) < len(rng.Group) }
-		pause := o.Config.RingTimeout / 4
-		// Bound: the loop ends when no replica is down, or when the server stops.
-		for slices.ContainsFunc(o.Ranges.All(), incomplete) {
-			if err := o.Runtime.Sleep(o.Context, pause); err != nil {
-				return
-			}
-			began := o.Steady()
-			o.dropBlockers(o.Context, o.threatenedArcs(o.Context))
-			pause = max(o.Config.RingTimeout/4, 4*o.Steady().Sub(began)) // The search may have read every tombstone.
+	o.Runtime.AfterFunc(max(pause, o.Config.RingTimeout/4), func() {
+		if o.Context.Err() != nil {
+			return
 		}
+		began := o.Steady()
+		o.dropBlockers(o.Context, o.threatenedArcs(o.Context))
 		o.watching.Store(false)
-		if slices.ContainsFunc(o.Ranges.All(), incomplete) { // A call may have found this task still running.
-			o.watchTombstones()
+		incomplete := func(rng *Range) bool { return len(rng.survivors(0)) < len(rng.Group) }
+		if slices.ContainsFunc(o.Ranges.All(), incomplete) {
+			o.checkTombstonesAfter(4 * o.Steady().Sub(began)) // The search may have read every tombstone.
 		}
 	})
 }
