@@ -223,6 +223,22 @@ func TestReturnUnderLoad(t *testing.T) {
 	}
 }
 
+// A server that has lost its whole data directory returns with a new ID. Nobody waits for its former identity.
+func TestWipedServerIsRefilledAtOnce(t *testing.T) {
+	inCluster(t, 742, node.DefaultConfig(), func(c *cluster) {
+		c.stored = 1 << 30 // for the longest grace period
+		procs := c.bootstrap(3, 4)
+		keys := c.putMany(50)
+		c.kill(procs[2])
+		time.Sleep(5 * time.Second)
+		wiped := c.restart(node.Identity{Process: [16]byte{9}, VNodes: 4}, procs[2].addr, store.NewMemory())
+		if err := wiped.Join(c.t.Context(), []string{procs[0].addr}); err != nil {
+			c.t.Fatal(err)
+		}
+		c.copies(10*time.Second, keys)
+	})
+}
+
 // A ring grows from three servers to five, and shrinks again. Each change replaces a majority of the replica set.
 func TestGrowAndShrinkUnderLoad(t *testing.T) {
 	testtier.FullOnly(t)

@@ -152,7 +152,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
 			since := o.Steady()
 			if errors.Is(err, kv.ErrAnother) {
-				neverReturns := o.lostData(ctx, m)
+				neverReturns := rng.replaced(ctx, m)
 				if neverReturns {
 					since = time.Time{} // Skip the grace period.
 				}

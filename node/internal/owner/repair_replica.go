@@ -128,11 +128,12 @@ func (n *Node) compare(ctx context.Context, rng *Range, r *reconcile.Comparison,
 	return err
 }
 
-// lostData reports whether the server of replica m has lost its data and restarted with a new identity. The replica m
-// can then never return.
-func (o *Owner) lostData(ctx context.Context, m kv.Member) bool {
-	resp, err := o.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
-	return err == nil && resp.Member.Process == m.Process && resp.Member.Birth != m.Birth
+// replaced reports whether a new replica has taken the address of replica m, so that waiting for m is pointless. The
+// server ID does not matter, because it is lost together with the data directory. If m does return at another address,
+// the mistake has only cost a copy.
+func (rng *Range) replaced(ctx context.Context, m kv.Member) bool {
+	resp, err := rng.Node.owner.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
+	return err == nil && !kv.Has(rng.Group, resp.Member)
 }
 
 // isLeaving reports whether replica m is leaving the ring, and is waiting for other servers to take over its data.
