@@ -15,6 +15,8 @@ import (
 //
 // The owner may fail in any state, so each state is checked against the election of every majority. That covers the
 // learner's own election and that of an interim owner, which differ from other elections only in when they run.
+//
+// The model has one ballot, and no purges or transactions. The simulator covers those, and the timing of handovers.
 
 // learnerRule is a rule that the model can leave out.
 type learnerRule string
@@ -40,7 +42,7 @@ const (
 const (
 	overwrittenVersion = 1 // replaced or deleted before the owner was elected
 	electedVersion     = 2 // later versions belong to the client's writes
-	leftoverVersion    = 7 // from a deposed owner, and never committed
+	leftoverVersion    = 4 // from a deposed owner, and never committed; the second write overtakes it
 )
 
 // The steps of a fill.
@@ -96,8 +98,9 @@ type learnerStep func(name string, change func(s *learnerState))
 
 func (m learnerModel) writeSteps(s learnerState, step learnerStep) {
 	if !s.writing {
-		if s.version < electedVersion+m.writes {
-			step("a write begins", func(s *learnerState) { s.version, s.writing = s.version+1, true })
+		versions := []uint8{electedVersion, 3, 5, 6, 7}
+		if done := slices.Index(versions, s.version); done < int(m.writes) {
+			step("a write begins", func(s *learnerState) { s.version, s.writing = versions[done+1], true })
 		}
 		return
 	}
@@ -152,6 +155,9 @@ func (m learnerModel) fillSteps(s learnerState, step learnerStep) {
 	}
 	if m.without == learnerUntrusted {
 		step("the learner becomes a replica", func(s *learnerState) { s.filled = true })
+	}
+	if s.step == beforeResponse || s.step == beforeSettle { // after a timeout, or for another pass
+		step("the copy starts again", func(s *learnerState) { s.step, s.listed, s.read, s.copySent = beforeList, 0, 0, false })
 	}
 	switch s.step {
 	case beforeList:
@@ -244,6 +250,15 @@ func (m learnerModel) search() (states int, paths map[string]string) {
 func TestLearnerModel(t *testing.T) {
 	states, paths := learnerModel{writes: testtier.Pick[uint8](2, 4)}.search()
 	t.Logf("%d states", states)
+	for broken, path := range paths {
+		t.Errorf("%s:\n%s", broken, path)
+	}
+}
+
+// A learner of an earlier release replaces only the version that the sender has named. That is slow, but safe.
+func TestLearnerModelWithAnEarlierRelease(t *testing.T) {
+	_, paths := learnerModel{fillTakesNewer, testtier.Pick[uint8](2, 3)}.search()
+	delete(paths, copyFallsBehind)
 	for broken, path := range paths {
 		t.Errorf("%s:\n%s", broken, path)
 	}
