@@ -33,6 +33,8 @@ type busyRing struct {
 	arc     ring.Arc
 
 	released atomic.Bool                           // the servers decline handovers, as those of an earlier release do
+	refusals atomic.Int32                          // the number of handover requests that will get the response NotServing
+	onSettle atomic.Pointer[func()]                // called before each Settle RPC
 	onApply  atomic.Pointer[func(fill bool) error] // called before each Apply RPC, which fails with its error
 }
 
@@ -72,7 +74,17 @@ func (w coldCopies) Handover(ctx context.Context, to node.Member, req handover.R
 	if w.ring.released.Load() {
 		return handover.Declined, nil
 	}
+	if left := w.ring.refusals.Add(-1); left >= 0 {
+		return handover.NotServing, nil
+	}
 	return w.wire.Handover(ctx, to, req)
+}
+
+func (w coldCopies) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
+	if f := w.ring.onSettle.Load(); f != nil {
+		(*f)()
+	}
+	return w.wire.Settle(ctx, to, promises)
 }
 
 // inBusyRing creates some servers, and stores 300 keys that the first one owns once it is in the ring. The servers with

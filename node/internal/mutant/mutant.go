@@ -161,6 +161,14 @@ const (
 	MissedUncounted
 	// RenewBehind: an owner has itself re-elected for a purge although a replica is far behind.
 	RenewBehind
+	// HandoverMidElection: an owner that is being re-elected tells a candidate that it is not serving.
+	HandoverMidElection
+	// SurveyOnce: a candidate that is far behind does not look for an owner that was elected after its survey.
+	SurveyOnce
+	// InterimSilent: a replica that abandons its election as the interim owner lets the candidate wait.
+	InterimSilent
+	// FillNamedOnly: a learner stores a forwarded write only if it lacks the key.
+	FillNamedOnly
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced
 	// ReceiptsIgnored: an owner runs a program again although it has a receipt.

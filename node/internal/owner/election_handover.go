@@ -19,6 +19,7 @@ import (
 var (
 	errFilling = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: the current owner is copying the records to it")
 	errInterim = errlike.New(errFilling, "this virtual node is not the owner yet: it lacks the records, so a replica is taking over for now")
+	errNoOwner = errlike.New(errInterim, "this virtual node is not the owner yet: it lacks the records, and is looking for the current owner")
 )
 
 // awaitHandovers removes the spans that another server will serve until it has filled this one. If the candidate went
@@ -80,14 +81,25 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 			return nil
 		}
 		req.Replaces = newest
+		declined := false
 		// The order is fixed, so that repeated requests do not start competing elections.
 		for _, m := range append(slices.Clone(span.newest.Group[1:]), owner) {
 			if !usable(m) {
 				continue
 			}
-			if state := e.callHandover(ctx, m, req); state == handover.Filling {
+			switch e.callHandover(ctx, m, req) {
+			case handover.Filling:
 				return errInterim
+			case handover.Declined:
+				declined = true
 			}
+		}
+		// The replicas also refuse if another server has been elected since the survey. One more survey costs far less
+		// than a copy without that owner's help (mutant SurveyOnce).
+		last := e.Node.attempt.Load()
+		repeated := last != nil && errors.Is(last.err, errNoOwner)
+		if state == handover.NotServing && !declined && !repeated && !mutant.SurveyOnce.On() {
+			return errNoOwner
 		}
 	}
 	if state == handover.Yielding {
@@ -175,9 +187,18 @@ func (e *Election) farBehind(ctx context.Context, span *Span, newest kv.Ballot, 
 }
 
 // keepReplaced limits the election of an interim owner to the spans that no other server has won since the request.
-func (e *Election) keepReplaced() {
+//
+// It returns an error if it removes a span, so that the candidate's next request is declined. The newer ballot may
+// belong to a failed election that the candidate's survey never finds, and the keys would then stay without an owner
+// (mutant InterimSilent).
+func (e *Election) keepReplaced() error {
+	spans := len(e.Spans)
 	e.limitTo(slices.DeleteFunc(e.Spans, func(span *Span) bool {
 		from := span.seenSource(e.Voters)
 		return from != nil && span.holdingFrom(from.Seen).Deed.Filled.Newer(e.replaces)
 	}))
+	if len(e.Spans) < spans && !mutant.InterimSilent.On() {
+		return errSuperseded
+	}
+	return nil
 }

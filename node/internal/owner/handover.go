@@ -39,6 +39,11 @@ func (o *Owner) Handover(req handover.Request) handover.State {
 	if state == handover.Declined || lostRecords || req.Candidate.Addr == o.Address {
 		return handover.Declined
 	}
+	// An owner has no range while it is re-elected. If it said so, the candidate would run its own election, however far
+	// behind it is (mutant HandoverMidElection).
+	if o.handovers.decides(req.Arc) && !mutant.HandoverMidElection.On() {
+		return handover.Filling
+	}
 	for _, rng := range o.rangesIn(req.Arc) {
 		if !rng.hasQuorum(req.Candidate, true) {
 			return handover.NotServing

@@ -13,6 +13,8 @@ import (
 type handovers struct {
 	mu    sync.Mutex
 	tasks []*handoverTask
+
+	deciding []ring.Arc // of this server's elections that have begun to ask for promises
 }
 
 // handoverTask is a fill of a candidate, or an election of this server as the interim owner.
@@ -89,4 +91,26 @@ func (s *handovers) remove(t *handoverTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tasks = slices.DeleteFunc(s.tasks, func(other *handoverTask) bool { return other == t })
+}
+
+// beginDeciding registers the key ranges of an election, until the returned function is called.
+func (s *handovers) beginDeciding(arcs []ring.Arc) (end func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deciding = append(s.deciding, arcs...)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, arc := range arcs {
+			i := slices.Index(s.deciding, arc)
+			s.deciding = slices.Delete(s.deciding, i, i+1)
+		}
+	}
+}
+
+// decides reports whether a registered election covers any key of a key range.
+func (s *handovers) decides(arc ring.Arc) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.deciding, func(other ring.Arc) bool { return len(other.Overlap(arc)) > 0 })
 }

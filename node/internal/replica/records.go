@@ -127,7 +127,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 }
 
 // replaceOrAdvance is like Replace, but a record that is newer than its expected version also replaces any other older
-// version.
+// version (mutant FillNamedOnly).
 func (r *Replica) replaceOrAdvance(records []kv.Record, expected []kv.Version) error {
 	if mutant.FillOverwrites.On() {
 		for i := range records {
@@ -140,7 +140,7 @@ func (r *Replica) replaceOrAdvance(records []kv.Record, expected []kv.Version) e
 	}
 	var rest []kv.Record
 	for i := range records {
-		if !replaced[i] && records[i].Version.Newer(expected[i]) {
+		if !replaced[i] && records[i].Version.Newer(expected[i]) && !mutant.FillNamedOnly.On() {
 			rest = append(rest, records[i])
 		}
 	}
