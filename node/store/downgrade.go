@@ -83,8 +83,7 @@ func checkOwner(info fs.FileInfo) error {
 	return nil
 }
 
-// convert prepares a store of the given format for the previous format. Versions and expiry times stay the same, and so
-// do the hash tree and the index.
+// convert prepares a store of the given format for the previous format.
 func convert(ctx context.Context, dir string, format int, read *atomic.Int64) (err error) {
 	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
 	o := p.pebbleOptions()
@@ -93,12 +92,20 @@ func convert(ctx context.Context, dir string, format int, read *atomic.Int64) (e
 		return storeError("open "+dir, err)
 	}
 	defer func() { err = errors.Join(err, p.db.Close()) }()
+	if err := p.convertRecords(ctx, format, read); err != nil {
+		return err
+	}
+	return p.writeOldTree()
+}
+
+// convertRecords keeps all versions and expiry times, so the hash tree's sums and the time index stay valid.
+func (p *Pebble) convertRecords(ctx context.Context, format int, read *atomic.Int64) error {
 	if format == dataformat.Current {
 		return p.refuse(ctx, read, dataformat.IsRedo, `it holds unfinished changes in data format 8 (%d, including %q), which older builds cannot read; `+
 			`start the server with this build, run "chord data-format 7", and try again`)
 	}
 	isStream := func(r *kv.Record) bool { return !r.Tombstone && r.Form == kv.Stream }
-	err = p.refuse(ctx, new(atomic.Int64), isStream, "it holds Redis streams (%d, including %q), which older builds cannot read; "+
+	err := p.refuse(ctx, new(atomic.Int64), isStream, "it holds Redis streams (%d, including %q), which older builds cannot read; "+
 		"start the server, export the streams if you need them, delete them, and try again")
 	if err != nil {
 		return err

@@ -2,7 +2,10 @@ package store
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // Older builds store a hash tree of at most 15 levels, without the counters of the time index:
@@ -13,6 +16,8 @@ import (
 // This build converts such a tree when it opens the store, and deletes the old checkpoint. An older build that then
 // opens the store finds no checkpoint, and rebuilds its tree from the records. Before it writes anything else, it
 // deletes the whole journal, which includes checkpointKey. Neither build can therefore load a stale tree.
+//
+// An older build's Inspect reports a missing checkpoint as corruption, so Downgrade converts the tree back.
 var oldCheckpointKey = []byte{metaSpace, 'c'}
 
 // oldCountKey holds the number of records in data format 1, which has no hash tree.
@@ -21,6 +26,7 @@ var oldCountKey = []byte{metaSpace, 'n'}
 const (
 	oldTreeFormat byte = 1
 	oldDeltaBytes      = 8 + 8 + 4
+	oldMaxDepth        = 15
 )
 
 // readOldTree loads the checkpoint of an older build, and replays its journal.
@@ -41,4 +47,44 @@ func (p *Pebble) readOldTree(note []byte) error {
 		}
 		return nil
 	})
+}
+
+// writeOldTree atomically replaces the stored tree and its journal with the checkpoint of an older build. It leaves a
+// missing or corrupt tree alone, because every build rebuilds that from the records.
+func (p *Pebble) writeOldTree() error {
+	format, err := p.readTree()
+	if errors.Is(err, errTree) {
+		return nil
+	}
+	if err != nil || format != treeFormat {
+		return err
+	}
+	p.tree.root.simplify(oldMaxDepth)
+	const generation, number = 1, 0
+	stored := p.tree.root.append(nil)
+	note := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{oldTreeFormat}, generation), number)
+	b := p.db.NewBatch()
+	err = errors.Join(
+		b.DeleteRange([]byte{metaSpace, entrySpace}, []byte{metaSpace, entrySpace + 1}, nil),
+		b.DeleteRange([]byte{metaSpace, pageSpace}, []byte{metaSpace, pageSpace + 1}, nil),
+		b.Set(oldCheckpointKey, binary.BigEndian.AppendUint32(note, checksum(note, stored)), nil),
+		writePages(b, generation, stored),
+	)
+	if err == nil {
+		err = b.Commit(pebble.Sync)
+	}
+	return errors.Join(err, b.Close())
+}
+
+// simplify removes what older builds cannot load: the size classes, and the blocks more than some levels below b.
+func (b *block) simplify(levels int) {
+	b.largest.Store(0)
+	if levels == 0 {
+		b.kids.Store(nil)
+	}
+	if kids := b.kids.Load(); kids != nil {
+		for i := range kids {
+			kids[i].simplify(levels - 1)
+		}
+	}
 }

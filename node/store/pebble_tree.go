@@ -121,10 +121,7 @@ func (t *treeState) add(deltas []delta) {
 		}
 	}
 	if t.checkpointDue() {
-		select {
-		case t.due <- struct{}{}:
-		default:
-		}
+		wake(t.due)
 	}
 }
 
@@ -345,13 +342,8 @@ func (p *Pebble) checkpoint() error {
 	if err := p.db.DeleteRange(appendMetaKey(nil, pageSpace, generation), []byte{metaSpace, pageSpace + 1}, pebble.NoSync); err != nil {
 		return err
 	}
-	for i := uint32(0); len(stored) > 0; i++ {
-		page := stored[:min(pageBytes, len(stored))]
-		key := binary.BigEndian.AppendUint32(appendMetaKey(nil, pageSpace, generation), i)
-		if err := p.db.Set(key, page, pebble.NoSync); err != nil {
-			return err
-		}
-		stored = stored[len(page):]
+	if err := writePages(p.db, generation, stored); err != nil {
+		return err
 	}
 	b := p.db.NewBatch()
 	err := errors.Join(
@@ -371,5 +363,18 @@ func (p *Pebble) checkpoint() error {
 	t.generation = generation
 	t.saved.Store(number)
 	t.unsaved.Add(-unsaved)
+	return nil
+}
+
+// writePages writes the pages of a checkpoint, without a sync.
+func writePages(to pebble.Writer, generation uint64, stored []byte) error {
+	for i := uint32(0); len(stored) > 0; i++ {
+		page := stored[:min(pageBytes, len(stored))]
+		key := binary.BigEndian.AppendUint32(appendMetaKey(nil, pageSpace, generation), i)
+		if err := to.Set(key, page, pebble.NoSync); err != nil {
+			return err
+		}
+		stored = stored[len(page):]
+	}
 	return nil
 }
