@@ -33,7 +33,7 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if err := d.makeBackupDir(to); err != nil {
 		return err
 	}
-	err := records.db.Checkpoint(filepath.Join(to, recordsName), pebble.WithFlushedWAL())
+	err := records.copyTo(filepath.Join(to, recordsName))
 	if err == nil {
 		err = markCopied(filepath.Join(to, recordsName))
 	}
@@ -57,6 +57,14 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 		return errors.Join(err, os.RemoveAll(to))
 	}
 	return nil
+}
+
+// copyTo copies the database to a new directory. Pebble lists the tables first and copies the log last. If a batch were
+// ingested in between, the copy would lack it, but could have the later promise that says that the fill is complete.
+func (p *Pebble) copyTo(dir string) error {
+	p.fence.turn.Lock()
+	defer p.fence.turn.Unlock()
+	return p.db.Checkpoint(dir, pebble.WithFlushedWAL())
 }
 
 // makeBackupDir creates the backup's directory and any missing parents. A sandboxed service may write to only a few

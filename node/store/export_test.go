@@ -104,6 +104,15 @@ func (p *Pebble) Abandon() error {
 // Ingestions returns how often the store has ingested tables.
 func (p *Pebble) Ingestions() int { return int(p.db.Metrics().Ingest.Count) }
 
+// BlocksIngestion reports whether an ingestion would have to wait.
+func (p *Pebble) BlocksIngestion() bool {
+	free := p.fence.turn.TryLock()
+	if free {
+		p.fence.turn.Unlock()
+	}
+	return !free
+}
+
 // LastLevelEntries returns the number of keys in the last level.
 func (p *Pebble) LastLevelEntries() (n int) {
 	levels := must(p.db.SSTables(pebble.WithProperties()))

@@ -44,18 +44,6 @@ func (p *Pebble) planExcise(within keySpan) (kept []rawRecord, ok bool) {
 	if p.db.Metrics().Levels[0].Sublevels >= maxSublevels || len(p.lost.all()) > 0 {
 		return nil, false
 	}
-	// To cut a table, Pebble reads the keys next to the span. It may do so in a flush, which it would retry forever if
-	// those keys were corrupt.
-	it, err := p.db.NewIter(nil)
-	if err != nil {
-		return nil, false
-	}
-	it.SeekLTWithLimit(within.start, within.start)
-	err = it.Error()
-	it.SeekGEWithLimit(within.end, within.end)
-	if err = errors.Join(err, it.Close()); err != nil {
-		return nil, false
-	}
 	return readRaw(p.db, within, maxKeptBytes)
 }
 

@@ -36,6 +36,8 @@ func less(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
 // keyAfter returns the next possible key.
 func keyAfter(key []byte) []byte { return append(slices.Clip(key), 0) }
 
+func (s keySpan) holds(key []byte) bool { return !less(key, s.start) && less(key, s.end) }
+
 // intersect returns the keys that are in both spans, and reports whether there are any.
 func (s keySpan) intersect(other keySpan) (keySpan, bool) {
 	if less(s.start, other.start) {

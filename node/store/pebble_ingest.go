@@ -66,13 +66,8 @@ func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, 
 	}
 	sums.into(c)
 	// Ingested tables are durable at once. The deltas and the caller's result depend on the stored heads, so those must
-	// be durable too.
-	if p.opts.Sync == SyncAlways {
-		err = p.syncSeen()
-	} else {
-		err = p.syncLog()
-	}
-	if err != nil || len(chosen) == 0 {
+	// be durable too. So must the tree's checkpoint and corrections, which no sync mode waits for.
+	if err := p.syncLog(); err != nil || len(chosen) == 0 {
 		return true, err
 	}
 	if err := p.commitTables(c, run.span(), chosen); err != nil {
@@ -116,7 +111,18 @@ func (p *Pebble) commitTables(c *change, fenced span, records []*kv.Record) (err
 	if err := p.addJournal(c); err != nil {
 		return err
 	}
-	if err := p.writeTable(metaTable, func(table *sstable.Writer) error { return addSorted(table, c.batch) }); err != nil {
+	metadata, err := sortedOperations(c.batch)
+	if err != nil {
+		return err
+	}
+	if err := p.writeTable(metaTable, func(table *sstable.Writer) error { return addOperations(table, metadata) }); err != nil {
+		return err
+	}
+	first := appendDiskKey(nil, records[0].Place, records[0].Key)
+	if len(kept) > 0 && less(kept[0].diskKey, first) {
+		first = kept[0].diskKey
+	}
+	if err := p.probeTables(within, metadata[0].key, first); err != nil {
 		return err
 	}
 	paths := []string{p.fs.PathJoin(p.dir, metaTable), p.fs.PathJoin(p.dir, recordsTable)}
@@ -131,6 +137,33 @@ func (p *Pebble) commitTables(c *change, fenced span, records []*kv.Record) (err
 	}
 	p.account(c)
 	return nil
+}
+
+// probeTables verifies the blocks that Pebble will read during an ingestion: those at the first key of each new table,
+// and those next to the records' span. Pebble does not survive corruption there. It may retry a flush forever, which
+// also blocks salvage, or discard intact records (see checkEdges). An iterator of the database would not do, because it
+// skips the blocks under a range deletion.
+func (p *Pebble) probeTables(records keySpan, firstKeys ...[]byte) error {
+	affected := func(info *pebble.SSTableInfo) bool {
+		bounds := boundsOf(info)
+		_, overlaps := records.intersect(bounds)
+		return overlaps || slices.ContainsFunc(firstKeys, bounds.holds)
+	}
+	return p.eachTable(context.Background(), affected, func(t *tableFile) (err error) {
+		if _, overlaps := records.intersect(t.bounds); overlaps {
+			err = t.checkEdges(records)
+		}
+		for _, key := range firstKeys {
+			if err == nil && t.bounds.holds(key) {
+				err = t.checkEdges(keySpan{t.bounds.start, key})
+			}
+		}
+		if isCorrupt(err) {
+			p.countCorrupt(err)
+			p.suspects.add(t.name)
+		}
+		return err
+	})
 }
 
 // addMerged adds sorted records to a table, and those of the kept records that have other keys.
@@ -169,18 +202,20 @@ func (p *Pebble) writeTable(name string, fill func(*sstable.Writer) error) error
 	return errors.Join(fill(table), table.Close())
 }
 
-// addSorted adds the sets and deletes of a batch to a table. The last operation on a key wins.
-func addSorted(table *sstable.Writer, b *pebble.Batch) error {
-	type operation struct {
-		key, value []byte
-		kind       pebble.InternalKeyKind
-		number     int
-	}
+// operation is a set or a delete in a batch.
+type operation struct {
+	key, value []byte
+	kind       pebble.InternalKeyKind
+	number     int
+}
+
+// sortedOperations returns the last operation on each key of a batch, in key order.
+func sortedOperations(b *pebble.Batch) ([]operation, error) {
 	ops := make([]operation, 0, b.Count())
 	for reader := b.Reader(); len(reader) > 0; {
 		kind, key, value, _, err := reader.Next()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		ops = append(ops, operation{key, value, kind, len(ops)})
 	}
@@ -190,7 +225,11 @@ func addSorted(table *sstable.Writer, b *pebble.Batch) error {
 		}
 		return b.number - a.number
 	})
-	for _, op := range slices.CompactFunc(ops, func(a, b operation) bool { return bytes.Equal(a.key, b.key) }) {
+	return slices.CompactFunc(ops, func(a, b operation) bool { return bytes.Equal(a.key, b.key) }), nil
+}
+
+func addOperations(table *sstable.Writer, ops []operation) error {
+	for _, op := range ops {
 		if err := table.Raw().Add(pebble.MakeInternalKey(op.key, 0, op.kind), op.value, false); err != nil {
 			return err
 		}
