@@ -253,3 +253,11 @@ func TestExpireFindsLateArrivals(t *testing.T) {
 		}
 	})
 }
+
+// Listings trust the census, so it must not stay wrong after a scrub has found records that no write accounts for.
+func TestScrubCorrectsTheCensus(t *testing.T) {
+	s, r := openPebble(t, "records", inMemory(smallOptions())), put("uncounted", "v", 1)
+	noError(t, s.SetRaw(store.DiskKey(r.Key), store.EncodeRecord(r)), last(s.Scrub(t.Context())))
+	waitFor(t, func() bool { return second(census.Of(s).Count(wholeRing, census.AllDatabases, 0)) == nil })
+	wantCensus(t, s, rand.New(rand.NewPCG(7, 0)))
+}

@@ -211,3 +211,14 @@ func TestCountsAreCorrectedForGood(t *testing.T) {
 		t.Errorf("got %d tombstones, want 1", got)
 	}
 }
+
+// The journal of deletes can be larger than the deleted records, so a full store must still truncate it.
+func TestFullStoreTruncatesItsJournal(t *testing.T) {
+	opts := smallOptions()
+	opts.ReserveBytes, opts.MemTableBytes, opts.Sync = 1<<60, 16<<20, store.SyncNever
+	s := openPebble(t, t.TempDir(), opts)
+	for i := range 9 {
+		apply(t, s, tombstone(strings.Repeat("k", 1<<20), 1+i))
+	}
+	waitFor(t, func() bool { return !s.CheckpointDue() })
+}

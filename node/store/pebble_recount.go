@@ -34,14 +34,25 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 		case <-delay:
 			suspects = p.suspects.added
 		case <-p.tree.due:
-			if !p.space.full.Load() && (p.tree.checkpointDue() || p.census.unsaved.Load()) {
-				err = p.checkpoint()
-			}
+			err = p.checkpointIfDue()
 		}
 		if err != nil && ctx.Err() == nil {
 			p.opts.Log.Error().Err(err).Msg("hash tree maintenance failed")
 		}
 	}
+}
+
+// checkpointIfDue writes a checkpoint if the journal is long, or if the census is new. The deletes of a full store grow
+// the journal, and a checkpoint is much smaller than the journal that it frees, so it is admitted like a delete.
+func (p *Pebble) checkpointIfDue() error {
+	switch {
+	case p.tree.checkpointDue() && p.Deletable() == nil:
+		defer p.space.noteGarbage()
+		return p.checkpoint()
+	case p.census.unsaved.Load() && !p.space.full.Load():
+		return p.checkpoint()
+	}
+	return nil
 }
 
 // splitOverflowed splits all crowded leaves if a request for a recount was dropped. Only a write repeats such a

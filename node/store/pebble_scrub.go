@@ -33,6 +33,11 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 			p.treeErrors.Add(1)
 			p.opts.Log.Error().Int64("records", found.off.count).Int("corrupt", found.corrupt).Stringer("from", found.span.first).
 				Msg("the disk scrub found that the hash tree did not match the records")
+			// The census shares the tree's journal, so it is probably wrong too.
+			if err := p.discardCensus(); err != nil {
+				return r, storeError("discard the key counts", err)
+			}
+			wake(p.census.due)
 		}
 		share := float64(found.sum.Count+1) / float64(p.tree.root.count.Load()+1)
 		if err := sleep(ctx, time.Duration(share*float64(take))); err != nil {
