@@ -21,7 +21,8 @@ func TestHandoverRequestDuringAnElection(t *testing.T) {
 		ask := sync.OnceFunc(func() {
 			response <- handover.Handle(owner.Process, handover.Request{Candidate: absentCandidate, Arc: r.arc})
 		})
-		r.onSettle.Store(&ask)
+		onSettle := func(node.Promise) { ask() }
+		r.onSettle.Store(&onSettle)
 		if _, err := owner.Grant(r.t.Context(), node.Member{}, later(1), []ring.Arc{r.arc}); err != nil {
 			r.t.Fatal(err)
 		}

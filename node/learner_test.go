@@ -34,7 +34,8 @@ type busyRing struct {
 
 	released atomic.Bool                           // the servers decline handovers, as those of an earlier release do
 	refusals atomic.Int32                          // the number of handover requests that will get the response NotServing
-	onSettle atomic.Pointer[func()]                // called before each Settle RPC
+	lossy    atomic.Pointer[process]               // Apply RPCs to this server fail
+	onSettle atomic.Pointer[func(node.Promise)]    // called before each Settle RPC
 	onApply  atomic.Pointer[func(fill bool) error] // called before each Apply RPC, which fails with its error
 }
 
@@ -51,6 +52,9 @@ func waitIfCold(r *node.Record) {
 }
 
 func (w coldCopies) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
+	if p := w.ring.lossy.Load(); p != nil && p.addr == to.Addr {
+		return nil, node.ErrNotReady
+	}
 	if f := w.ring.onApply.Load(); f != nil {
 		if err := (*f)(replaces != nil); err != nil {
 			return nil, err
@@ -80,9 +84,20 @@ func (w coldCopies) Handover(ctx context.Context, to node.Member, req handover.R
 	return w.wire.Handover(ctx, to, req)
 }
 
+// Do loses the response of a server that is killed meanwhile, which would otherwise still report its own shutdown.
+func (w coldCopies) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, error) {
+	r, err := w.wire.Do(ctx, to, op)
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	if killed := w.c.fault[to.Addr]; killed != nil {
+		return node.Result{}, killed
+	}
+	return r, err
+}
+
 func (w coldCopies) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
 	if f := w.ring.onSettle.Load(); f != nil {
-		(*f)()
+		(*f)(promises[0])
 	}
 	return w.wire.Settle(ctx, to, promises)
 }
@@ -278,6 +293,59 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If the ring reassigns keys just as their owner changes the replica set, the next candidate needs only one election.
+func TestOwnerFinishesItsChangeBeforeAHandover(t *testing.T) {
+	inBusyRing(t, node.DefaultConfig(), 5, []int{0, 1}, func(r *busyRing) {
+		installing, joined := make(chan struct{}), make(chan struct{})
+		signal := sync.OnceFunc(func() { close(installing) })
+		onSettle := func(p node.Promise) {
+			if p.Settled.Owner == r.servers[1].Nodes()[0].ID {
+				signal()
+				<-joined
+			}
+			if p.Settled.Owner == r.arc.Through && p.Group[0].Addr != r.servers[0].addr {
+				r.t.Error("the candidate has run an election for the previous owner's replica set")
+			}
+		}
+		r.onSettle.Store(&onSettle)
+		r.enter(1)
+		<-installing
+		r.enter(0)
+		close(joined)
+		r.converge(time.Minute)
+	})
+}
+
+// The election that adds two replicas does not have to copy the writes that the first one has missed since its fill.
+func TestLearnerFallsBehindWhileAnotherIsFilled(t *testing.T) {
+	inBusyRing(t, node.DefaultConfig(), 5, []int{1, 2}, func(r *busyRing) {
+		owner, first := r.servers[0], r.servers[1]
+		_, before := r.holdings(owner, r.arc)
+		r.enter(1)
+		r.enter(2)
+		r.eventually(time.Minute, func() error {
+			if r.lacking(r.servers[2], owner) == len(r.keys) {
+				return errors.New("the second fill has not begun")
+			}
+			return nil
+		})
+		r.lossy.Store(first)
+		for _, key := range r.keys[:100] {
+			r.put(owner, key, "missed")
+		}
+		r.lossy.Store(nil)
+		r.eventually(time.Minute, func() error {
+			if _, now := r.holdings(owner, r.arc); now[0].Deed.Promised == before[0].Deed.Promised {
+				return errors.New("the owner has not begun an election")
+			}
+			return nil
+		})
+		if n := r.lacking(first, owner); n > 0 {
+			r.t.Errorf("the election began while a learner lacked %d records", n)
+		}
+	})
 }
 
 // If the owner fails or stops while the ring's candidate is still nearly empty, a replica serves the keys meanwhile.

@@ -169,6 +169,10 @@ const (
 	InterimSilent
 	// FillNamedOnly: a learner stores a forwarded write only if it lacks the key.
 	FillNamedOnly
+	// HandoverUnfinished: an owner leaves an unfinished change of the replica set to the candidate.
+	HandoverUnfinished
+	// LearnerUnchecked: an owner adds a learner to the replica set although its feed has lost many records.
+	LearnerUnchecked
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced
 	// ReceiptsIgnored: an owner runs a program again although it has a receipt.

@@ -26,6 +26,7 @@ var names = []string{
 	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap",
 	"handover-never", "interim-never", "feed-never", "feed-uncommitted", "fill-overwrites", "fill-uncompared",
 	"missed-uncounted", "renew-behind", "handover-mid-election", "survey-once", "interim-silent", "fill-named-only",
+	"handover-unfinished", "learner-unchecked",
 	"read-unsynced",
 	"receipts-ignored", "receipts-dropped", "floor-ignored", "canceled-unwritten", "retry-unrecorded",
 	"abort-keeps-receipts",

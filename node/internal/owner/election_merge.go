@@ -71,14 +71,19 @@ func (e *Election) urgent() bool {
 }
 
 // source returns the voter whose records belong to the newest ballot (Promise.Filled), or nil if no voter has records.
-// It prefers the first of several such voters, which is this server. The function argument returns a voter's state.
+// Among several such voters, it prefers the first in the list (this server), and then the ballot's owner, because any
+// other replica may have missed many writes. The function argument returns a voter's state.
 func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	for _, v := range voters {
 		h := of(v)
 		if h == nil || h.Deed.Filled.IsZero() {
 			continue
 		}
-		if best == nil || h.Deed.Filled.Newer(of(best).Deed.Filled) {
+		owns := len(h.Deed.Group) > 0 && h.Deed.Group[0].Is(v.Member)
+		switch {
+		case best == nil, h.Deed.Filled.Newer(of(best).Deed.Filled):
+			best = v
+		case owns && best != voters[0] && h.Deed.Filled == of(best).Deed.Filled:
 			best = v
 		}
 	}

@@ -152,7 +152,36 @@ func (rng *Range) syncCandidate(ctx context.Context, m kv.Member, progress *reco
 	if err == nil {
 		rng.syncBehind(ctx)
 	}
+	if f != nil && !mutant.HandoverUnfinished.On() {
+		for _, current := range o.rangesIn(rng.Arc) {
+			current.finishChange(ctx)
+		}
+	}
 	return f, err
+}
+
+// finishChange completes an unfinished change of the range's replica set. A candidate outside the set would otherwise
+// have to do that in an additional election, in which clients wait for every replica (mutant HandoverUnfinished).
+func (rng *Range) finishChange(ctx context.Context) {
+	o := rng.Node.owner
+	unfinished := slices.DeleteFunc(slices.Clone(o.replica.Promises.Within(rng.Arc)), func(p kv.Promise) bool {
+		return p.Over() || p.Settled != rng.Ballot
+	})
+	if len(unfinished) == 0 {
+		return
+	}
+	inSync := 1 // this server
+	for _, m := range rng.Group[1:] {
+		if err := rng.Node.syncReplica(ctx, rng, m, &reconcile.Progress{Began: o.Steady()}, nil); err == nil {
+			inSync++
+		}
+	}
+	if 2*inSync <= len(rng.Group) {
+		return
+	}
+	for _, promise := range unfinished {
+		o.conclude(ctx, promise)
+	}
 }
 
 // repairOutgoing synchronizes the other replicas of the ranges that the node is handing over. The ordinary repair covers

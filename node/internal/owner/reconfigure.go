@@ -37,14 +37,19 @@ func (n *Node) regroup(ctx context.Context, snap *overlay.Snapshot, owned []*Ran
 		if kv.SameMembers(rng.Group, targets[i], slices.Contains) && !mergeRanges {
 			continue
 		}
-		for _, m := range targets[i] {
-			if kv.Has(rng.Group, m) {
+		// Each server comes up twice, because its feed may lose records while the next one is filled (mutant LearnerUnchecked).
+		feeds := make(map[kv.Member]*feed)
+		for _, m := range slices.Repeat(targets[i], 2) {
+			upToDate := feeds[m] != nil && (n.owner.few(int(feeds[m].lost.Load())) || mutant.LearnerUnchecked.On())
+			if kv.Has(rng.Group, m) || upToDate {
 				continue
 			}
+			n.owner.feeds.close(feeds[m])
 			f, err := prepare(rng, m)
 			if err != nil {
 				return err
 			}
+			feeds[m] = f
 			defer n.owner.feeds.close(f) // The learner needs the new writes until the election makes it a replica.
 		}
 		rng.syncBehind(ctx) // A replica may have restarted during the copies.
