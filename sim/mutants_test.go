@@ -83,15 +83,15 @@ var mutants = []mutant{
 	{node: "retry-anew", scenario: "rough", seed: 1, check: sim.CheckAnswers},
 	{node: "version-below", scenario: "rough", seed: 2, check: sim.CheckAnswers},
 	{node: "ack-early", scenario: "rough", seed: 1, check: sim.CheckAnswers},
-	{node: "read-alone", scenario: "rough", seed: 3, check: sim.CheckAnswers},
+	{node: "read-alone", scenario: "rough", seed: 4, check: sim.CheckAnswers},
 	{node: "read-unrepaired", scenario: "rough", seed: 4, check: sim.CheckAnswers},
 	{node: "requests-left", scenario: "rough", seed: 2, check: sim.CheckAnswers},
 	{node: "newcomers-witness", scenario: "rough", seed: 10, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
 	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
-	{sender: "sender-resends-anew", scenario: "commands", seed: 2, check: sim.CheckOnce},
-	{node: "deadline-ignored", scenario: "late-requests", seed: 6, check: sim.CheckLate},
+	{sender: "sender-resends-anew", scenario: "commands", seed: 3, check: sim.CheckOnce},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 11, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
 	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
@@ -116,7 +116,7 @@ var mutants = []mutant{
 
 	// Journals. A simulated message delivers all records of a commit or none, so the mutants that show only when a
 	// replica has a part of them are left to the tests of package node.
-	{node: "unjournaled", scenario: "mid-commit", seed: 7, check: sim.CheckStale},
+	{node: "unjournaled", scenario: "mid-commit", seed: 8, check: sim.CheckStale},
 	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
 	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
 
@@ -125,18 +125,18 @@ var mutants = []mutant{
 	{node: "receipts-ignored", scenario: "failover", seed: 7, check: sim.CheckQueue},
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "messages-overlap", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "canceled-unwritten", scenario: "busy-tag", seed: 9, check: sim.CheckOnce},
-	{node: "program-reads-underway", scenario: "commands", seed: 6, check: sim.CheckQueue},
-	{node: "retry-unrecorded", scenario: "late-pops", seed: 6, check: sim.CheckOnce},
+	{node: "messages-overlap", scenario: "commands", seed: 6, check: sim.CheckOnce},
+	{node: "canceled-unwritten", scenario: "busy-tag", seed: 12, check: sim.CheckOnce},
+	{node: "program-reads-underway", scenario: "commands", seed: 8, check: sim.CheckQueue},
+	{node: "retry-unrecorded", scenario: "late-pops", seed: 7, check: sim.CheckOnce},
 	{node: "abort-keeps-receipts", scenario: "filling", seed: 2, check: sim.CheckOnce},
-	{node: "program-unconfirmed", scenario: "deposed", seed: 7, check: sim.CheckStale},
+	{node: "program-unconfirmed", scenario: "deposed", seed: 12, check: sim.CheckStale},
 	{node: "ballot-per-commit", scenario: "regained", seed: 3, check: sim.CheckOnce},
 
 	// The owner's loop.
 	{node: "turns-overlap", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
 	{node: "overlap-reads-store", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
-	{node: "staged-uncommitted", scenario: "mid-commit", seed: 83, check: sim.CheckOnce},
+	{node: "staged-uncommitted", scenario: "mid-commit", seed: 140, check: sim.CheckOnce},
 	{node: "log-shown", scenario: "logs", seed: 1, check: sim.CheckValue},
 }
 

@@ -1,14 +1,14 @@
-# Now and then a message is lost, so that a delete reaches two replicas of three, and it is forgotten about as soon as
-# the third is compared with the others.
+# Messages are lost, so that a delete reaches two replicas of three. Repair is slow, so the tombstone is due to be purged
+# before the third replica is compared with the others.
 name: unconfirmed
-nodes: 10
-duration: 4m
-heal: 5m
-node: {successors: 8, tombstone-grace: 40s, repair-interval: 1m}
+nodes: 4
+duration: 2m
+heal: 10m
+node: {tombstone-grace: 20s, repair-interval: 3m, settle-delay: 1m}
 gossip: {on: true}
 workload:
-  - {op: put, rate: 1, keys: 100, preload: 10s, until: 1m}
-  - {op: delete, rate: 2, keys: 100, until: 3m}
+  - {op: put, rate: 1, keys: 200, preload: 10s, until: 20s}
+  - {op: delete, rate: 10, keys: 200, from: 30s, until: 45s}
 faults:
-  - {kind: loss, at: 30s, for: 150s, probability: 0.03}
+  - {kind: loss, at: 30s, for: 15s, probability: 0.1}
 checks: {every: 1s, ring: true, lookups: true, data: true}
