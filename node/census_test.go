@@ -93,6 +93,37 @@ func TestCountNeedsAQuorum(t *testing.T) {
 	})
 }
 
+// A replica refuses to confirm a ballot that it has not promised, and its repair may be queued behind long copies. A
+// count must then use the other replica, as a read does. It must fail if that replica has promised a newer ballot too.
+func TestCountWithARefusingReplica(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.do(owner, putOp("{t}0", "v"))
+		others := slices.DeleteFunc(r.all(), func(p *process) bool { return p == owner })
+		r.setFar(others[1].addr, 20*time.Millisecond)
+		time.Sleep(30 * time.Second)
+		arc, _ := ring.BySlot.TagArc([]byte("{t}"))
+		promiseNewer := func(p *process) {
+			granted, err := p.Grant(r.t.Context(), node.Member{}, node.Ballot{}, []ring.Arc{arc})
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			newer := granted.Holdings[0].Deed.Promised
+			newer.Epoch++
+			if _, err := p.Grant(r.t.Context(), granted.Member, newer, []ring.Arc{arc}); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+		promiseNewer(others[0])
+		if n, err := countTag(r.t, owner, 0); n != 1 || err != nil {
+			t.Errorf("got %d keys, %v; want 1", n, err)
+		}
+		promiseNewer(others[1])
+		_, err := countTag(r.t, owner, 0)
+		wantIs(t, "the count of a deposed owner", err, node.ErrConsistency)
+	})
+}
+
 // interruptedCensus is a store that calls a function before its census looks for journals.
 type interruptedCensus struct {
 	node.Store

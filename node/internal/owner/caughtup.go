@@ -33,7 +33,7 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 			return nil, ErrElecting
 		}
 		for _, rng := range o.Ranges.of(n, snap.Arc) {
-			confirmed := rng.current(ctx)
+			confirmed := rng.Current(ctx)
 			if !confirmed {
 				return nil, fmt.Errorf("%w: this server could not verify with a majority of the replicas that it still owns key range %v", kv.ErrConsistency, rng.Arc)
 			}
@@ -45,9 +45,9 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 
 var errSuperseded = errors.New("the replica has already voted in a newer election")
 
-// current asks the replicas whether a majority has promised no newer ballot than the range's. The local state cannot
+// Current asks the replicas whether a majority has promised no newer ballot than the range's. The local state cannot
 // answer that, because a server that was paused does not know yet that it has been deposed.
-func (rng *Range) current(ctx context.Context) bool {
+func (rng *Range) Current(ctx context.Context) bool {
 	o := rng.Node.owner
 	others := rng.Group[1:]
 	votes := 1 // this server's own

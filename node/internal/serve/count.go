@@ -146,10 +146,17 @@ func (s *Server) confirmRanges(ctx context.Context, ranges []*owner.Range) error
 		}
 		s.confirm(list)
 	})
-	if err == nil && confirmed.Load() < int64(len(ranges)) {
-		return errUnconfirmed
+	if err != nil || confirmed.Load() == int64(len(ranges)) {
+		return err
 	}
-	return err
+	// A confirmation asks only the nearest replicas, and one that has missed the election refuses until it is repaired.
+	for _, keyRange := range ranges {
+		current := keyRange.Current(ctx)
+		if !current {
+			return errUnconfirmed
+		}
+	}
+	return nil
 }
 
 var errUnconfirmed = fmt.Errorf("%w: too few replicas have confirmed that this server owns the counted keys", kv.ErrConsistency)
