@@ -70,9 +70,6 @@ func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
 	}
 	if errors.Is(err, kv.ErrNotFilled) {
 		n.lags.setFilled(m, rng.Arc, false)
-		if rng.Filling(m) {
-			records = 0 // The feed delivers them, so they add nothing to the records that are left to copy.
-		}
 	}
 	n.lags.miss(m, rng.Arc, excusedUntil)
 	n.recheckSoon()

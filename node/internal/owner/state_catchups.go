@@ -17,7 +17,8 @@ type catchUps struct {
 	all []*catchUp
 }
 
-// catchUp is the progress of one server. It lasts until a status report finds the server in sync or down.
+// catchUp is the progress of one server. It lasts until a status report finds the server in sync or down. Only
+// reports notice a stall, which is enough because chordd samples its own status every ten seconds.
 type catchUp struct {
 	kv.Member // only the address is set until the first transfer
 	running   []*transfer

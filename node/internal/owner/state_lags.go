@@ -10,6 +10,9 @@ import (
 )
 
 // lags holds what a virtual node knows about the records of each of its replicas. See lag.go.
+//
+// Unlike missedWrites, which counts records under one ballot, it outlasts a re-election, and it distrusts a replica
+// that has missed nothing but has not been compared.
 type lags struct {
 	mu  sync.Mutex
 	all []lag
