@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/shell"
@@ -37,7 +38,7 @@ func newKeys(a *app) *cobra.Command {
 		Short:      "List keys",
 		SuggestFor: []string{"list", "ls", "scan"},
 		Long: `List all keys, or those that start with PREFIX, one per line. Keys are listed in hash order, not
-sorted. The command scans every key even when given a prefix, which takes a while on a large ring.
+sorted. The command scans the whole database even when given a prefix, which can take a while.
 
 On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 		Example: `  chord keys
@@ -91,7 +92,8 @@ func (a *app) keys(ctx context.Context, l listing) error {
 	opts := rpc.ScanOptions{Level: a.globals.level, Bare: !l.long, Only: func(key []byte) bool {
 		return bytes.HasPrefix(key, l.prefix) && a.listed(key)
 	}}
-	err = c.Scan(ctx, ring.FullArc(), node.Cursor{Key: l.after}, opts, func(r node.Record) error {
+	filter := census.Filter{Databases: census.Database(a.globals.db), Prefix: l.prefix}
+	err = c.Scan(census.WithFilter(ctx, filter), ring.FullArc(), node.Cursor{Key: l.after}, opts, func(r node.Record) error {
 		if l.limit > 0 && listed == l.limit {
 			return errEnoughKeys
 		}

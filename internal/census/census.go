@@ -44,6 +44,24 @@ func (f Filter) Selects(key []byte) bool {
 	return bytes.HasPrefix(key, f.Prefix) && (f.Databases == 0 || f.Databases.HasKey(key))
 }
 
+type filterKey struct{}
+
+// WithFilter returns a context whose scans ask the replicas to list only some keys. rpc.ScanOptions.Only must still
+// reject the other keys, because a replica may list them anyway.
+func WithFilter(ctx context.Context, filter Filter) context.Context {
+	filter.Prefix = filter.Prefix[:min(len(filter.Prefix), maxFilterPrefix)]
+	return context.WithValue(ctx, filterKey{}, filter)
+}
+
+// maxFilterPrefix keeps requests small, however long a client's pattern is.
+const maxFilterPrefix = 1024
+
+// FilterOf returns the filter that WithFilter has set, or the zero value.
+func FilterOf(ctx context.Context) Filter {
+	filter, _ := ctx.Value(filterKey{}).(Filter)
+	return filter
+}
+
 // Size is a number of keys, and the number of those that have a TTL.
 type Size struct{ Keys, Expiring int64 }
 

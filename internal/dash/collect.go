@@ -23,7 +23,7 @@ type Ring interface {
 // Collect asks every process of a ring once how it is, and returns what is known of all then. It enters the ring at the
 // first of some addresses that answers; if none does, it returns the last error.
 func Collect(ctx context.Context, at []string, r Ring) (doctor.View, error) {
-	c := &census{ring: r, known: map[string]*doctor.Process{}}
+	c := &rollCall{ring: r, known: map[string]*doctor.Process{}}
 	var err error
 	for _, addr := range at {
 		var answer *chordv1.ObserveResponse
@@ -49,8 +49,8 @@ func Collect(ctx context.Context, at []string, r Ring) (doctor.View, error) {
 	return c.view, ctx.Err()
 }
 
-// census is a Collect under way.
-type census struct {
+// rollCall is a Collect under way.
+type rollCall struct {
 	ring Ring
 
 	mu    sync.Mutex
@@ -59,7 +59,7 @@ type census struct {
 	next  []*doctor.Process          // to ask
 }
 
-func (c *census) ask(ctx context.Context, addr string, everybody bool) (*chordv1.ObserveResponse, error) {
+func (c *rollCall) ask(ctx context.Context, addr string, everybody bool) (*chordv1.ObserveResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return c.ring.Observe(ctx, addr, &chordv1.ObserveRequest{
@@ -71,7 +71,7 @@ func (c *census) ask(ctx context.Context, addr string, everybody bool) (*chordv1
 }
 
 // walk finds the processes of a ring without gossip.
-func (c *census) walk(ctx context.Context) error {
+func (c *rollCall) walk(ctx context.Context) error {
 	members, err := c.ring.Ring(ctx, nil)
 	for _, m := range members {
 		c.meet(m.Node.Addr)
@@ -80,7 +80,7 @@ func (c *census) walk(ctx context.Context) error {
 }
 
 // meet takes in that there is, or was, a process at an address. The caller holds mu.
-func (c *census) meet(addr string) {
+func (c *rollCall) meet(addr string) {
 	for _, p := range c.known {
 		if p.Addr == addr {
 			return
@@ -90,7 +90,7 @@ func (c *census) meet(addr string) {
 }
 
 // askAll asks those that nobody has asked yet, some at a time, until no more are named.
-func (c *census) askAll(ctx context.Context) {
+func (c *rollCall) askAll(ctx context.Context) {
 	for len(c.next) > 0 && ctx.Err() == nil {
 		round := c.next
 		c.next = nil
@@ -107,7 +107,7 @@ func (c *census) askAll(ctx context.Context) {
 	}
 }
 
-func (c *census) visit(ctx context.Context, p *doctor.Process) {
+func (c *rollCall) visit(ctx context.Context, p *doctor.Process) {
 	answer, err := c.ask(ctx, p.Addr, false)
 	if err == nil && p.ID != "" && idOf(answer.GetStatus().GetProcess()) != p.ID {
 		err = errOther
@@ -126,7 +126,7 @@ func (c *census) visit(ctx context.Context, p *doctor.Process) {
 }
 
 // answered takes in what a process has said, and whom it names. The caller holds mu.
-func (c *census) answered(p *doctor.Process, answer *chordv1.ObserveResponse) {
+func (c *rollCall) answered(p *doctor.Process, answer *chordv1.ObserveResponse) {
 	delete(c.known, p.Addr) // where it had no id
 	describe(p, answer)
 	p.State, p.Seen = doctor.Alive, doctor.TimeOf(time.Now())
@@ -179,7 +179,7 @@ func missedIn(p *doctor.Process) (addrs []string) {
 }
 
 // add notes a process to ask. The caller holds mu.
-func (c *census) add(key string, p *doctor.Process) {
+func (c *rollCall) add(key string, p *doctor.Process) {
 	c.known[key] = p
 	if p.State != doctor.Left {
 		c.next = append(c.next, p)

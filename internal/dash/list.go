@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -82,7 +83,8 @@ func list(ctx context.Context, client *rpc.Client, db int, prefix, after []byte,
 		arc, _ = ring.BySlot.TagArc([]byte(keyspace.DatabasePrefix(db)))
 	}
 	nameAt := len(keyspace.DatabasePrefix(db))
-	looking, enough := context.WithTimeout(ctx, listTime)
+	filter := census.Filter{Databases: census.Database(db), Prefix: append([]byte(keyspace.DatabasePrefix(db)), prefix...)}
+	looking, enough := context.WithTimeout(census.WithFilter(ctx, filter), listTime)
 	defer enough()
 	var found []node.Op
 	last, more := after, false

@@ -9,7 +9,6 @@ import (
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
-	"github.com/chordkv/chord/rpc/internal/client"
 )
 
 // version is that of the memcached whose commands these are.
@@ -78,7 +77,7 @@ func (s *session) clear(ctx context.Context) error {
 
 func (d *Door) clear(ctx context.Context) error {
 	var found atomic.Bool // a key to delete
-	ctx = client.WithFilter(ctx, census.Filter{Databases: census.Database(d.cfg.Database)})
+	ctx = census.WithFilter(ctx, census.Filter{Databases: census.Database(d.cfg.Database)})
 	err := d.keys.Clear(door.Listing(ctx, d.cfg.Database), func(key []byte) bool {
 		if door.DatabaseOf(key) != d.cfg.Database {
 			return false

@@ -21,7 +21,6 @@ import (
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/door"
-	ringclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 var scanCommands = []command{
@@ -130,7 +129,7 @@ func (s *session) withScanTimeout(ctx context.Context) (context.Context, context
 	if door.Expired(ctx) && !s.ownTimeout {
 		return context.WithDeadline(ctx, time.Time{})
 	}
-	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: census.Database(s.db)})
+	ctx = census.WithFilter(ctx, census.Filter{Databases: census.Database(s.db)})
 	longer, cancel := context.WithTimeout(door.Listing(context.WithoutCancel(ctx), s.db), scanTimeout)
 	return longer, func() {
 		cancel()
@@ -240,7 +239,7 @@ func allNames(ctx context.Context, s *session, args [][]byte) {
 func (s *session) names(ctx context.Context, start []byte, like func([]byte) bool) ([][]byte, error) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
-	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: census.Database(s.db), Prefix: append([]byte(s.prefix()), start...)})
+	ctx = census.WithFilter(ctx, census.Filter{Databases: census.Database(s.db), Prefix: append([]byte(s.prefix()), start...)})
 	var names [parts][][]byte
 	var size atomic.Int64
 	prefix := len(s.prefix())
@@ -322,7 +321,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 	if ctx.Err() == nil {
 		ctx = context.WithoutCancel(ctx) // Clear continues for as long as it makes progress
 	}
-	ctx = ringclient.WithFilter(ctx, census.Filter{Databases: wanted})
+	ctx = census.WithFilter(ctx, census.Filter{Databases: wanted})
 	var found atomic.Bool // a key to delete
 	err := s.door.keys.ClearRanges(ctx, s.flushed(name == "FLUSHALL"), func(key []byte) bool {
 		if !wanted.HasKey(key) {

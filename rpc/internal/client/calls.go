@@ -179,7 +179,7 @@ type keyPage struct {
 func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse bool) (l keyPage, err error) {
 	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
 		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
-		filter, _ := ctx.Value(filterKey{}).(census.Filter)
+		filter := census.FilterOf(ctx)
 		request.Databases, request.Prefix = uint32(filter.Databases), filter.Prefix
 		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
 		if err != nil {

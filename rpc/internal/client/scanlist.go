@@ -9,22 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
-
-type filterKey struct{}
-
-// WithFilter returns a context whose scans ask the replicas to list only some keys. ScanOptions.Only must still reject
-// the other keys, because a replica may list them anyway.
-func WithFilter(ctx context.Context, filter census.Filter) context.Context {
-	filter.Prefix = filter.Prefix[:min(len(filter.Prefix), maxFilterPrefix)]
-	return context.WithValue(ctx, filterKey{}, filter)
-}
-
-// maxFilterPrefix keeps requests small, however long a client's pattern is.
-const maxFilterPrefix = 1024
 
 // list returns a page of the keys after the cursor from each of a quorum of replicas, all under the same ballot. It
 // first asks the servers that the ring suggests as replicas for the start of piece. It also asks any other members of
