@@ -12,9 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/internal/doctor"
-	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -184,7 +182,7 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 			succ = succs[0]
 		}
 		fmt.Fprintf(tw, "%s\t%.2f%%\t%s\t%s\t%d\t%s\t%s\n", refOfWire(n.GetSelf()).ID.Short(), 100*n.GetShare(), shortID(pred), shortID(succ),
-			len(n.GetFingers()), yesNo(n.GetServing() && !n.GetUnowned()), yesNo(dash.InSync(n)))
+			len(n.GetFingers()), yesNo(n.GetServing() && !n.GetUnowned()), yesNo(n.GetSettled() && !n.GetDegraded()))
 	}
 	tw.Flush()
 }
@@ -343,8 +341,8 @@ type statusJSON struct {
 	Check       *checkJSON       `json:"check,omitempty"`      // earlier versions have none
 	Tombstones  *tombstonesJSON  `json:"tombstones,omitempty"` // earlier versions have none
 
-	Replication *replication.Status `json:"replication,omitempty"` // earlier versions have none
-	Degraded    []string            `json:"degraded,omitempty"`    // missing replicas, which do not fail --check
+	Replication *replicationJSON `json:"replication,omitempty"` // earlier versions have none
+	Degraded    []string         `json:"degraded,omitempty"`    // missing replicas, which do not fail --check
 }
 
 type tombstonesJSON struct {
@@ -394,6 +392,7 @@ type statusNodeJSON struct {
 	Group       []refJSON `json:"group"`
 	Serving     bool      `json:"serving"`
 	Settled     bool      `json:"settled"`
+	Degraded    bool      `json:"degraded,omitempty"`
 }
 
 func statusResult(s *chordv1.StatusResponse) statusJSON {
@@ -405,7 +404,7 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(), Evict: s.GetEvict(),
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),
-		Replication: dash.ReplicationOf(s), Degraded: degraded(s),
+		Replication: replicationResult(s), Degraded: degraded(s),
 	}
 	if t := s.GetTombstones(); t != nil {
 		out.Tombstones = &tombstonesJSON{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs()}
@@ -414,7 +413,7 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		out.Nodes = append(out.Nodes, statusNodeJSON{
 			refJSON: refOf(refOfWire(n.GetSelf())), Share: n.GetShare(), Predecessor: refOf(refOfWire(n.GetPredecessor())),
 			Successors: refsOf(refsOfWire(n.GetSuccessors())), Fingers: refsOf(refsOfWire(n.GetFingers())),
-			Group: refsOf(refsOfWire(n.GetGroup())), Serving: n.GetServing(), Settled: n.GetSettled(),
+			Group: refsOf(refsOfWire(n.GetGroup())), Serving: n.GetServing(), Settled: n.GetSettled(), Degraded: n.GetDegraded(),
 		})
 	}
 	return out

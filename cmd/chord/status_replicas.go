@@ -53,3 +53,26 @@ func degraded(s *chordv1.StatusResponse) (why []string) {
 func isLost(s *chordv1.StatusResponse, l replication.Lag) bool {
 	return l.State == replication.Down && l.Addr != s.GetAddr()
 }
+
+type replicationJSON struct {
+	*replication.Status
+	Behind []lagJSON `json:"behind"`
+}
+
+// lagJSON encodes counts as numbers, like all output of chord. The dashboard's API encodes them as strings.
+type lagJSON struct {
+	replication.Lag
+	Copied int64 `json:"copied"`
+	Left   int64 `json:"left"`
+}
+
+func replicationResult(s *chordv1.StatusResponse) *replicationJSON {
+	if s.GetReplication() == nil {
+		return nil
+	}
+	out := &replicationJSON{Status: dash.ReplicationOf(s), Behind: []lagJSON{}}
+	for _, l := range out.Status.Behind {
+		out.Behind = append(out.Behind, lagJSON{l, l.Copied, l.Left})
+	}
+	return out
+}

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/dash"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -33,6 +35,17 @@ func TestStatusNamesReplicas(t *testing.T) {
 		got := strings.Join(strings.Fields(w.out.String()), " ")
 		if fails := len(unhealthy(s)) > 0; !strings.Contains(got, c.want) || fails != c.fails {
 			t.Errorf("got %q (check fails: %v), want %q in it (%v)", got, fails, c.want, c.fails)
+		}
+	}
+}
+
+// Counts of records are numbers in the output of chord, and strings in the dashboard's API.
+func TestLagInJSON(t *testing.T) {
+	s := testStatus()
+	s.Replication = &chordv1.ReplicationStatus{Behind: []*chordv1.ReplicaLag{{Addr: "b:1", Copied: 1, Left: 3}}}
+	for want, value := range map[string]any{`"copied":1,"left":3`: statusResult(s), `"copied":"1","left":"3"`: dash.ReplicationOf(s)} {
+		if got, err := json.Marshal(value); err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("got %s, %v, want %s in it", got, err, want)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	}
 	p.Nodes = make([]doctor.Node, len(s.GetNodes()))
 	for i, n := range s.GetNodes() {
-		p.Nodes[i] = doctor.Node{ID: idOf(n.GetSelf().GetId()), Share: n.GetShare(), Serving: n.GetServing(), Settled: InSync(n)}
+		p.Nodes[i] = doctor.Node{ID: idOf(n.GetSelf().GetId()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled(), Degraded: n.GetDegraded()}
 		if next := n.GetSuccessors(); len(next) > 0 {
 			p.Nodes[i].Successor = doctor.Ref{ID: idOf(next[0].GetId()), Addr: next[0].GetAddr()}
 		}
@@ -114,9 +114,6 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	sortNodes(p.Nodes)
 	p.Links = linksOf(m.GetLinks(), time.Now())
 }
-
-// InSync reports whether a virtual node owns its key range, and all its replicas are up and in sync.
-func InSync(n *chordv1.NodeStatus) bool { return n.GetSettled() && !n.GetDegraded() }
 
 func arcFromProto(m *chordv1.Arc) (arc ring.Arc) {
 	copy(arc.After[:], m.GetAfter())

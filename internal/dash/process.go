@@ -29,6 +29,7 @@ type nodeDetail struct {
 	Share       float64 `json:"share"`
 	Serving     bool    `json:"serving"`
 	Settled     bool    `json:"settled"`
+	Degraded    bool    `json:"degraded,omitempty"`
 	Predecessor ref     `json:"predecessor"`
 	Successors  []ref   `json:"successors"`
 	Fingers     []ref   `json:"fingers"`
@@ -68,7 +69,7 @@ func (d *Dashboard) serveProcess(w http.ResponseWriter, r *http.Request) error {
 	answer.Events = latest(events)
 	for _, n := range d.detail(r.Context(), answer.Process) {
 		answer.Nodes = append(answer.Nodes, nodeDetail{
-			ref: refOf(n.GetSelf()), Share: n.GetShare(), Serving: n.GetServing(), Settled: InSync(n),
+			ref: refOf(n.GetSelf()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled(), Degraded: n.GetDegraded(),
 			Predecessor: refOf(n.GetPredecessor()), Successors: refsOf(n.GetSuccessors()), Fingers: refsOf(n.GetFingers()), Group: refsOf(n.GetGroup()),
 			FingerTable: fingerTableOf(n),
 		})

@@ -228,7 +228,9 @@ type Node struct {
 	ID      string  `json:"id"`
 	Share   float64 `json:"share"`   // of the ring that it owns
 	Serving bool    `json:"serving"` // it has its place in the ring
-	Settled bool    `json:"settled"` // all replicas of its key range are up and in sync
+	Settled bool    `json:"settled"` // its replicas have been synchronized since the last change, unless they are down
+
+	Degraded bool `json:"degraded,omitempty"` // one of its replicas is down or behind
 
 	Successor Ref `json:"successor,omitzero"` // the first one; zero if unknown
 }

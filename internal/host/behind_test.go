@@ -312,6 +312,36 @@ func TestBehindAfterDrop(t *testing.T) {
 	})
 }
 
+// While a server stays down, its replicas are reported as down and never as stalled, even if it failed during a copy.
+// The field "settled" becomes true again, because scripts wait for it.
+func TestServerStaysDown(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, slowRepair)
+		p := w.servers[2]
+		p.cut.Store(true)
+		w.write(1500)
+		p.cut.Store(false)
+		w.await(p.cfg.Listen+" is behind", "records copied, about")
+		p.crash()
+		time.Sleep(time.Minute)
+		for range 80 {
+			time.Sleep(1700 * time.Millisecond)
+			if behind := replication.Of(w.servers[0].core).Behind; len(behind) != 1 || behind[0].State != replication.Down {
+				t.Fatalf("got %+v, want one server that is down", behind)
+			}
+		}
+		view, err := dash.Collect(t.Context(), []string{w.servers[0].cfg.Listen}, w.client)
+		if err != nil {
+			t.Fatal(err)
+		}
+		i := slices.IndexFunc(view.Processes, func(p doctor.Process) bool { return p.State == doctor.Alive })
+		if n := view.Processes[i].Nodes[0]; !n.Settled || !n.Degraded {
+			t.Errorf("got %+v, want it settled and degraded", n)
+		}
+	})
+}
+
 // A copy that does not advance is a finding, which gives the reason.
 func TestBehindAndStalled(t *testing.T) {
 	testtier.FullOnly(t)

@@ -34,8 +34,8 @@ type Lag struct {
 	Addr   string  `json:"addr"`
 	State  State   `json:"state"`
 	Share  float64 `json:"share"`           // the fraction of the ring in which it is behind
-	Copied int64   `json:"copied"`          // records, since it fell behind
-	Left   int64   `json:"left"`            // records; an estimate, which can grow
+	Copied int64   `json:"copied,string"`   // records, since it fell behind
+	Left   int64   `json:"left,string"`     // records; an estimate, which can grow
 	LeftMS int64   `json:"left_ms"`         // at the rate so far; 0 if unknown
 	IdleMS int64   `json:"idle_ms"`         // since the copy last advanced; 0 while the server is down
 	Error  string  `json:"error,omitempty"` // of the last attempt to copy

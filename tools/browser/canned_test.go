@@ -50,7 +50,8 @@ func canned(t *testing.T, processes int) string {
 		})
 	}
 	for _, owner := range all[:2] {
-		owner["replication"] = object{"behind": []object{{"addr": all[3]["addr"], "copied": 100, "left": 300}}}
+		owner["replication"] = object{"behind": []object{{"addr": all[3]["addr"], "copied": "100", "left": "300"}}}
+		owner["nodes"].([]object)[0]["degraded"] = true
 	}
 	findings := []object{{"id": "behind", "severity": "soon", "addr": all[3]["addr"], "what": "it is behind", "why": "about 3 seconds left", "do": []object{}}}
 	mux := http.NewServeMux()
@@ -97,7 +98,8 @@ func TestReplicaBehind(t *testing.T) {
 	t.Parallel()
 	page := tab(t, canned(t, 5)+"/#/repair", 1240, 1000)
 	must(t, page.Until(`document.querySelector('.disc.copying[aria-label^="10.0.0.4:7400"]')`))
-	must(t, page.Until(says(".lead", "Some replicas are behind.")))
+	must(t, page.Until(says(".lead", "Replicas are in sync for 30 of 32 key ranges.")))
+	must(t, page.Until(`document.querySelectorAll(".unsettled").length === 2`))
 	must(t, page.Until(says(".jobs", "10.0.0.4:7400")+" && "+says(".jobs", "about 3 seconds left")))
 	must(t, page.Until(`document.querySelector(".jobs progress").value === 0.25`))
 }

@@ -113,7 +113,7 @@ function Nodes({ nodes, plan: { px, radius, single, place, seats, dot }, names, 
         onClick=${() => select(n.process)}>
         <title>Key range owned by ${names.get(n.process)}: ${percent(n.size)} of the ring</title>
       </path>`)}
-    ${serving.map(n => !n.settled && html`<path class="unsettled" d=${range(n, band - 9 * px)} />`)}
+    ${serving.map(n => !n.inSync && html`<path class="unsettled" d=${range(n, band - 9 * px)} />`)}
     ${nodes.length <= mostArrows && serving.map((n, i) => n.successor && pointer(n, i))}
     ${!single && nodes.map(n => looks.get(n.process) !== "left" && marker(n))}`;
 }

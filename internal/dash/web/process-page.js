@@ -90,7 +90,7 @@ function Nodes({ state, nodes }) {
 function Node({ n, ring, first }) {
   const [shown, show] = useState(first);
   const extra = n.fingers.filter(f => !n.finger_table.some(r => r.node?.id === f.id));
-  const state = !n.serving ? "not serving" : n.settled ? "replicas in sync" : "syncing replicas";
+  const state = !n.serving ? "not serving" : n.settled && !n.degraded ? "replicas in sync" : "syncing replicas";
   return html`
     <details class="node" open=${shown} onToggle=${e => show(e.currentTarget.open)}>
       <summary><${Id} of=${n.id} /> <b>${percent(n.share)}</b> <span class="soft">of the ring, ${state}</span></summary>

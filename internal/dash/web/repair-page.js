@@ -8,7 +8,7 @@ import { flowsAt, lagsOf, standing } from "chord/state.js";
 
 export function RepairPage({ state, now }) {
   const sum = name => count(state.processes.reduce((n, p) => n + Number(p.repair[name]), 0));
-  const serving = state.nodes.filter(n => n.serving), agree = serving.filter(n => n.settled).length;
+  const serving = state.nodes.filter(n => n.serving), agree = serving.filter(n => n.inSync).length;
   const lags = lagsOf(state.processes), ranges = plural(serving.length, "key range");
   const short = state.processes.some(p => p.state === "alive" && !p.alone && p.replication?.smallest_set > 0 &&
     p.replication.smallest_set < p.replicas);

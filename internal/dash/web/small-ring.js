@@ -26,7 +26,7 @@ export function SmallRing({ state, names, selected, select, mark, hops, now }) {
     <svg viewBox="0 0 640 640" class=${dims ? "dims" : mark ? "marked" : ""}>
       <circle class="track" cx=${middle} cy=${middle} r=${ring} stroke-width=${band} />
       ${arcs}
-      ${nodes.map(n => n.serving && !n.settled && html`
+      ${nodes.map(n => n.serving && !n.inSync && html`
         <path key=${`u${n.id}`} class="unsettled" d=${arc(n.at, n.size, ring + band / 2 + 7)} />`)}
       ${nodes.map(n => !n.serving && looks.get(n.process) !== "left" && html`
         <${Dot} key=${`x${n.id}`} kind="empty" at=${n.at} from=${ring} size="4" />`)}

@@ -72,7 +72,7 @@ export function lagsOf(processes) {
   const sums = new Map();
   for (const { addr, copied, left } of processes.filter(reporting).flatMap(p => p.replication?.behind ?? [])) {
     const sum = sums.get(addr) ?? { copied: 0, left: 0 };
-    sums.set(addr, { addr, copied: sum.copied + copied, left: sum.left + left });
+    sums.set(addr, { addr, copied: sum.copied + Number(copied), left: sum.left + Number(left) });
   }
   return [...sums.values()].sort(byAddress);
 }
@@ -101,7 +101,7 @@ export const colorOf = (state, id) => (state.processes.length > colors ? null : 
  */
 function layout(processes) {
   const nodes = processes.flatMap(p => p.nodes.map(n => (
-    { ...n, serving: n.serving && !gone.has(p.state), process: p.id, at: turn(n.id) })));
+    { ...n, serving: n.serving && !gone.has(p.state), inSync: n.settled && !n.degraded, process: p.id, at: turn(n.id) })));
   nodes.sort((a, b) => a.at - b.at);
   let before = nodes.findLast(n => n.serving)?.at;
   for (const n of nodes) {
