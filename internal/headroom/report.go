@@ -9,3 +9,11 @@ type Report struct {
 	// ClaimedBytes is the disk space that the large transactions which this server is committing need on each replica.
 	ClaimedBytes int64
 }
+
+// Extension is embedded in kv.Granted. It has no exported field or method, so the report does not become public.
+type Extension struct{ report Report }
+
+func (e *Extension) extension() *Extension { return e }
+
+// Of returns the report in a *kv.Granted. It is zero if the request listed any key range.
+func Of(granted interface{ extension() *Extension }) *Report { return &granted.extension().report }

@@ -112,10 +112,12 @@ type Granted struct {
 	// in two cases: the request listed at least one key range, or the replica runs an older release that lacks this
 	// field (see FormerTombstoneGrace).
 	TombstoneGrace time.Duration
-	// Headroom describes the space in the replica's store. It is for the use of other servers only, and is zero in the
-	// same two cases as TombstoneGrace.
-	Headroom headroom.Report
+
+	grantedExtension
 }
+
+// The alias makes the embedded field unexported.
+type grantedExtension = headroom.Extension
 
 // KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
 // Granted.TombstoneGrace.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -94,7 +95,7 @@ func (o *Owner) threatenedArcs(ctx context.Context) (arcs []ring.Arc) {
 // askThreatened reports whether replica m responds that tombstones threaten its store.
 func (o *Owner) askThreatened(ctx context.Context, m kv.Member) bool {
 	resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
-	return err == nil && (resp.Headroom.Threatened || mutant.DropUnthreatened.On())
+	return err == nil && (headroom.Of(&resp).Threatened || mutant.DropUnthreatened.On())
 }
 
 // dropBlockers drops the replicas that are down from each of the given key ranges in which the next purge would then

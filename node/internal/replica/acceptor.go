@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -46,7 +47,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	if len(arcs) == 0 {
 		resp.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
-		resp.Headroom = r.headroom()
+		*headroom.Of(&resp) = r.headroom()
 		return resp, nil
 	}
 	var parts []ring.Arc

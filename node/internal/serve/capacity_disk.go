@@ -86,7 +86,7 @@ func (t *turn) askHeadroom() []headroom.Report {
 	missing := s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(group))
 	s.Runtime.Gather(len(group), func(i int) error {
 		resp, err := s.replica.CallGrant(ctx, group[i], kv.Ballot{}, nil)
-		reports[i] = resp.Headroom
+		reports[i] = *headroom.Of(&resp)
 		return err
 	}, nil, func(_ int, err error) (enough bool) {
 		if err != nil {

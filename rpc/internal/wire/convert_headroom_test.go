@@ -10,8 +10,10 @@ import (
 
 func TestHeadroomRoundTrip(t *testing.T) {
 	want := headroom.Report{Threatened: true, FreeBytes: 1, ClaimedBytes: 2}
-	got, err := GrantedFromProto("peer:7400", GrantedToProto(node.Granted{Member: node.Member{Process: ring.ID{1}, Birth: 1}, Headroom: want}))
-	if err != nil || got.Headroom != want {
-		t.Errorf("got %+v, %v; want %+v", got.Headroom, err, want)
+	sent := node.Granted{Member: node.Member{Process: ring.ID{1}, Birth: 1}}
+	*headroom.Of(&sent) = want
+	got, err := GrantedFromProto("peer:7400", GrantedToProto(sent))
+	if err != nil || *headroom.Of(&got) != want {
+		t.Errorf("got %+v, %v; want %+v", *headroom.Of(&got), err, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -225,7 +226,8 @@ func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	g.Member.Addr = ""
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
 	m.TombstoneGraceNs, m.Repairing = int64(g.TombstoneGrace), g.Repairing
-	m.Threatened, m.FreeBytes, m.ClaimedBytes = g.Headroom.Threatened, g.Headroom.FreeBytes, g.Headroom.ClaimedBytes
+	room := headroom.Of(&g)
+	m.Threatened, m.FreeBytes, m.ClaimedBytes = room.Threatened, room.FreeBytes, room.ClaimedBytes
 	for i := range g.Holdings {
 		h := &g.Holdings[i]
 		m.Holdings[i] = &chordv1.Holding{Deed: PromiseToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
@@ -245,7 +247,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 	g.Last = m.GetLast()
 	g.Leaving, g.Joining, g.Strained = m.GetLeaving(), m.GetJoining(), m.GetStrained()
 	g.TombstoneGrace, g.Repairing = time.Duration(m.GetTombstoneGraceNs()), m.GetRepairing()
-	g.Headroom.Threatened, g.Headroom.FreeBytes, g.Headroom.ClaimedBytes = m.GetThreatened(), m.GetFreeBytes(), m.GetClaimedBytes()
+	*headroom.Of(&g) = headroom.Report{Threatened: m.GetThreatened(), FreeBytes: m.GetFreeBytes(), ClaimedBytes: m.GetClaimedBytes()}
 	if err := checkCount("holdings", len(m.GetHoldings()), MaxItems); err != nil {
 		return g, err
 	}
