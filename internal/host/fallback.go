@@ -25,7 +25,7 @@ type fallbacks struct {
 
 type fallback struct {
 	*store.Snapshot
-	until time.Time
+	since time.Time
 }
 
 const (
@@ -33,6 +33,10 @@ const (
 	fallbackHold = time.Minute      // how long a snapshot is kept once all of the server's keys have a quorum
 	fallbackCalm = 10 * time.Second // peer failures that are closer together count as one
 	maxFallbacks = 4
+	// fallbackRoom is the free disk space that fallbackHold needs. A snapshot keeps compactions from discarding even the
+	// deletions of later keys, so a busy store grows until the snapshot is released, and then needs room to compact.
+	fallbackRoom = 256 << 20
+	crampedHold  = 3 * time.Second // replaces fallbackHold below fallbackRoom; long enough to notice a lost quorum
 )
 
 // watch subscribes to the failures of peers.
@@ -69,7 +73,15 @@ func (f *fallbacks) run(ctx context.Context, records *store.Pebble, status func(
 			_ = snapshot.Close() // it never fails
 		}
 		full := records.Writable() != nil // snapshots keep deletes from freeing space
-		f.release(func(k fallback) bool { return full || now.After(k.until) && !unavailable() })
+		cramped := sync.OnceValue(func() bool {
+			free := records.Stats().FreeBytes // 0 if it is unknown
+			return free > 0 && free < fallbackRoom
+		})
+		f.release(func(k fallback) bool {
+			age := now.Sub(k.since)
+			expired := age > fallbackHold || age > crampedHold && cramped()
+			return full || expired && !unavailable()
+		})
 	}
 }
 
@@ -80,7 +92,7 @@ func (f *fallbacks) keep(snapshot *store.Snapshot) {
 		_ = f.kept[0].Close() // it never fails
 		f.kept = f.kept[1:]
 	}
-	f.kept = append(f.kept, fallback{snapshot, time.Now().Add(fallbackHold)})
+	f.kept = append(f.kept, fallback{snapshot, time.Now()})
 }
 
 func (f *fallbacks) release(over func(fallback) bool) {
