@@ -107,7 +107,7 @@ const filterBits = 10
 // key, avoid the disk.
 func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
-	busy := func() bool { return p.waiting.Load() > 0 }
+	busy := func() bool { return p.waiting.Load() > 0 && !p.space.low() }
 	sublevels := func() int { return int(p.db.Metrics().Levels[0].Sublevels) }
 	_, _, blocks := p.opts.cacheShares()
 	o := &pebble.Options{
@@ -119,6 +119,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		L0StopWritesThreshold:       100,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		MaxManifestFileSize:         2 << 20, // by default, two manifests grow to 128 MiB each, however small the store is
 		WALBytesPerSync:             512 << 10,
 		FormatMajorVersion:          pebble.FormatNewest,
 		Logger:                      logger,

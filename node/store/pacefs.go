@@ -16,11 +16,11 @@ import (
 // Pebble starts a new log file for each memtable, so the time between two log files is the time in which a memtable was
 // filled. A flush is paced to take half of that time. Compactions write at half the speed of a flush. If they fall
 // behind, sublevels accumulate in level 0, and each sublevel beyond two doubles their speed. Nothing is throttled while
-// no write is waiting for the disk.
+// no write is waiting for the disk, or while disk space is low.
 type paceFS struct {
 	vfs.FS
 	memtable  int64       // size of a memtable in bytes
-	busy      func() bool // reports whether a write waits for the disk
+	busy      func() bool // reports whether a write waits for the disk, and the disk has room for a backlog
 	sublevels func() int  // counts the sublevels of level 0; not called before busy has reported true
 
 	start   time.Time
