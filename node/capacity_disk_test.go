@@ -17,7 +17,9 @@ const roomForNone, roomForOne = 66, 80
 
 // inDiskRing runs f with three servers on gauged stores. Every program writes 3 MB to the keys of its tag.
 func inDiskRing(t *testing.T, f func(r *programRing, procs []*process)) {
-	inCluster(t, 75, node.DefaultConfig(), func(c *cluster) {
+	cfg := node.DefaultConfig()
+	cfg.MaxValueBytes = node.LongestValue // The check must also cover a journal that would fit in one record.
+	inCluster(t, 75, cfg, func(c *cluster) {
 		procs := c.withGauges(3, ring.BySlot)
 		for _, p := range procs {
 			p.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
@@ -101,5 +103,29 @@ func TestLargeTransactionsShareTheDisk(t *testing.T) {
 			r.t.Error("the second transaction was admitted too")
 		}
 		running.Wait()
+	})
+}
+
+// Short keys take many times more space in a store than in a journal.
+func TestManySmallKeysNeedDiskSpace(t *testing.T) {
+	inDiskRing(t, func(r *programRing, procs []*process) {
+		owner, _ := r.roles("{t}")
+		owner.SetRunner(func(tag node.Tag, _ [][]byte) (node.Batch, error) {
+			b := node.Batch{Replies: []node.Reply{{Wrote: true}}}
+			for i := range 6000 {
+				put := putOp(fmt.Sprint("{t}", i), "v")
+				if _, err := tag.Get(put.Key); err != nil {
+					return b, err
+				}
+				b.Writes = append(b.Writes, put)
+			}
+			return b, nil
+		}, nil)
+		for _, free := range []int64{roomForNone, roomForOne} {
+			setFree(free, procs...)
+			if got, want := r.admits(owner, "{t}"), free == roomForOne; got != want {
+				r.t.Errorf("with %d MiB free, admitted is %v, want %v", free, got, want)
+			}
+		}
 	})
 }

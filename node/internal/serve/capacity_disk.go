@@ -23,14 +23,19 @@ type diskClaim struct {
 
 // claimDisk claims the space for a journal and its keys. The caller must release the claim.
 func (t *turn) claimDisk(journalBytes int) *diskClaim {
-	const copies = 2 // in the write-ahead log and in a table
+	const (
+		copies = 2 // in the write-ahead log and in a table
+		// The store repeats a key in the journal of its hash tree, and in its index of tombstones and expiry times.
+		keyEntries, entryOverhead = 2, 64
+	)
 	c := &diskClaim{turn: t}
-	if journalBytes <= maxStepBytes {
+	if journalBytes <= maxStepBytes && len(t.records) <= maxStepRecords {
 		return c
 	}
 	c.journal = copies * int64(journalBytes)
 	for i := range t.records {
-		c.keys += copies * int64(t.records[i].Size())
+		r := &t.records[i]
+		c.keys += copies * int64(r.Size()+keyEntries*(len(r.Key)+entryOverhead))
 	}
 	t.server.replica.ClaimedBytes.Add(c.journal + c.keys)
 	return c

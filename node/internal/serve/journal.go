@@ -151,7 +151,7 @@ func (t *turn) commitJournal(receipts kv.Receipts) error {
 	if err := s.space(t.keyRange, kv.LevelQuorum).checkJournal(&put, t); err != nil {
 		return err
 	}
-	large := len(value) > kv.MaxTxnBytes(s.Config.MaxValueBytes) || len(t.records) > maxStepRecords
+	large := len(value) > min(kv.MaxTxnBytes(s.Config.MaxValueBytes), maxStepBytes) || len(t.records) > maxStepRecords
 	if t.format8 && large {
 		return t.commitStaged(value, receipts)
 	}
