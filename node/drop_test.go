@@ -208,19 +208,20 @@ func TestDropForACache(t *testing.T) {
 	})
 }
 
+// "With a write quorum of W, the write survives the simultaneous loss of W-1 servers or disks."
 func TestDropLeavesEnoughReplicas(t *testing.T) {
 	for _, c := range []struct {
-		readQuorum int
-		want       []int // after each failure
-	}{{0, []int{4, 3, 3}}, {4, []int{4, 4}}} {
+		writeQuorum, readQuorum int
+		want                    []int // after each failure
+	}{{0, 0, []int{4, 4}}, {3, 0, []int{4, 3}}, {3, 4, []int{4, 4}}, {1, 1, []int{4, 3, 3}}} {
 		cfg := dropConfig()
-		cfg.Replicas, cfg.ReadQuorum = 5, c.readQuorum
+		cfg.Replicas, cfg.WriteQuorum, cfg.ReadQuorum = 5, c.writeQuorum, c.readQuorum
 		inDropRing(t, cfg, nil, func(r *dropRing) {
 			setFree(scarce, r.procs...)
 			for i, want := range c.want {
 				r.deleteWithout(r.procs[4-i])
 				time.Sleep(2 * cfg.TombstoneGrace)
-				r.wantReplicas(want, fmt.Sprint("after failure ", i+1))
+				r.wantReplicas(want, fmt.Sprintf("%+v, after failure %d", c, i+1))
 			}
 		})
 	}

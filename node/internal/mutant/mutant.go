@@ -217,6 +217,8 @@ const (
 	DropInVain
 	// DropTooMany: an owner drops replicas even if too few remain.
 	DropTooMany
+	// DropLowersQuorum: an owner drops replicas even if writes are then acknowledged by fewer of them.
+	DropLowersQuorum
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

@@ -34,7 +34,7 @@ var names = []string{
 	"near-minority", "near-any-version", "near-any-ballot", "near-promised", "near-expired", "near-expiry-unasked",
 	"near-self-twice",
 	"witnesses-unasked",
-	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "refill-blocks-purge", "learner-unpurged",
+	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "drop-lowers-quorum", "refill-blocks-purge", "learner-unpurged",
 	"purge-restarts-fill",
 	"dropped-witness", "backup-unrefilled",
 	"one-unfilled", "one-dropped", "disk-unchecked", "disk-checked-once", "claims-ignored",

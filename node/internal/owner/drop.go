@@ -22,6 +22,8 @@ import (
 //     because writes may need them all (mutant DropForOwnerOnly).
 //  2. The range must have a tombstone that only waits for the replica (mutant DropInVain).
 //  3. A majority of Config.Replicas must remain, and enough replicas for the configured quorums (mutant DropTooMany).
+//  4. An acknowledged write must still reach as many disks as in a complete set (mutant DropLowersQuorum). The default
+//     write quorum is a majority of the current set, so it would be two if five replicas shrank to three.
 //
 // The check does not run in the repair loop, because a repair can wait for minutes behind the copy of another range.
 // docs/decisions/0041-dropping-a-dead-replica.md has the argument, and drop_model_test.go checks it.
@@ -57,10 +59,13 @@ func (rng *Range) survivors(down time.Duration) []kv.Member {
 // afterDrop returns the replica set that a drop would leave, or nil if no replica may be dropped. Either all replicas
 // that are down are dropped or none, because a single one blocks the purge.
 func (rng *Range) afterDrop() []kv.Member {
-	cfg := rng.Node.owner.Config
+	o := rng.Node.owner
+	cfg := o.Config
 	rest := rng.survivors(cfg.RingTimeout)
 	enough := len(rest) >= max(cfg.Replicas/2+1, cfg.WriteQuorum, cfg.ReadQuorum) || mutant.DropTooMany.On()
-	if len(rest) == len(rng.Group) || !enough || rng.lacksQuorum {
+	acks := func(replicas int) int { return o.Need(kv.LevelQuorum, cfg.WriteQuorum, replicas) }
+	durable := acks(len(rest)) == acks(cfg.Replicas) || mutant.DropLowersQuorum.On()
+	if len(rest) == len(rng.Group) || !enough || !durable || rng.lacksQuorum {
 		return nil
 	}
 	return rest
