@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -24,7 +23,7 @@ type outageClient struct {
 	step     func(key string) (commands, replies []string)
 }
 
-const outageTick = 100 * time.Millisecond
+var outageTick = flag.Duration("outage.tick", 100*time.Millisecond, "how often each client of TestLongOutage sends a pipeline")
 
 var outageClients = []outageClient{
 	{"queue", 0, 2, func(key string) (commands, replies []string) {
@@ -70,25 +69,49 @@ func (c outageClient) tick(conn *redisConn) (failure error) {
 func TestLongOutage(t *testing.T) {
 	fullTier(t)
 	t.Run("memory", func(t *testing.T) {
+		t.Parallel()
 		longOutage(t, func(d *chordd) { d.args = append(d.args, "--store", "memory", "--max-memory", "16MiB") })
 	})
 	t.Run("disk", func(t *testing.T) {
-		if os.Geteuid() != 0 {
-			t.Skip("mounting a file system needs root")
-		}
-		longOutage(t, func(d *chordd) {
-			disk := t.TempDir()
-			if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=512m"); err != nil {
-				t.Skipf("cannot mount a tmpfs: %v", err)
-			}
-			t.Cleanup(func() {
-				if err := syscall.Unmount(disk, syscall.MNT_DETACH); err != nil {
-					t.Error(err)
-				}
-			})
-			d.data, d.within = filepath.Join(disk, "data"), []string{"env", "GOMEMLIMIT=128MiB"} // for small memtables
-		})
+		t.Parallel()
+		longOutage(t, func(d *chordd) { d.useDisk("256m") })
 	})
+}
+
+// useDisk gives the server a file system of the given size, and memtables that are small enough for it.
+func (d *chordd) useDisk(size string) {
+	disk := d.t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size="+size); err != nil {
+		d.t.Skipf("cannot mount a tmpfs, which needs root: %v", err)
+	}
+	d.t.Cleanup(func() {
+		d.kill()
+		d.wantRightAnswers() // before the evidence is gone
+		if err := syscall.Unmount(disk, syscall.MNT_DETACH); err != nil {
+			d.t.Error(err)
+		}
+	})
+	d.data, d.within = filepath.Join(disk, "data"), []string{"env", "GOMEMLIMIT=128MiB"}
+}
+
+// forEachMarker sends a command, which contains %d, for enough keys to reach nearly every key range.
+func forEachMarker(d *chordd, command, want string) {
+	d.t.Helper()
+	conn := dialRedis(d.t, d)
+	for i := range 200 {
+		if got, err := conn.do(fmt.Sprintf(command, i)); got != want || err != nil {
+			d.t.Fatalf("%.30s at %s: got %q, %v; want %q", fmt.Sprintf(command, i), d.name, got, err, want)
+		}
+	}
+}
+
+// checkDropReported returns an error unless the doctor reports a dropped replica.
+func checkDropReported(d *chordd) error {
+	said := chord(d.t, "doctor", "--server", d.listen).stdout
+	if !strings.Contains(strings.Join(strings.Fields(said), " "), "need both to stay available") {
+		return fmt.Errorf("the doctor says:\n%s", said)
+	}
+	return nil
 }
 
 func longOutage(t *testing.T, limit func(*chordd)) {
@@ -100,15 +123,6 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 	}
 	startAll(t, ring)
 	waitSettled(t, ring...)
-	forEachMarker := func(d *chordd, command, want string) {
-		t.Helper()
-		conn := dialRedis(t, d)
-		for i := range 200 { // enough for every key range
-			if got, err := conn.do(fmt.Sprintf(command, i)); got != want || err != nil {
-				t.Fatalf("%s at %s: got %q, %v; want %q", fmt.Sprintf(command, i), d.name, got, err, want)
-			}
-		}
-	}
 	forEachMarker(ring[0], "SET deleted%d v", "OK")
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -128,7 +142,7 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 					stop()
 				}
 				slowest = max(slowest, time.Since(began))
-				time.Sleep(outageTick - time.Since(began))
+				time.Sleep(*outageTick - time.Since(began))
 			}
 			t.Logf("%s: %d keys; the slowest pipeline took %v", c.name, ticks*c.perTick, slowest)
 		})
@@ -142,19 +156,10 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 			case <-time.After(d / samples):
 			}
 			f := figuresOf(t, ring[:1])[ring[0]]
-			t.Logf("%.0f tombstones, %.0f MiB of memory used, %.0f MiB of disk free",
-				f["chord_store_tombstones"], f["chord_store_memory_bytes"]/(1<<20), f["chord_store_free_bytes"]/(1<<20))
+			t.Logf("%.0f tombstones, %.0f MiB of memory used, %.0f MiB of disk free, %.0f s of CPU",
+				f["chord_store_tombstones"], f["chord_store_memory_bytes"]/(1<<20), f["chord_store_free_bytes"]/(1<<20),
+				f["process_cpu_seconds_total"])
 		}
-	}
-	doctorSays := func(want string) {
-		t.Helper()
-		eventually(t, 2*time.Minute, "the doctor says: "+want, func() error {
-			said := chord(t, "doctor", "--server", ring[0].listen).stdout
-			if !strings.Contains(strings.Join(strings.Fields(said), " "), want) && ctx.Err() == nil {
-				return fmt.Errorf("it says:\n%s", said)
-			}
-			return nil
-		})
 	}
 
 	run(*outageDuration / 4)
@@ -166,15 +171,15 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 	forEachMarker(ring[0], "DEL deleted%d", "1")
 	forEachMarker(ring[0], "SET kept%d v", "OK")
 	run(*outageDuration / 2)
-	doctorSays("need both to stay available")
+	eventually(t, 2*time.Minute, "dropped", func() error {
+		if ctx.Err() != nil {
+			t.FailNow()
+		}
+		return checkDropReported(ring[0])
+	})
 	ring[2].start("--join", ring[0].listen)
 	run(*outageDuration / 4)
-	for _, d := range ring {
-		eventually(t, 2*time.Minute, "all replicas are back, under load", func() error {
-			_, err := d.get("/readyz?settled")
-			return err
-		})
-	}
+	waitRefilled(t, ring) // still under load
 	stop()
 	clients.Wait()
 
@@ -183,4 +188,70 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 	ring[0].kill()
 	forEachMarker(ring[2], "EXISTS deleted%d", "0")
 	forEachMarker(ring[2], "EXISTS kept%d", "1")
+}
+
+// The last release takes part in a drop as the other survivor and as the dead server. No deleted key comes back, even if
+// the owner is downgraded before the refill.
+func TestDropBesideLastRelease(t *testing.T) {
+	fullTier(t)
+	was := chorddOf(t, "ec927ce1")
+	for _, downgrade := range []bool{false, true} {
+		t.Run(fmt.Sprint("downgrade=", downgrade), func(t *testing.T) {
+			t.Parallel()
+			ring := make([]*chordd, 3)
+			for i, program := range []string{"", was, was} {
+				ring[i] = newChordd(t, fmt.Sprint("server ", i), "--evict", "1=2MiB,allkeys-lru", "--tombstone-grace", "15s")
+				ring[i].program = program
+				ring[i].enableFrontends()
+			}
+			ring[0].useDisk("176m")
+			startAll(t, ring)
+			waitSettled(t, ring...)
+			forEachMarker(ring[0], "SET deleted%d v", "OK")
+			ring[2].kill()
+			forEachMarker(ring[0], "EXISTS deleted%d", "1")
+			forEachMarker(ring[0], "DEL deleted%d", "1")
+
+			const sessions = 6000
+			conn, client := dialRedis(t, ring[0]), outageClient{perTick: 100, step: func(key string) (commands, replies []string) {
+				return []string{"SET " + key[:16] + strings.Repeat("k", 900) + " user EX 1"}, []string{"+OK"}
+			}}
+			for range sessions / client.perTick {
+				if err := client.tick(conn); err != nil {
+					t.Fatal(err)
+				}
+			}
+			eventually(t, time.Minute, "purged in the key ranges of the upgraded server", func() error {
+				if n := figuresOf(t, ring[1:2])[ring[1]]["chord_store_records"]; n > sessions*4/5 {
+					return fmt.Errorf("%.0f records", n)
+				}
+				return nil
+			})
+			forEachMarker(ring[0], "SET kept%d v", "OK")
+			if downgrade {
+				ring[0].kill()
+				ring[0].program = was
+				ring[0].start("--join", ring[1].listen)
+			}
+			ring[2].start("--join", ring[1].listen)
+			waitReady(t, ring...)
+			forEachMarker(ring[2], "EXISTS deleted%d", "0")
+			waitRefilled(t, ring)
+			waitSettled(t, ring...)
+			ring[0].kill()
+			forEachMarker(ring[2], "EXISTS deleted%d", "0")
+			forEachMarker(ring[2], "EXISTS kept%d", "1")
+		})
+	}
+}
+
+// waitRefilled waits until every key range has all its replicas.
+func waitRefilled(t *testing.T, ring []*chordd) {
+	t.Helper()
+	for _, d := range ring {
+		eventually(t, 2*time.Minute, "refilled", func() error {
+			_, err := d.get("/readyz?settled")
+			return err
+		})
+	}
 }
