@@ -102,6 +102,18 @@ func (o PebbleOptions) Validate() error {
 // filterBits is the number of Bloom filter bits per key, which gives about 1% false positives.
 const filterBits = 10
 
+const (
+	usualMemTables = 2
+	maxMemTables   = 4
+)
+
+// blockCacheBytes returns the usual size of the block cache. In addition to its share of CacheBytes, it gets the memory
+// that the memtables may use but rarely need. The indexes and filters of ten million keys would not fit otherwise.
+func (o PebbleOptions) blockCacheBytes() int64 {
+	_, _, blocks := o.cacheShares()
+	return blocks + (maxMemTables-usualMemTables)*o.MemTableBytes
+}
+
 // pebbleOptions returns the options for the Pebble database. Records are ordered by a hash, so in every level some
 // table spans the key of any read. Only the Bloom filters let a read of a missing key, or the version check for a new
 // key, avoid the disk.
@@ -109,12 +121,11 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 && !p.space.low() }
 	sublevels := func() int { return int(p.db.Metrics().Levels[0].Sublevels) }
-	_, _, blocks := p.opts.cacheShares()
 	o := &pebble.Options{
 		FS:                          newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, sublevels),
-		CacheSize:                   blocks + 2*p.opts.MemTableBytes, // Pebble subtracts its memtables, of which there are usually two
+		CacheSize:                   p.opts.blockCacheBytes() + usualMemTables*p.opts.MemTableBytes, // Pebble subtracts its memtables
 		MemTableSize:                uint64(p.opts.MemTableBytes),
-		MemTableStopWritesThreshold: 4,
+		MemTableStopWritesThreshold: maxMemTables,
 		MaxOpenFiles:                p.opts.OpenTables,
 		L0StopWritesThreshold:       100,
 		LBaseMaxBytes:               64 << 20,
@@ -129,10 +140,18 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits)
 	o.Levels[0].BlockSize = 4 << 10 // a read that misses the caches loads a whole block for one record
-	// Zstandard would make tables of text about 30% smaller. But without cgo, Pebble creates a decoder for each block,
-	// which makes it several times as expensive to read or copy records.
-	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
+	o.ApplyCompressionSettings(p.compression)
 	return o
+}
+
+// compression returns the settings for the next table. Zstandard makes tables of text about 30% smaller. But without
+// cgo, Pebble creates a decoder for each block, which makes it several times as expensive to read or copy records. The
+// store pays that price only when less than a quarter of the disk is free.
+func (p *Pebble) compression() pebble.DBCompressionSettings {
+	if disk, err := p.fs.GetDiskUsage(p.dir); err == nil && disk.AvailBytes < disk.UsedBytes/3 {
+		return pebble.DBCompressionBalanced
+	}
+	return pebble.DBCompressionFastest
 }
 
 // logger forwards Pebble's log messages to zerolog.

@@ -116,8 +116,7 @@ func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 	if r.it == nil {
 		// A table has a single Bloom filter, which is larger than many blocks together. The filters save reads only while
 		// all of them stay cached, so use them only if they fit in the cache.
-		_, _, blocks := r.p.opts.cacheShares()
-		fit := r.p.tree.root.count.Load()*filterBits/8 < blocks/2
+		fit := r.p.tree.root.count.Load()*filterBits/8 < r.p.opts.blockCacheBytes()/2
 		if r.it, err = r.p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit}); err != nil {
 			return nil, nil, err
 		}

@@ -1,0 +1,29 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// usedDisk is a file system of which some percentage is in use.
+type usedDisk struct {
+	vfs.FS
+	percent uint64
+}
+
+func (d *usedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{TotalBytes: 100 << 30, UsedBytes: d.percent << 30, AvailBytes: (100 - d.percent) << 30}, nil
+}
+
+func TestCompressionFollowsFreeSpace(t *testing.T) {
+	disk := &usedDisk{FS: vfs.NewMem()}
+	p := &Pebble{opts: DefaultPebbleOptions(), fs: &spaceFS{FS: disk}}
+	levels := p.pebbleOptions().Levels
+	for percent, want := range map[uint64]string{74: "Fastest", 76: "Balanced"} {
+		disk.percent = percent
+		if got := levels[len(levels)-1].Compression().Name; got != want {
+			t.Errorf("%d%% full: the last level uses %s, want %s", percent, got, want)
+		}
+	}
+}
