@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/chordkv/chord/node"
@@ -14,7 +15,7 @@ import (
 
 // The disk space of a record needs no growth of the stores, and is a little more than the record takes in real tables.
 func TestRecordSpaceOnDisk(t *testing.T) {
-	for valueBytes, keys := range map[int]int{100: 3000, 1000: 500} {
+	for valueBytes, keys := range map[int]int{100: 4000, 1000: 600} {
 		records, random := make([]node.Record, keys), rand.NewChaCha8([32]byte{})
 		for i := range records {
 			r := &records[i]
@@ -23,6 +24,8 @@ func TestRecordSpaceOnDisk(t *testing.T) {
 			_, _ = random.Read(r.Value)
 			_, _ = random.Read(r.Request[:])
 		}
+		// The store ingests a sorted batch. Other writes also enter its list of recent writes, whose size has a fixed limit.
+		slices.SortFunc(records, func(a, b node.Record) int { return a.Place.Compare(b.Place) })
 		actual := float64(tableBytes(t, records)) / float64(keys)
 		got, err := recordSpace("pebble", 20, valueBytes, ringUsage{})
 		if err != nil || got < actual || got > 1.4*actual {
