@@ -266,6 +266,35 @@ func TestWipedServerIsRefilledAtOnce(t *testing.T) {
 	})
 }
 
+// During a bulk copy, an owner forwards its writes in bursts, and loses none of them.
+func TestBulkCopyHoldsForwardedWrites(t *testing.T) {
+	inBusyRing(t, node.DefaultConfig(), 3, nil, func(r *busyRing) {
+		for i, added := 0, 0; added < 800; i++ {
+			if key := fmt.Sprint("more", i); r.arc.Contains(ring.Hash([]byte(key))) {
+				r.put(r.last(), key, "first")
+				added++
+			}
+		}
+		r.kill(r.servers[1])
+		var fills atomic.Int32
+		count := func(fill bool) error {
+			if fill {
+				fills.Add(1)
+			}
+			return nil
+		}
+		r.onApply.Store(&count)
+		r.bringBack(1, store.NewMemory())
+		time.Sleep(5 * time.Second) // The copy takes over 20 s.
+		before := fills.Load()
+		r.overwriteAll("forwarded")
+		if sent := int(fills.Load() - before); before == 0 || sent > len(r.keys)/10 {
+			r.t.Errorf("%d RPCs before and %d during %d writes", before, sent, len(r.keys))
+		}
+		r.underLoad(shortElection, func() {})
+	})
+}
+
 // A ring grows from three servers to five, and shrinks again. Each change replaces a majority of the replica set.
 func TestGrowAndShrinkUnderLoad(t *testing.T) {
 	testtier.FullOnly(t)

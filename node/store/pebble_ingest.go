@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/node/kv"
@@ -198,7 +199,7 @@ func (p *Pebble) writeTable(name string, fill func(*sstable.Writer) error) error
 	}
 	o := p.pebbleOptions()
 	o.EnsureDefaults()
-	table := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(0, p.db.TableFormat()))
+	table := sstable.NewWriter(objstorageprovider.NewFileWritable(&writebackFile{File: file}), o.MakeWriterOptions(0, p.db.TableFormat()))
 	return errors.Join(fill(table), table.Close())
 }
 
@@ -235,6 +236,25 @@ func addOperations(table *sstable.Writer, ops []operation) error {
 		}
 	}
 	return nil
+}
+
+// writebackFile passes a table to the disk in small pieces, so that no sync of a log waits behind the whole table.
+// vfs.NewSyncingFile would hold back the last megabyte, which is half of an ingested table.
+type writebackFile struct {
+	vfs.File
+	written, started int64
+}
+
+// Write implements io.Writer.
+func (f *writebackFile) Write(p []byte) (int, error) {
+	const piece = 128 << 10
+	n, err := f.File.Write(p)
+	f.written += int64(n)
+	if whole := f.written / piece * piece; err == nil && whole > f.started {
+		f.started = whole
+		_, err = f.SyncTo(whole)
+	}
+	return n, err
 }
 
 // removeUningested removes the tables that an error or a crash has left behind.

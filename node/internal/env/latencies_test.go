@@ -28,8 +28,8 @@ func TestPausesFollowLatency(t *testing.T) {
 	serve(3*windowSamples-1, usual)
 	serve(1, time.Second) // an outlier
 	want(0, "clients are hardly delayed", 1000, 2*usual)
-	want(3, "clients are delayed", 1000, 3*usual)
-	want(1, "clients have recovered", 800, usual)
+	want(1, "clients are delayed", 1000, 3*usual)
+	want(0.5, "clients have recovered", 200, usual)
 	now += Stamp(2 * calmTime)
 	want(0, "clients have left", 0, 0)
 	serve(2*windowSamples, 10*usual)

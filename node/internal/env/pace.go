@@ -41,6 +41,9 @@ func (e *Env) Busy() bool {
 	return now-e.Pace.busy.Load() <= int64(e.Config.RingTimeout)
 }
 
+// ClientsDelayed reports whether transfers have recently made client operations slower than usual.
+func (e *Env) ClientsDelayed() bool { return e.Pace.latencies.restFactor(e.stamp()) > 0 }
+
 // Portion is the fraction of Config.BatchRecords and Config.BatchBytes that one batch may use.
 type Portion float64
 
@@ -49,7 +52,7 @@ func (f Portion) Of(most int) int { return max(1, int(float64(f)*float64(most)))
 
 // Portion returns the allowed size of a batch for a peer with the given round-trip time.
 func (e *Env) Portion(travel time.Duration) Portion {
-	if e.Pace.latencies.restFactor(e.stamp()) == 0 {
+	if !e.ClientsDelayed() {
 		return 1
 	}
 	return Portion(min(max(smallBatch, float64(travel)/float64(farPeer)), 1))
@@ -80,7 +83,7 @@ func (e *Env) InTurn(ctx context.Context, f func() error) error {
 	t := new(turn)
 	update := func(change func(*turn, int) []func()) {
 		limit := e.Config.RepairArcs
-		if e.Pace.latencies.restFactor(e.stamp()) > 0 {
+		if e.ClientsDelayed() {
 			limit = 1
 		}
 		for _, wake := range change(t, limit) {

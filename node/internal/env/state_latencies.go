@@ -32,8 +32,8 @@ const (
 
 	restUnit = 400
 	restStep = 100 // added for a delayed operation; any other operation subtracts 1
-	// maxRest leaves a transfer a quarter of the time, because keys lack a replica until the transfer ends.
-	maxRest = 3 * restUnit
+	// maxRest leaves a transfer half of the time, because keys lack a replica until the transfer ends.
+	maxRest = restUnit
 	// calmTime without a delayed operation ends the pauses, even if there are too few operations to shorten them.
 	calmTime = time.Second
 )

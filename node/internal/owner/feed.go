@@ -2,6 +2,7 @@ package owner
 
 import (
 	"bytes"
+	"context"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -18,6 +19,7 @@ import (
 const (
 	feedSenders = 4  // RPCs in flight, so that the round-trip time does not limit the throughput
 	feedBatches = 32 // the limit on the backlog, in units of Config.BatchBytes
+	heldBatches = 8  // the backlog from which a feed sends despite a hold
 )
 
 // Forward sends records to the learners of their keys. It does not block, and does not keep the records.
@@ -48,14 +50,32 @@ func (o *Owner) Forward(records []kv.Record) {
 func (o *Owner) sendFeed(f *feed) {
 	// Bound: each iteration removes records from the backlog, which gets no more once the feed is closed.
 	for batch := f.pop(o.batch); len(batch) > 0; batch = f.pop(o.batch) {
-		stored, err := o.replica.CallApply(o.Context, f.to, f.by, batch, make([]kv.Version, len(batch)))
-		for i := range batch {
-			// A learner of an earlier release stores only the keys that it lacks.
-			if err != nil || i >= len(stored) || batch[i].Version.Newer(stored[i]) {
-				f.lost.Add(1)
-			}
+		_ = o.sendForwarded(o.Context, f, batch) // feed.lost has the result
+	}
+}
+
+func (o *Owner) sendForwarded(ctx context.Context, f *feed, batch []kv.Record) error {
+	stored, err := o.replica.CallApply(ctx, f.to, f.by, batch, make([]kv.Version, len(batch)))
+	for i := range batch {
+		// A learner of an earlier release stores only the keys that it lacks.
+		if err != nil || i >= len(stored) || batch[i].Version.Newer(stored[i]) {
+			f.lost.Add(1)
 		}
 	}
+	return err
+}
+
+// holdFeed runs a bulk copy, during which the feed sends only in rare bursts. A single forwarded write within the span
+// of a batch makes the learner flush its memtable, and the resulting compactions cost more than the copy.
+func (o *Owner) holdFeed(ctx context.Context, f *feed, copyGap func() error) error {
+	f.hold()
+	err := copyGap()
+	for backlog := f.release(); len(backlog) > 0 && err == nil; {
+		n := o.batch(backlog)
+		err = o.sendForwarded(ctx, f, backlog[:n])
+		backlog = backlog[n:]
+	}
+	return err
 }
 
 // Filling reports whether server m is a learner in some part of the range.

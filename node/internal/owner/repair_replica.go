@@ -98,7 +98,8 @@ func (n *Node) fillLearner(ctx context.Context, rng *Range, m kv.Member, progres
 		f.lost.Store(0)
 		r := reconcile.Comparison{
 			Replica: o.replica, Peer: m, By: rng.Ballot, Direction: reconcile.GiveAll, Progress: progress,
-			Urgent: func() bool { return isReplica && !rng.hasQuorum(m, false) },
+			Urgent:    func() bool { return isReplica && !rng.hasQuorum(m, false) },
+			AroundGap: func(copyGap func() error) error { return o.holdFeed(ctx, f, copyGap) },
 		}
 		if err := n.compare(ctx, rng, &r, report); err != nil {
 			o.feeds.close(f)

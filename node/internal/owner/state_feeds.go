@@ -52,6 +52,7 @@ type feed struct {
 	backlog []kv.Record
 	bytes   int // of the backlog
 	senders int
+	held    bool // see Owner.holdFeed
 }
 
 // push adds records to the backlog, or drops them if it is full. It reports whether the caller must start a sender.
@@ -65,6 +66,9 @@ func (f *feed) push(records []kv.Record, cfg *kv.Config) (needsSender bool) {
 	f.backlog = append(f.backlog, records...)
 	for i := range records {
 		f.bytes += records[i].Size()
+	}
+	if f.held && f.senders == 0 && f.bytes < heldBatches*cfg.BatchBytes {
+		return false
 	}
 	fullBatch := len(f.backlog) >= cfg.BatchRecords || f.bytes >= cfg.BatchBytes
 	needsSender = f.senders == 0 || (fullBatch && f.senders < feedSenders)
@@ -90,4 +94,18 @@ func (f *feed) pop(fit func([]kv.Record) int) []kv.Record {
 		f.bytes -= batch[i].Size()
 	}
 	return batch
+}
+
+func (f *feed) hold() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.held = true
+}
+
+// release ends a hold. It removes the backlog, which the caller must send.
+func (f *feed) release() (backlog []kv.Record) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	backlog, f.backlog, f.bytes, f.held = f.backlog, nil, 0, false
+	return backlog
 }

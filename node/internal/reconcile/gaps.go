@@ -14,7 +14,11 @@ import (
 type gap struct {
 	arc       ring.Arc
 	peerLacks bool
+	records   uint64 // of the server that has more
 }
+
+// longGap is the number of records from which the batches of a copy can grow large enough for ingestion.
+const longGap = 1000
 
 // survey is the result of dividing a key range by its record counts. Both lists are in ring order.
 type survey struct {
@@ -33,15 +37,21 @@ func (r *Comparison) copyGaps(ctx context.Context, arc ring.Arc, us, them kv.Sum
 		return []ring.Arc{arc}, nil
 	}
 	for _, g := range s.gaps {
-		copyGap := r.compareLists
-		if g.peerLacks && (r.Direction == GiveAll || r.Direction == Level) {
-			copyGap = r.stream
-		}
-		if err := copyGap(ctx, g.arc); err != nil {
+		if err := r.copyGap(ctx, g); err != nil {
 			return nil, err
 		}
 	}
 	return s.others, nil
+}
+
+func (r *Comparison) copyGap(ctx context.Context, g gap) error {
+	switch {
+	case !g.peerLacks || (r.Direction != GiveAll && r.Direction != Level):
+		return r.compareLists(ctx, g.arc)
+	case r.AroundGap != nil && g.records >= longGap:
+		return r.AroundGap(func() error { return r.stream(ctx, g.arc) })
+	}
+	return r.stream(ctx, g.arc)
 }
 
 // findGaps adds a key range to a survey.
@@ -57,7 +67,7 @@ func (r *Comparison) findGaps(ctx context.Context, s *survey, arc ring.Arc, us, 
 	nearlyEmpty := fewer <= more/64 // a server that is being filled has the live writes
 	switch {
 	case nearlyEmpty, !worthSplitting && fewer < more/4:
-		s.add(gap{arc, them.Count < us.Count})
+		s.add(gap{arc, them.Count < us.Count, more})
 		return nil
 	case !worthSplitting:
 		s.others = append(s.others, arc)
@@ -81,6 +91,7 @@ func (r *Comparison) findGaps(ctx context.Context, s *survey, arc ring.Arc, us, 
 func (s *survey) add(g gap) {
 	if n := len(s.gaps); n > 0 && s.gaps[n-1].peerLacks == g.peerLacks && s.gaps[n-1].arc.Through == g.arc.After {
 		s.gaps[n-1].arc.Through = g.arc.Through
+		s.gaps[n-1].records += g.records
 		return
 	}
 	s.gaps = append(s.gaps, g)

@@ -31,6 +31,8 @@ type Comparison struct {
 	// Linked selects the records that TakeLinked replaces, and that TakeNewer skips. It is nil unless a ring is being
 	// restored.
 	Linked func(*kv.Record) bool
+	// AroundGap, if not nil, wraps each bulk copy of a long gap to the peer. It must call copyGap.
+	AroundGap func(copyGap func() error) error
 
 	Hurry       bool          // never pause between batches, because an election or a new ring is waiting
 	Urgent      func() bool   // if not nil, acts like Hurry whenever it returns true

@@ -55,29 +55,41 @@ type streamer struct {
 // opens a connection of its own.
 func (s *streamer) large() bool { return s.limit.Bytes > s.Replica.Config.BatchBytes }
 
-// step sends the current batch while it reads the next one, and then pauses if necessary.
+// step sends the current batch, reads the next one, and then pauses if necessary.
 func (s *streamer) step(ctx context.Context) error {
 	if s.large() {
 		ctx = bulk.Mark(ctx)
 	}
 	batch, began := s.batch, s.Replica.BeginBatch()
-	var readErr, sendErr error
-	s.Replica.Runtime.Gather(min(len(batch), 1), func(int) error {
-		return s.apply(ctx, batch, make([]kv.Version, len(batch)))
-	}, func() (enough bool) {
-		s.batch, readErr = s.next()
-		return false
-	}, func(_ int, err error) (enough bool) {
-		sendErr = err
-		return true
-	})
+	err := s.sendAndRead(ctx, batch)
 	took := s.Replica.EndBatch(began)
-	if err := cmp.Or(sendErr, readErr, ctx.Err()); err != nil || len(batch) == 0 {
+	if err := cmp.Or(err, ctx.Err()); err != nil || len(batch) == 0 {
 		return err
 	}
 	size := sizeOf(batch)
 	s.resize(len(batch), size, took)
 	return s.moved(ctx, took, len(batch), 0, size)
+}
+
+// sendAndRead sends a batch and reads the next one. It does both at the same time, unless clients are delayed.
+func (s *streamer) sendAndRead(ctx context.Context, batch []kv.Record) error {
+	var readErr, sendErr error
+	overlap := s.hurries() || !s.Replica.ClientsDelayed()
+	s.Replica.Runtime.Gather(min(len(batch), 1), func(int) error {
+		return s.apply(ctx, batch, make([]kv.Version, len(batch)))
+	}, func() (enough bool) {
+		if overlap {
+			s.batch, readErr = s.next()
+		}
+		return false
+	}, func(_ int, err error) (enough bool) {
+		sendErr = err
+		return true
+	})
+	if !overlap && sendErr == nil {
+		s.batch, readErr = s.next()
+	}
+	return cmp.Or(sendErr, readErr)
 }
 
 // next reads a batch, and returns those of its records that the peer has not listed. It passes the peer's entries up to
