@@ -101,10 +101,21 @@ func (s *savedRing) copyTo(dir string) error {
 		case entry.IsDir():
 			return os.MkdirAll(to, 0o700)
 		case strings.HasSuffix(name, ".sst"):
-			return os.Link(from, to)
+			return errors.Join(os.Link(from, to), readFile(to))
 		}
 		return copyFile(from, to)
 	})
+}
+
+// readFile brings a table into the page cache, where it was when the peak was measured.
+func readFile(name string) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	_, err = io.Copy(io.Discard, file)
+	return err
 }
 
 // copyFile syncs the copy, so that the kernel does not write it during a measurement.

@@ -179,7 +179,7 @@ func (b *bench) rebuild(ctx context.Context) error {
 	b.report(row{title: "Full sync of " + version, value: baseline, unit: "s", note: speed(baseline)})
 	return b.onRing(ctx, b.data, func(ctx context.Context, r loadedRing) error {
 		r.clients.steady(ctx, lightRate)
-		sleep(ctx, warmup)
+		sleep(ctx, 3*warmup) // cold caches would raise the normal latency
 		r.clients.lap()
 		sleep(ctx, 10*time.Second)
 		normal := r.clients.lap()
