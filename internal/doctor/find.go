@@ -178,7 +178,7 @@ func fewCopies(x *exam) []Finding {
 		}}
 	}
 	return []Finding{{
-		What: fmt.Sprintf("some keys have %s instead of %d", count(few, "replica"), least.Replicas),
+		What: DescribeShortSet(few, least.Replicas),
 		Why:  fmt.Sprintf("%s knows of no other server that could hold a replica", least.Addr),
 		Do:   x.more(least, least.Replicas-few),
 	}}
