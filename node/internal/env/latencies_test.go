@@ -24,14 +24,17 @@ func TestPausesFollowLatency(t *testing.T) {
 		}
 	}
 	const usual = 100 * time.Microsecond
-	want(0.25, "the usual latency is unknown", 1, usual)
+	want(0.1, "the usual latency is unknown", 1, usual)
 	serve(3*windowSamples-1, usual)
 	serve(1, time.Second) // an outlier
 	want(0, "clients are hardly delayed", 1000, 2*usual)
-	want(1, "clients are delayed", 1000, 3*usual)
-	want(0.5, "clients have recovered", 200, usual)
+	want(2, "clients are delayed", 1000, 3*usual)
+	serve(2*windowSamples, 3*usual)
+	want(2, "another transfer delays clients during the pauses", 1000, 3*usual)
+	want(1, "clients have recovered", 100, usual)
 	now += Stamp(2 * calmTime)
 	want(0, "clients have left", 0, 0)
+	now += Stamp(calmTime)
 	serve(2*windowSamples, 10*usual)
 	want(0, "clients are as slow without a transfer", 1000, 10*usual)
 }

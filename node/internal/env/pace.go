@@ -42,7 +42,7 @@ func (e *Env) Busy() bool {
 }
 
 // ClientsDelayed reports whether transfers have recently made client operations slower than usual.
-func (e *Env) ClientsDelayed() bool { return e.Pace.latencies.restFactor(e.stamp()) > 0 }
+func (e *Env) ClientsDelayed() bool { return e.Pace.latencies.anyDelayed(e.stamp()) }
 
 // Portion is the fraction of Config.BatchRecords and Config.BatchBytes that one batch may use.
 type Portion float64
@@ -52,7 +52,7 @@ func (f Portion) Of(most int) int { return max(1, int(float64(f)*float64(most)))
 
 // Portion returns the allowed size of a batch for a peer with the given round-trip time.
 func (e *Env) Portion(travel time.Duration) Portion {
-	if !e.ClientsDelayed() {
+	if e.Pace.latencies.restFactor(e.stamp()) == 0 {
 		return 1
 	}
 	return Portion(min(max(smallBatch, float64(travel)/float64(farPeer)), 1))

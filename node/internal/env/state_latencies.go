@@ -7,10 +7,11 @@ import (
 
 // latencies decides how long background transfers pause. It learns the usual tail latency from the client operations
 // that overlap no batch, and compares the other operations with it. Each delayed operation lengthens the pauses, and
-// each timely one shortens them a little, so they settle where about 1% of the operations are delayed.
+// each timely one shortens them a little, so they settle where about a tenth of the operations are delayed. A
+// lower target would not pay: a pause does not speed up the operations during a batch, which then determine the p99.
 //
-// If clients have become slower for another reason, the operations during the pauses are slow too. They raise the usual
-// latency, and the pauses end.
+// The usual latency does not rise during a transfer. Other servers may be sending to the same peer during the pauses,
+// and each would take the delays that the others cause for normal.
 type latencies struct {
 	mu        sync.Mutex
 	batches   int32 // in progress
@@ -30,10 +31,10 @@ const (
 	// An operation is delayed if it takes more than delayFactor times the usual tail latency.
 	delayFactor = 2
 
-	restUnit = 400
-	restStep = 100 // added for a delayed operation; any other operation subtracts 1
-	// maxRest leaves a transfer half of the time, because keys lack a replica until the transfer ends.
-	maxRest = restUnit
+	restUnit = 100
+	restStep = 10 // added for a delayed operation; any other operation subtracts 1
+	// maxRest leaves a transfer a third of the time, because keys lack a replica until the transfer ends.
+	maxRest = 2 * restUnit
 	// calmTime without a delayed operation ends the pauses, even if there are too few operations to shorten them.
 	calmTime = time.Second
 )
@@ -61,7 +62,7 @@ func (l *latencies) observe(began, now Stamp) {
 	}
 	undisturbed := l.batches == 0 && l.lastBatch <= began
 	if undisturbed {
-		l.learn(took)
+		l.learn(took, l.lastBatch > 0 && time.Duration(now-l.lastBatch) < calmTime)
 	}
 	// While the usual latency is unknown, every operation counts as delayed. That causes the pauses in which to learn it.
 	if !undisturbed && took > delayFactor*l.usual {
@@ -71,12 +72,14 @@ func (l *latencies) observe(began, now Stamp) {
 	}
 }
 
-func (l *latencies) learn(took time.Duration) {
+func (l *latencies) learn(took time.Duration, inPause bool) {
 	l.current = max(l.current, took)
 	l.samples++
 	switch {
 	case l.previous == 0:
 		l.usual = l.current
+	case l.samples == windowSamples && inPause:
+		l.usual = min(l.usual, max(l.current, l.previous))
 	case l.samples == windowSamples:
 		l.usual = min(l.current, l.previous)
 	}
@@ -85,7 +88,16 @@ func (l *latencies) learn(took time.Duration) {
 	}
 }
 
-func (l *latencies) calm(now Stamp) bool { return time.Duration(now-l.lastDelayed).Abs() > calmTime }
+func (l *latencies) calm(now Stamp) bool {
+	return l.lastDelayed == 0 || time.Duration(now-l.lastDelayed).Abs() > calmTime
+}
+
+// anyDelayed reports whether a batch has recently delayed an operation, even if that is too rare for pauses.
+func (l *latencies) anyDelayed(now Stamp) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.calm(now)
+}
 
 // restFactor returns the length of the pause after a batch, as a multiple of the batch's duration.
 func (l *latencies) restFactor(now Stamp) float64 {
