@@ -181,7 +181,8 @@ func (b *bench) rebuild(ctx context.Context) error {
 		r.clients.steady(ctx, lightRate)
 		sleep(ctx, 3*warmup) // cold caches would raise the normal latency
 		r.clients.lap()
-		sleep(ctx, 10*time.Second)
+		// Flushes and compactions are rare at this rate, so the normal latency needs a period like that of the rebuild.
+		sleep(ctx, time.Duration(min(max(2*baseline, 10), 60))*time.Second)
 		normal := r.clients.lap()
 		r.servers[r.owner].kill()
 		if err := os.RemoveAll(r.dataDir(r.owner)); err != nil {
