@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -148,7 +149,8 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 // cgo, Pebble creates a decoder for each block, which makes it several times as expensive to read or copy records. The
 // store pays that price only when less than a quarter of the disk is free.
 func (p *Pebble) compression() pebble.DBCompressionSettings {
-	if disk, err := p.fs.GetDiskUsage(p.dir); err == nil && disk.AvailBytes < disk.UsedBytes/3 {
+	disk, err := cmp.Or(p.opts.FS, vfs.Default).GetDiskUsage(p.dir)
+	if err == nil && disk.AvailBytes < disk.UsedBytes/3 {
 		return pebble.DBCompressionBalanced
 	}
 	return pebble.DBCompressionFastest

@@ -18,7 +18,8 @@ func (d *usedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 func TestCompressionFollowsFreeSpace(t *testing.T) {
 	disk := &usedDisk{FS: vfs.NewMem()}
-	p := &Pebble{opts: DefaultPebbleOptions(), fs: &spaceFS{FS: disk}}
+	p := &Pebble{opts: DefaultPebbleOptions()}
+	p.opts.FS = disk
 	levels := p.pebbleOptions().Levels
 	for percent, want := range map[uint64]string{74: "Fastest", 76: "Balanced"} {
 		disk.percent = percent
