@@ -113,6 +113,7 @@ type Granted struct {
 	// field (see FormerTombstoneGrace).
 	TombstoneGrace time.Duration
 
+	//lint:ignore U1000 package headroom reaches the field through its promoted method
 	grantedExtension
 }
 

@@ -188,6 +188,7 @@ type Outline struct {
 	Split  bool
 	Hashes []uint64
 
+	//lint:ignore U1000 package treediff reaches the field through its promoted method
 	outlineExtension
 }
 
@@ -197,6 +198,7 @@ type Detail struct {
 	Bits    int // a key range is split into 2^Bits subranges; Bits must be 2 or 4
 	Records int // a key range with at most this many records gets one hash per record
 
+	//lint:ignore U1000 package treediff reaches the field through its promoted method
 	detailExtension
 }
 

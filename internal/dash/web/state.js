@@ -100,8 +100,9 @@ export const colorOf = (state, id) => (state.processes.length > colors ? null : 
  * server that is down owns nothing, whatever it last reported.
  */
 function layout(processes) {
-  const nodes = processes.flatMap(p => p.nodes.map(n => (
-    { ...n, serving: n.serving && !gone.has(p.state), inSync: n.settled && !n.degraded, process: p.id, at: turn(n.id) })));
+  const nodes = processes.flatMap(p => p.nodes.map(n => ({
+    ...n, serving: n.serving && !gone.has(p.state), inSync: n.settled && !n.degraded, process: p.id, at: turn(n.id),
+  })));
   nodes.sort((a, b) => a.at - b.at);
   let before = nodes.findLast(n => n.serving)?.at;
   for (const n of nodes) {
