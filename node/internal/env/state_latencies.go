@@ -10,7 +10,7 @@ import (
 // each timely one shortens them a little, so they settle where about a tenth of the operations are delayed. A
 // lower target would not pay: a pause does not speed up the operations during a batch, which then determine the p99.
 //
-// The usual latency does not rise during a transfer. Other servers may be sending to the same peer during the pauses,
+// Once known, the usual latency does not rise during a transfer. Other servers may send to the same peer in the pauses,
 // and each would take the delays that the others cause for normal.
 type latencies struct {
 	mu        sync.Mutex

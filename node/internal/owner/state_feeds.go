@@ -83,8 +83,9 @@ func (f *feed) pop(fit func([]kv.Record) int) []kv.Record {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := fit(f.backlog)
-	if n == 0 {
-		f.backlog = nil
+	// During a hold, a burst ends before its last message. Steady writes would otherwise keep it running.
+	if n == 0 || (f.held && n == len(f.backlog)) {
+		f.backlog = append([]kv.Record(nil), f.backlog...) // releases the records that were sent
 		f.senders--
 		return nil
 	}
