@@ -252,6 +252,8 @@ func repairText(status *chordv1.StatusResponse) string {
 		parts[0] = "has not joined the ring yet"
 	case len(catchingUp(status)) > 0:
 		parts[0] = "some replicas are not in sync"
+	case len(status.GetClosed()) > 0:
+		parts[0] = "some key ranges have no quorum, and cannot be repaired yet"
 	case underReplicated(status.GetGossip(), status.GetReplicas()), len(replicationOf(status).Behind) > 0:
 		parts[0] = "the remaining replicas are in sync; do not stop another server"
 	}
@@ -280,7 +282,7 @@ func repairText(status *chordv1.StatusResponse) string {
 	}
 	if s.GetLeft() > 0 {
 		left := fmt.Sprintf("%s to go", cli.GroupDigits(s.GetLeft()))
-		if s.GetLeftMs() > 0 {
+		if s.GetLeftMs() > 0 && len(replicationOf(status).Behind) == 0 { // otherwise each replica has its own estimate
 			left += ", about " + roundDuration(time.Duration(s.GetLeftMs())*time.Millisecond)
 		}
 		parts = append(parts, left)

@@ -57,6 +57,10 @@ func TestRepairText(t *testing.T) {
 			t.Errorf("%d alive, %d away: got %q, want %q", c.alive, c.dead, got, c.want)
 		}
 	}
+	s.Closed = []*chordv1.ClosedArc{{}}
+	if got, want := repairText(s), "some key ranges have no quorum, and cannot be repaired yet"; got != want {
+		t.Errorf("without a quorum: got %q, want %q", got, want)
+	}
 }
 
 // A process that misses several others says so in one line, or the table falls apart.

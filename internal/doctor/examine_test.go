@@ -152,16 +152,16 @@ func TestExamine(t *testing.T) {
 		{"few copies, encrypted", func(v *View) {
 			v.Encrypted, v.Processes = true, v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
-		}, "Some keys have 2 replicas instead of 3.", "few-copies soon : sudo chordd token --data /data1; ", ""},
+		}, "Some keys have 2 replicas instead of 3, and need both to stay available.", "few-copies soon : sudo chordd token --data /data1; ", ""},
 		{"few copies, a data directory with a blank", func(v *View) {
 			v.Encrypted, v.Processes = true, v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
 			v.Processes[0].Run.Command = `cd '/srv/my ring' && chordd --config chordd.yaml --data 'it'\''s here'`
-		}, "Some keys have 2 replicas instead of 3.", `few-copies soon : sudo chordd token --data '/srv/my ring'/'it'\''s here'; `, ""},
+		}, "Some keys have 2 replicas instead of 3, and need both to stay available.", `few-copies soon : sudo chordd token --data '/srv/my ring'/'it'\''s here'; `, ""},
 		{"few copies", func(v *View) {
 			v.Processes = v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
-		}, "Some keys have 2 replicas instead of 3.", "few-copies soon : ", ""},
+		}, "Some keys have 2 replicas instead of 3, and need both to stay available.", "few-copies soon : ", ""},
 		{
 			"replaced by an empty one", func(v *View) { v.Processes[1].Repair = Repair{Held: 3, HeldMS: 90_000} },
 			"Some keys are under-replicated.", "few-copies soon : chord repair --server 10.0.0.2:7400", "re-replication starts in 2 minutes",

@@ -35,7 +35,12 @@ func closed(x *exam) []Finding {
 	if len(missed) > 0 {
 		f.Why = "reads and writes need a majority of a key's replicas, and there is no response from " + list(missed)
 	}
-	if unreached = distinct(unreached); len(unreached) > 0 {
+	unreached = distinct(unreached)
+	responding := slices.DeleteFunc(slices.Clone(missed), func(addr string) bool { return !x.net.running[addr] || slices.Contains(unreached, addr) })
+	if len(responding) > 0 {
+		f.Why += "; a server runs at " + list(responding) + ", but does not count if it has lost its data"
+	}
+	if len(unreached) > 0 {
 		f.Why += fmt.Sprintf("; %s cannot reach %s, which %s running", names(at), list(unreached), isOrAre(len(unreached)))
 		f.Do = []Step{{Text: fmt.Sprintf("repair the network between %s and %s", names(at), list(unreached))}}
 		if len(at) > 1 {

@@ -155,6 +155,13 @@ func (n *Node) leftToFill(m kv.Member, arc ring.Arc) int64 {
 	if covers(n.lags.of(m).prepared, arc) {
 		return 0
 	}
+	// A running copy has counted the records that the server already has, as after an interruption.
+	_, running := n.owner.catchUps.at(m.Addr)
+	for _, t := range running {
+		if left := t.progress.Left.Load(); t.arc == arc && left > 0 {
+			return left
+		}
+	}
 	return n.owner.leftToCopy(m.Addr, arc, math.MaxInt64)
 }
 
