@@ -171,12 +171,20 @@ func (n *Node) rectify(ctx context.Context) {
 		if !ok {
 			return
 		}
-		if _, err := n.overlay.CallNeighbors(ctx, candidate); err != nil {
+		v, err := n.overlay.CallNeighbors(ctx, candidate)
+		if err != nil {
 			continue
 		}
+		// Only the node itself knows its zone. A notification on its behalf may lack the zone, and a server may have
+		// restarted in another one. A joining node waits until its successor has the right zone.
+		candidate.Zone = v.Self.Zone
 		pred := n.Snap.Load().View.Pred
+		if pred.ID == candidate.ID && pred.Addr == candidate.Addr {
+			n.change(func(st *ring.State) bool { return st.ReplacePredecessor(pred, candidate) })
+			continue
+		}
 		adopted := n.change(func(st *ring.State) bool { return st.AdoptPredecessor(candidate) })
-		if adopted || pred == candidate {
+		if adopted {
 			continue
 		}
 		if _, err := n.overlay.CallNeighbors(ctx, pred); kv.Dead(err) {
