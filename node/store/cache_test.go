@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// The block cache gets its eighth of CacheBytes, regardless of the size of the memtables.
+// The block cache gets its eighth of CacheBytes, and the memory of the two memtables that are rarely needed.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	testtier.FullOnly(t)
 	opts := smallOptions()
@@ -37,7 +37,7 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 			get(t, p, fmt.Sprint("key-", round, "-", i))
 		}
 	}
-	if got := p.Metrics().CacheBytes; got < 3<<20 || got > 6<<20 {
+	if got := p.Metrics().CacheBytes; got < 11<<20 || got > 14<<20 {
 		t.Errorf("%d bytes of blocks in a cache of %d after 20 MB were read", got, opts.CacheBytes)
 	}
 }

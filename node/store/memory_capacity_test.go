@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -136,8 +137,11 @@ func TestMemoryIsMeasured(t *testing.T) {
 		"expiring":  {Value: make([]byte, 30), Expires: 1},
 	} {
 		s := store.NewMemoryIn(store.NewCapacity(1 << 30))
+		// A database's key counters have a fixed size, which is no part of any record.
+		census.OfStore(s).Skip(ring.FullArc(), 0)
+		apply(t, s, put("first", "", 1))
 		before := heap()
-		for i := range n {
+		for i := range n - 1 {
 			r := like
 			r.Key, r.Version, r.Expires = fmt.Appendf(nil, "key-%08d", i), version(1+i), like.Expires*int64(1+i)
 			r.Place = ring.Hash(r.Key)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -94,7 +95,10 @@ func TestEveryKindOfBlockIsSalvaged(t *testing.T) {
 			}
 			opts, records := inMemory(manualOptions()), sampleRecords(test.records)
 			writeTables(t, opts, records, 2)
-			path := tablesOf(t, opts.FS)[0]
+			// A flush may put the store's metadata into small tables of its own.
+			path := slices.MaxFunc(tablesOf(t, opts.FS), func(a, b string) int {
+				return len(layoutOf(t, opts.FS, a).Data) - len(layoutOf(t, opts.FS, b).Data)
+			})
 			flipBit(t, opts.FS, path, test.block(layoutOf(t, opts.FS, path)))
 			s := openPebble(t, "records", opts)
 			salvage.SetReplicated(s, func() bool { return true })
