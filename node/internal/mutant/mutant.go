@@ -157,6 +157,8 @@ const (
 	FillOverwrites
 	// FillUncompared: an owner reports a replica as in sync without comparing it again after the copy.
 	FillUncompared
+	// VoterUnchecked: a candidate does not notice that a voter has lost its disk between its promise and the merge.
+	VoterUnchecked
 	// MissedUncounted: an owner does not count the writes that a replica has missed.
 	MissedUncounted
 	// RenewBehind: an owner has itself re-elected for a purge although a replica is far behind.

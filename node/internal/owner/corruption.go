@@ -111,6 +111,10 @@ func (o *Owner) RefillAnew(ctx context.Context, promise kv.Promise) error {
 func (o *Owner) refillFrom(ctx context.Context, m kv.Member, arc ring.Arc, by kv.Ballot, how reconcile.Direction) error {
 	r := reconcile.Comparison{Replica: o.replica, Peer: m, By: by, Direction: how}
 	err := r.Perform(ctx, arc)
+	if err == nil {
+		// The hashes may have come from an empty server that has taken the address of m.
+		_, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+	}
 	if o.Events.Reconciled != nil && (err != nil || r.Received > 0) {
 		o.Events.Reconciled(ring.Ref{Addr: o.Address}, r.Ref(), r.Sent, r.Received, err)
 	}

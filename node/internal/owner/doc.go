@@ -53,6 +53,7 @@
 // promise waits for the writes that it has already admitted (GateOpen). The replica was in sync with t, or it would
 // have rejected the write (UnfilledCount). The merge uses all voters that were in sync with the newest ballot, and no
 // others (NewestWins). That ballot is t, or the ballot of a failed candidate that obtained its records in the same way.
+// The election fails if such a voter loses its disk before the merge has read it (VoterUnchecked).
 //
 // The old owner cannot interfere afterward. Each of its quorum reads and writes needs a majority, and every majority
 // now contains a replica that rejects t. The new owner serves only after a majority has stored the merged records under

@@ -112,7 +112,10 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 	newest := has(from)
 	take := func(v *Voter, how reconcile.Direction) error {
 		r := reconcile.Comparison{Replica: e.Node.owner.replica, Peer: v.Member, By: e.Ballot, Direction: how, Hurry: true}
-		return e.pull(ctx, &r, span.Arc)
+		if err := e.pull(ctx, &r, span.Arc); err != nil {
+			return err
+		}
+		return e.checkVoter(ctx, v, span.Arc)
 	}
 	// If the local records belong to an older ballot, replace them all. This also deletes keys that only they contain.
 	if from != e.Voters[0] {
@@ -134,6 +137,23 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 		if err := take(v, reconcile.TakeNewer); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkVoter verifies that a voter still has the store with which it promised. A comparison reads hashes from whichever
+// server is at the voter's address. If that server has restarted with an empty or older disk, the comparison finds
+// nothing to copy, and the merge would miss the voter's writes (mutant VoterUnchecked).
+func (e *Election) checkVoter(ctx context.Context, v *Voter, arc ring.Arc) error {
+	if mutant.VoterUnchecked.On() {
+		return nil
+	}
+	now, err := e.Node.owner.replica.CallGrant(ctx, v.Member, kv.Ballot{}, []ring.Arc{arc})
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(now.Holdings, func(h kv.Holding) bool { return e.Ballot.Newer(h.Deed.Promised) }) {
+		return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, arc)
 	}
 	return nil
 }
