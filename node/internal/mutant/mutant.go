@@ -159,6 +159,8 @@ const (
 	FillUncompared
 	// VoterUnchecked: a candidate does not notice that a voter has lost its disk between its promise and the merge.
 	VoterUnchecked
+	// OverwrittenByReader: a retried put counts as overwritten by a program that has not seen it.
+	OverwrittenByReader
 	// MissedUncounted: an owner does not count the writes that a replica has missed.
 	MissedUncounted
 	// RenewBehind: an owner has itself re-elected for a purge although a replica is far behind.

@@ -25,7 +25,7 @@ var names = []string{
 	"confirm-early", "confirm-superseded", "look-underway", "look-once", "unknown-forgotten", "owner-unfilled",
 	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap",
 	"handover-never", "interim-never", "feed-never", "feed-uncommitted", "fill-overwrites", "fill-uncompared",
-	"voter-unchecked",
+	"voter-unchecked", "overwritten-by-reader",
 	"missed-uncounted", "renew-behind", "handover-mid-election", "survey-once", "interim-silent", "fill-named-only",
 	"handover-unfinished", "learner-unchecked",
 	"read-unsynced",

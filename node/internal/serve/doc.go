@@ -134,7 +134,7 @@
 //
 // Recognizing retries:
 //
-//	retry_write.go     the decision for a single-key write
+//	retry_write.go     the decision for a single-key write, with retry_overwritten.go
 //	retry_recall.go    asking the replicas' request tables
 //	retry_trace.go     searching the replicas' outcome logs
 //	retry_txn.go       the decision for a transaction

@@ -193,16 +193,18 @@ func (t *turn) buildRecords() error {
 	t.records = make([]kv.Record, 0, len(changed))
 	for _, i := range changed {
 		c := t.cells[i]
-		op := *c.write
+		op, history := *c.write, continueHistory
 		if t.jobs[0].kind != transaction {
 			op = c.rewrite()
+		} else if op.Conditional() {
+			history = keepHistory // see write.overwritten
 		}
 		if t.request != (kv.RequestID{}) {
 			op.Request = partOf(t.request, i)
 		}
 		t.records = t.records[:len(t.records)+1]
 		c.next = &t.records[len(t.records)-1]
-		if _, err := s.build(c.next, &op, &c.Record, recordOptions{history: continueHistory, receipts: s.inheritReceipts(&c.Record)}); err != nil {
+		if _, err := s.build(c.next, &op, &c.Record, recordOptions{history: history, receipts: s.inheritReceipts(&c.Record)}); err != nil {
 			t.records = nil
 			return fmt.Errorf("%q: %w", c.Key, err)
 		}

@@ -146,10 +146,9 @@ func (w *write) earlierVersion(latest *kv.Record) (v kv.Version, known bool, err
 	switch {
 	case !w.maybeAppliedElsewhere(latest):
 		return kv.Version{}, false, nil
-	case w.Retry && w.keyRange.Gave(latest.Version) && !w.past.given.IsZero():
-		// An earlier owner assigned the version, and this owner has written the key since. The request counts as
-		// overwritten, whether or not its record was stored. That argument rests on the order of the owners, because
-		// the versions of different owners do not show which write came first.
+	case w.Retry && w.keyRange.Gave(latest.Version) && !w.past.given.IsZero() && w.overwritten(latest):
+		// An earlier owner assigned the version, and this owner has written the key since. The argument rests on the
+		// order of the owners, because the versions of different owners do not show which write came first.
 		return w.past.given, true, nil
 	}
 	return kv.Version{}, false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
