@@ -252,6 +252,10 @@ func TestBehindAfterRestart(t *testing.T) {
 			w.write(missed)
 			w.servers[2] = w.start(p.cfg, 3)
 			if missed == 0 {
+				w.await(p.cfg.Listen, "behind")
+				w.awaitHealthy()
+				// After a faster restart, an owner has only seen its connection break.
+				w.servers[0].core.HearLost(p.cfg.Listen)
 				w.await(p.cfg.Listen, "have not been compared yet")
 			} else {
 				w.await(p.cfg.Listen+" is behind", "records copied, about", "are changing owners")
