@@ -51,6 +51,21 @@ func TestRetryOfAPutAfterAReadModifyWrite(t *testing.T) {
 				r.wantValue(other, key, "put x")
 			})
 		})
+		t.Run(name+" after an overwritten put", func(t *testing.T) {
+			inProgramRing(t, ring.BySlot, func(r *programRing) {
+				owner, other := r.roles(key)
+				began := time.Now()
+				r.do(owner, put)
+				r.kill(owner)
+				time.Sleep(15 * time.Second)
+				r.put(other, key, "later")
+				update(r, other)
+				if err := retry(r, other, began); err != nil {
+					r.t.Error(err)
+				}
+				r.wantValue(other, key, "later x")
+			})
+		})
 		t.Run(name+" after a discarded put", func(t *testing.T) {
 			inProgramRing(t, ring.BySlot, func(r *programRing) {
 				owner, other := r.roles(key)

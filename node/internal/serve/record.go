@@ -96,7 +96,7 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 		next.History = next.History.With(previous).With(outcome)
 	}
 	if next.History == "" {
-		s.noteReplaced(latest)
+		s.noteReplaced(latest, next.Version)
 		s.Gave(began, next, kv.NoteGiven, kv.Version{})
 	} else {
 		s.Gave(began, next, kv.NoteBuilt, latest.Version)

@@ -1,7 +1,9 @@
 package serve
 
 import (
+	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -14,6 +16,7 @@ import (
 func (w *write) overwritten(latest *kv.Record) bool {
 	// The History begins with the last write that did not need one. That is a plain write, an unconditional part of a
 	// transaction, or a program's write through a journal. From data format 8 on, only the last lacks a request ID.
+	// If the History is truncated, tookEffect reports an unknown outcome in any case.
 	writer := latest.Request
 	if latest.History.Len() > 0 {
 		writer = latest.History.At(0).Request
@@ -23,10 +26,12 @@ func (w *write) overwritten(latest *kv.Record) bool {
 	return plain || replaced || mutant.OverwrittenByReader.On()
 }
 
-// noteReplaced remembers that another owner's write has survived the election. The caller is about to replace its record
-// with one that has no History.
-func (s *Server) noteReplaced(latest *kv.Record) {
-	if latest.Version.Origin != s.replica.Clock.Origin && latest.Request != (kv.RequestID{}) {
+// noteReplaced remembers that another owner's write has survived the election. The caller is about to replace its
+// record with the version next, which has no History. Writes that are too old to be retried are skipped, because they
+// would only displace other requests.
+func (s *Server) noteReplaced(latest *kv.Record, next kv.Version) {
+	recent := latest.Version.Time+hlc.SpanOf(replica.RequestMemory+replica.RequestDelay) > next.Time
+	if recent && latest.Version.Origin != s.replica.Clock.Origin && latest.Request != (kv.RequestID{}) {
 		s.replica.Requests().Add(replacedID(latest.Request), latest.Version)
 	}
 }

@@ -288,6 +288,9 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 		// If the old record were sent again, it could reach a replica after the tombstone that replaced it was purged.
 		w.record = *latest
 	}
+	if !known {
+		s.noteReplaced(latest, v)
+	}
 	if !known && began != 0 {
 		s.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
 	}
