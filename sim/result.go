@@ -21,6 +21,8 @@ type Result struct {
 	Checksum uint64        // hash of all steps; equal for two runs of the same scenario
 	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
 	Ring     RingState     // the ring at the end of Scenario.Duration; empty if the run ended earlier
+	Keys     KeyState      // the keys when the run ended
+	Revived  int           // servers that had crashed for good, and were restarted because of Scenario.Revive
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }
@@ -170,6 +172,7 @@ type Event struct {
 	At time.Duration
 	// Kind names the event. For churn, it is "join", "restart", "leave", "crash" or "group". For the start of a fault,
 	// it is the value of Fault.Kind. For the end of a fault, it is that value with the suffix "-end".
+	// A graceful leave reports "leaving" when it starts, and "leave" when it has finished.
 	Kind string
 	Node int    // number of the host, or -1 for several hosts or the network
 	Note string // details

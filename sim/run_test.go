@@ -49,6 +49,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
 	"paper":             func(s *sim.Scenario) { s.Nodes, s.Duration = 60, 7*time.Minute },
+	"peer-to-peer":      func(s *sim.Scenario) { s.Nodes, s.Duration = 12, 3*time.Minute },
 	"commands":          func(*sim.Scenario) {},
 	"partial-faults":    func(*sim.Scenario) {},
 	"catching-up":       func(*sim.Scenario) {},
@@ -56,6 +57,8 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"reads":             func(s *sim.Scenario) { s.Duration = 20 * time.Second },
 	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },
 	"returning":         func(s *sim.Scenario) { s.VNodes, s.Node.Successors = 2, 8 },
+	"side-by-side":      func(s *sim.Scenario) { s.Duration = time.Minute },
+	"turnover":          func(s *sim.Scenario) { s.Duration = time.Minute },
 	"trace":             func(*sim.Scenario) {},
 	"matrix":            func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
 	"churn-groups":      func(s *sim.Scenario) { s.Nodes, s.Churn[0].Interval, s.Duration = 36, 40*time.Second, 2*time.Minute },

@@ -131,6 +131,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"max-key-bytes": "99", "max-value-bytes": "999", "admin": "off", "admin-names": "ring.example.com", "insecure": "true", "leave-on-stop": "true",
 		"gossip": "127.0.0.1:4", "gossip-advertise": "127.0.0.1:5", "gossip-pace": "5s", "routing-peers": "12", "finger-base": "4", "finger-candidates": "3", "minority": "serve", "forget-dead": "9m0s", "grace": "11m0s", "catch-up": "12", "tombstone-grace": "8h0m0s", "repair-interval": "3m0s", "repair-rate": "65536", "scrub-interval": "1h0m0s", "cache-bytes": "65536", "max-memory": "2097152", "zone": "here", "stop-timeout": "7s", "log-level": "debug", "log-format": "json", "dev": "true", "dev-nodes": "6", "dev-servers": "7",
 		"resp": "127.0.0.1:6", "resp-cluster": "127.0.0.1:8", "resp-single": "127.0.0.1:10", "resp-advertise": "127.0.0.1:9", "memcached": "127.0.0.1:7", "resp-timeout": "2s", "memcached-timeout": "3s", "allow-flush": "true", "tls": "on", "secret-file": "secret",
+		"peer-to-peer": "true", "stabilize-interval": "2s", "fix-fingers-interval": "3s",
 		"evict": "1=4GiB", "memcached-db": "1", "resp-password-file": "password", "resp-sentinel": "127.0.0.1:11", "resp-sentinel-name": "harbor=2", "tls-names": "redis.example.com",
 	}
 	for _, name := range newSettings().names() {
@@ -166,6 +167,22 @@ func TestEverySettingFromEverySource(t *testing.T) {
 			if got := strings.Trim(fmt.Sprint(values[settingOf(name)]), "[]"); got != value {
 				t.Errorf("%s from %s: got %s, want %s", name, source, got, value)
 			}
+		}
+	}
+}
+
+// An explicit setting overrides --peer-to-peer, even if it has the usual default value or comes from a weaker source.
+func TestPeerToPeerOnlyChangesDefaults(t *testing.T) {
+	for _, c := range []struct{ environ, flags, want string }{
+		{"", "", "3 2m0s 0s false"},
+		{"", "--peer-to-peer", "5 0s 10s true"},
+		{"", "--peer-to-peer --dev", "5 0s 10s false"},
+		{"CHORDD_PEER_TO_PEER=true", "--replicas=3 --forget-dead=0", "3 0s 0s true"},
+		{"CHORDD_GRACE=2m CHORDD_LEAVE_ON_STOP=false", "--peer-to-peer", "5 2m0s 10s false"},
+	} {
+		v := configValues(t, strings.Fields(c.environ), strings.Fields(c.flags)...)
+		if got := fmt.Sprintf("%v %v %v %v", v[flagReplicas], v[flagGrace], v[flagForgetDead], v[flagLeave]); got != c.want {
+			t.Errorf("%s chordd %s: got %s, want %s", c.environ, c.flags, got, c.want)
 		}
 	}
 }
@@ -239,6 +256,30 @@ func TestExplicitTombstoneGraceIsFixed(t *testing.T) {
 		}
 		if got := s.cfg.FixedTombstoneGrace; got != c.want {
 			t.Errorf("%v %v: fixed = %v, want %v", c.args, c.environ, got, c.want)
+		}
+	}
+}
+
+// Only an explicit false keeps an in-memory server from handing off its data, also in the output of "chordd config".
+func TestExplicitLeaveOnStop(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for value, want := range map[string]bool{"": false, "true": false, "false": true} {
+		s, again := newSettings(), newSettings()
+		if err := s.load([]string{"CHORDD_STORE=memory", "CHORDD_LEAVE_ON_STOP=" + value}); err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := s.print(environment{stdout: &text}.page(), "yaml"); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile("chord.yaml", []byte(text.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := again.load([]string{"CHORDD_CONFIG=chord.yaml"}); err != nil {
+			t.Fatal(err)
+		}
+		if s.cfg.StayOnStop != want || again.cfg.StayOnStop != want {
+			t.Errorf("%q: StayOnStop is %v, and %v from the printed file; want %v", value, s.cfg.StayOnStop, again.cfg.StayOnStop, want)
 		}
 	}
 }

@@ -30,7 +30,9 @@ var ours = []struct{ dir, imports string }{
 	{"internal/activity", "ring"},
 	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
+	{"internal/defaults", "ring node/kv"},
 	{"internal/census", "ring node/kv"},
+	{"internal/forced", "ring"},
 	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
@@ -55,7 +57,7 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/activity internal/dataformat internal/handover internal/reach internal/retry internal/redis"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis"
 	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
 )
 
@@ -64,7 +66,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/bulk", "internal/census", "internal/headroom", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

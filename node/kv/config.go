@@ -45,8 +45,14 @@ type Config struct {
 	// replicas are lost. In addition, the missing replicas may still be running on the other side of a network
 	// partition, and any writes that they acknowledge there are lost.
 	//
+	// A range without any surviving replica starts empty, but only on a server that reaches most of its neighbors.
+	//
 	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
+	// PeerToPeer marks a ring whose servers come and go without an operator. ForgetDead then takes effect only on a
+	// server that still reaches most of its neighbors, so that an isolated server does not give up on the rest of the
+	// ring. Unlike "chordd --peer-to-peer", this field changes no other setting.
+	PeerToPeer bool
 
 	// Grace is the longest time to wait before replacing a replica that is down. The wait gives the replica a chance to
 	// return with its data. The wait is shorter if there is little data to copy. If Grace is 0, the replica is replaced at
@@ -83,7 +89,8 @@ type Config struct {
 	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
 	// servers. If the store is empty, the server waits four times SweepInterval.
 	SweepInterval time.Duration
-	// RepairArcs is the number of key ranges that a server repairs concurrently.
+	// RepairArcs is the number of key ranges that a server repairs concurrently. With PeerToPeer, it limits only bulk
+	// copies.
 	RepairArcs int
 	// RepairRate limits the bandwidth of bulk transfers, in bytes per second. It applies when a server repairs replicas,
 	// moves records that belong on other servers, or leaves the ring. 0 disables the limit.
@@ -247,8 +254,8 @@ func (c Config) Validate() error {
 		name string
 		d    time.Duration
 	}{
-		{"stabilize interval", c.StabilizeInterval},
-		{"fix-fingers interval", c.FixFingersInterval},
+		{"stabilize-interval", c.StabilizeInterval},
+		{"fix-fingers-interval", c.FixFingersInterval},
 		{"repair interval", c.RepairInterval},
 		{"sweep interval", c.SweepInterval},
 		{"settle delay", c.SettleDelay},

@@ -8,11 +8,15 @@ import (
 	"math"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -40,14 +44,19 @@ func (c *Client) withServer(ctx context.Context, addr string, call func(ctx cont
 // recordHealth updates the health of a server from the outcome of an RPC. A failure is ignored if the caller's ctx has
 // ended, because it then says nothing about the server.
 func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
+	s.conn.Failed(err)
 	switch {
-	case err == nil || !deadServer(err):
+	case err == nil:
 		s.answered()
-	case ctx.Err() == nil:
+	case ctx.Err() != nil:
+	case !deadServer(err):
+		s.answered()
+	default:
+		first := s.failures.Load() == 0
 		s.failed(time.Now())
 		c.table.forgetServer(s.addr)
-		if errors.Is(err, wire.ErrWrongCluster) {
-			c.hello.Store(nil) // a new ring may have replaced the one that the client knew
+		if first || errors.Is(err, wire.ErrWrongCluster) { // more servers may have gone, or the whole ring
+			c.refresher.soon()
 		}
 	}
 }
@@ -56,7 +65,7 @@ func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 func deadServer(err error) bool {
 	var remote *wire.RemoteError
 	if errors.As(err, &remote) {
-		return errors.Is(err, node.ErrNotReady) || errors.Is(err, wire.ErrWrongCluster)
+		return errors.Is(err, node.ErrNotReady) || errors.Is(err, wire.ErrWrongCluster) || demandsTLS(err)
 	}
 	return errors.Is(err, node.ErrUnreachable)
 }
@@ -114,12 +123,18 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 		if err != nil {
 			return err
 		}
-		hello, err = wire.HelloFromProto(addr, m)
-		if err == nil {
-			c.servers.cluster.SetFirst(hello.Cluster)
-			c.clock.note(hello.RingTime)
+		h, err := wire.HelloFromProto(addr, m)
+		if err != nil {
+			return err
 		}
-		return err
+		c.servers.cluster.SetFirst(h.Cluster)
+		c.refresher.start.Do(func() { c.spawn(c.maintain) })
+		if own, _ := c.servers.cluster.Cluster(); !h.Cluster.IsZero() && h.Cluster != own { // the call began before the ring was known
+			return fmt.Errorf("%s: %w: %w: it belongs to cluster %v instead of %v", addr, node.ErrUnreachable, wire.ErrWrongCluster, h.Cluster, own)
+		}
+		hello = h
+		c.clock.note(h.RingTime)
+		return nil
 	})
 	return hello, err
 }
@@ -170,6 +185,7 @@ func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []
 // keyPage is a replica's response to a List request.
 type keyPage struct {
 	node.Listing
+	server  string // the ID of the server that responded; empty for an earlier release
 	omitted uint64 // identifies the set of tombstones that the replica has left out
 	more    bool   // the key range may continue after the last entry
 }
@@ -181,9 +197,16 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
 		filter := census.FilterOf(ctx)
 		request.Databases, request.Prefix = uint32(filter.Databases), filter.Prefix
-		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
+		var header metadata.MD
+		list := func(ctx context.Context, m *chordv1.ListRequest, opts ...grpc.CallOption) (*chordv1.ListResponse, error) {
+			return chordv1.NewReplicaServiceClient(s.conn).List(ctx, m, append(opts, grpc.Header(&header))...)
+		}
+		m, err := link.Invoke(ctx, addr, list, request)
 		if err != nil {
 			return err
+		}
+		if ids := header[self.ResponderKey]; len(ids) > 0 {
+			l.server = ids[0]
 		}
 		l.Entries, err = wire.EntriesFromProto(m.GetEntries())
 		if err == nil && len(l.Entries) > limit {
