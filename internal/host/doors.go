@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/sentinel"
+	"github.com/chordkv/chord/internal/sharedscripts"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -27,13 +28,13 @@ type address struct{ setting, addr string }
 func (c *Config) door(setting string) *string {
 	return map[string]*string{
 		frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.RespSingle: &c.RespSingle, frontend.Memcached: &c.Memcached,
-		frontend.RespSentinel: &c.RespSentinel,
+		frontend.RespSentinel: &c.RespSentinel, frontend.RespReplica: &c.RespReplica,
 	}[setting]
 }
 
 // doors holds a server's Redis and memcached listeners, and the ring client that they share.
 func (c Config) doors() (all []address) {
-	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle, frontend.RespSentinel} {
+	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle, frontend.RespReplica, frontend.RespSentinel} {
 		if addr := *c.door(setting); enabled(addr) {
 			all = append(all, address{setting, addr})
 		}
@@ -72,7 +73,7 @@ type doors struct {
 
 // build creates the configured doors, which accept no connections until open is called. Even without any, it makes the
 // server run the Redis commands that other servers send to it.
-func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err error) {
+func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringServer *rpc.Server) (err error) {
 	if d.client, err = d.localClient.client(); err != nil {
 		return err
 	}
@@ -81,6 +82,9 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 			Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
 		}
 		d.directory.ListenHost, _, _ = net.SplitHostPort(listening.String())
+		if d.directory.Ports, err = d.cfg.portMap(); err != nil {
+			return err
+		}
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.member.encryption.guard
@@ -90,6 +94,9 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 	}
 	if d.sentinel, err = d.newSentinel(keys); err != nil {
 		return err
+	}
+	if d.sentinel != nil {
+		d.directory.Sentinel = d.sentinel
 	}
 	if d.cache != nil {
 		keys.Bounds = d.cache.Bound
@@ -120,6 +127,7 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 	}
 	d.tunnels = door.NewServer(configure(frontend.Resp)) // not gated, because operators need the error replies
 	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
+	protocols.ShareScripts(sharedscripts.Server{Addr: d.local.Addr, Process: d.core, RPC: ringServer, Peers: d.localClient.member.peers})
 	return nil
 }
 

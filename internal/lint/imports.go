@@ -31,6 +31,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
 	{"internal/census", "ring node/kv"},
+	{"internal/feed", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
@@ -64,7 +65,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/bulk", "internal/census", "internal/headroom", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/feed", "internal/headroom", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

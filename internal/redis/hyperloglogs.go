@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/chordkv/chord/internal/redis/hyperloglog"
+import (
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/redis/hyperloglog"
+)
 
 const (
 	errNotSketch     Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
@@ -52,6 +55,8 @@ func (v *Value) putSketch(s *hyperloglog.Sketch) error {
 		return MemoryError(err)
 	}
 	v.edit(s.Bytes())
+	v.private = s.Dense() // a sparse sketch may have written to its spare capacity
+	v.notify(feed.PFAdd)
 	return nil
 }
 
@@ -71,6 +76,9 @@ func (v *Value) addToSketch(elements [][]byte) (changed bool, err error) {
 	s, err := v.sketch()
 	if err != nil {
 		return false, err
+	}
+	if v.private && s.Dense() { // a series of PFADD copies the value only once, and a dense update cannot fail
+		s.Adopt()
 	}
 	for _, element := range elements {
 		raised, err := s.Add(element)

@@ -88,7 +88,7 @@ func (s *session) supportsTxn(ctx context.Context, key []byte) bool {
 func (s *session) takesAsync(cmd *command, args [][]byte, last bool) bool {
 	p := s.pipeline
 	switch {
-	case len(args) > maxAsyncArgs:
+	case len(args) > maxAsyncArgs, s.tracker.mayBlock(s.db):
 		return false
 	case s.tx.open && cmd.mode&immediate == 0: // it is only queued
 		return true
@@ -126,7 +126,7 @@ func (s *session) onlyJoinsPipeline(cmd *command, args [][]byte) bool {
 	case cmd.Name == "eval", cmd.Name == "eval_ro":
 		return declaresKeys(args) && lua.Cached(s.door.scripts, args[1])
 	case cmd.Name == "evalsha", cmd.Name == "evalsha_ro":
-		return declaresKeys(args)
+		return declaresKeys(args) && lua.ByDigest(s.door.scripts, args[1]) != nil
 	}
 	return cmd.Name == "ping" && len(args) == 1 // a message could have to wait for memory
 }

@@ -98,12 +98,12 @@ func TestPFCountCachesOnlyIfAllowed(t *testing.T) {
 	})
 }
 
-// withoutHyperLogLogs is a ring whose owners do not know the HyperLogLog commands. It renames them in programs.
-type withoutHyperLogLogs struct{ door.Ring }
+// withoutNewCommands is a ring whose owners do not know the commands of oldowner.go. It renames them in programs.
+type withoutNewCommands struct{ door.Ring }
 
-func (r withoutHyperLogLogs) Do(ctx context.Context, op node.Op) (node.Result, error) {
+func (r withoutNewCommands) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if op.Kind == node.OpProgram {
-		op.Value = []byte(strings.NewReplacer("pfadd", "xxadd", "pfcount", "xxcount", "pfmerge", "xxmerge").Replace(string(op.Value)))
+		op.Value = []byte(strings.NewReplacer("pfadd", "xxadd", "pfcount", "xxcount", "pfmerge", "xxmerge", "dump", "xxmp", "restore", "xxstore").Replace(string(op.Value)))
 	}
 	return r.Ring.Do(ctx, op)
 }
@@ -111,7 +111,7 @@ func (r withoutHyperLogLogs) Do(ctx context.Context, op node.Op) (node.Result, e
 func TestHyperLogLogsAtOldOwner(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := doortest.New(t)
-		c := newDoor(t, p, Config{Keys: localKeys(withoutHyperLogLogs{p})}).talk(t)
+		c := newDoor(t, p, Config{Keys: localKeys(withoutNewCommands{p})}).talk(t)
 		refused := "-" + string(errOldOwner)
 		for _, command := range []string{"pfadd k a", "pfcount k", "pfmerge {t}a {t}b"} {
 			c.expectPipeline(command, refused)
@@ -121,5 +121,38 @@ func TestHyperLogLogsAtOldOwner(t *testing.T) {
 			t.Errorf("EXEC: got %q", got)
 		}
 		c.expectPipeline("llen l; exists k", ":2 :0")
+	})
+}
+
+// Pipelined additions share their commits, and updating a value in place changes no copy of it.
+func TestPipelinedAdditionsToDenseCounters(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, c := startSpy(t)
+		add := func(key string, from, to int) {
+			args := []string{"pfadd", key}
+			for i := from; i < to; i++ {
+				args = append(args, fmt.Sprint(i))
+			}
+			c.ask(args...)
+		}
+		add("{t}a", 0, 4000)
+		s.fail()
+		var pipeline strings.Builder
+		for i := 4000; i < 4400; i++ {
+			if i == 4200 {
+				pipeline.WriteString("copy {t}a {t}half\r\n")
+			}
+			fmt.Fprintf(&pipeline, "pfadd {t}a %d\r\n", i)
+		}
+		c.say(pipeline.String())
+		if len(s.batches) > 5 {
+			t.Errorf("400 additions took %d requests", len(s.batches))
+		}
+		for key, n := range map[string]int{"{t}half": 4200, "{t}a": 4400} {
+			add(key+"want", 0, n)
+			if c.ask("get", key) != c.ask("get", key+"want") {
+				t.Errorf("%s differs from a counter of %d elements", key, n)
+			}
+		}
 	})
 }

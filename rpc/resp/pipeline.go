@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/scriptsearch"
 )
 
 // pipeline holds the commands on keys that a client sent together. Commands on the same key run in order, and commands
@@ -46,6 +48,8 @@ type pipeline struct {
 	taken   int             // bytes of input
 	blocked *blockedCommand // the last command, if it is a blocking pop
 	feeding feeding         // see precedence.go
+
+	scriptSearch *scriptsearch.Search // of the run; nil until it needs one
 
 	// These fields save allocations.
 	v          redis.Value    // of the current read; zero between reads
@@ -156,7 +160,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	var op node.Op
 	var err error
 	if cmd.Flags&redis.ReadOnly != 0 {
-		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.level}
+		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.readLevel()}
 		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0 || s.noTouch && cmd.Name != "touch"
 	} else if cmd.ParseOp != nil {
 		op, st.answer = cmd.ParseOp(args)
@@ -179,9 +183,25 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	}
 	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
 	if st.answer == nil && !op.Bare {
-		p.reads, p.size = p.reads+1, p.size+totalLen(args[1:])
+		p.size += totalLen(args[1:])
+		if cmd.Name != "pfadd" || !p.repeatsKey() {
+			p.reads++
+		}
 	}
 	return err
+}
+
+// repeatsKey reports whether one of the recent steps has the command and the key of the last step. Such a PFADD reads no
+// further value and replies with one digit, so it need not end the run. Each run rewrites 12 KB for each of its counters.
+func (p *pipeline) repeatsKey() bool {
+	const recent = 64
+	last := len(p.steps) - 1
+	for i := last - 1; i >= max(0, last-recent); i-- {
+		if p.steps[i].cmd == p.steps[last].cmd && bytes.Equal(p.ops[i].Key, p.ops[last].Key) {
+			return true
+		}
+	}
+	return false
 }
 
 // addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.

@@ -29,18 +29,22 @@ type session struct {
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
 	subscriber subscriber
+	tracker    *tracker                         // nil unless CLIENT TRACKING is on
 	slots      *slots                           // on the cluster port: the slot assignment for the current run
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	replicas   int16      // for WAIT: the replicas besides the owner that acknowledged the last write
+	acks       int16      // the replicas that acknowledged the last write, including the owner; 0 before the first write
 	level      node.Level // of reads
 	silent     silence
 	cluster    bool // the connection is on the cluster port
 	standalone bool // the connection is on the stand-alone port
+	replica    bool // it is on the replica port, which is a stand-alone port too
 	noTouch    bool // CLIENT NO-TOUCH
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
+
+	eventTopics int32 // the number of subscriptions to keyspace notifications
 }
 
 // silence is what CLIENT REPLY asks for.
@@ -146,12 +150,15 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	if s.client.inMulti.Load() != queued {
 		s.client.inMulti.Store(queued)
 	}
-	p.renewed = nil
+	p.renewed, p.scriptSearch = nil, nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
 		pipelines.Put(p) // but not after a panic
 	}
 	s.parser.Release()
+	if s.tracker != nil {
+		s.tracker.Replying()
+	}
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
@@ -173,6 +180,7 @@ func (s *session) replyBytes() int { return len(s.Out) + s.pipeline.buffered }
 // Close implements door.Session.
 func (s *session) Close() {
 	s.dropSubscriptions()
+	s.stopTracking()
 	s.tx.end(s.door)
 	if s.pipeline != nil { // a command has panicked
 		s.pipeline.execution.tx.end(s.door)
@@ -216,6 +224,9 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 			return
 		}
 		ctx = s.current(ctx)
+	}
+	if s.tracker != nil {
+		s.trackKeys(cmd, args, err == nil && !put)
 	}
 	before := len(s.pipeline.calls)
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -32,7 +33,7 @@ func withTokens(t *testing.T) (d *Door, login func(access.Grant) string) {
 // belongs to another client. Every other command must refuse a token for another prefix.
 var openToAll = strings.Fields(`
 	acl|whoami asking auth bgsave client|getname client|id client|info client|kill client|list client|no-evict client|no-touch
-	client|reply client|setinfo client|setname client|tracking cluster|info cluster|keyslot cluster|myid cluster|nodes
+	client|caching client|reply client|setinfo client|setname client|tracking cluster|info cluster|keyslot cluster|myid cluster|nodes
 	cluster|shards cluster|slots command command|count command|docs command|getkeys command|info command|list config|get
 	discard echo exec function|flush hello info lastsave latency|latest latency|reset module|list multi ping
 	pubsub|channels pubsub|shardchannels punsubscribe quit readonly readwrite reset role save script|exists script|kill
@@ -58,7 +59,8 @@ func TestEveryCommandRefusesAnotherPrefix(t *testing.T) {
 		operator.ask("config", "set", "slowlog-log-slower-than", "0")
 		operator.say(bulks("eval", "return redis.error_reply('"+strings.ToUpper(secret)+" x')", "0"))
 		sha := strings.Fields(operator.ask("script", "load", "return redis.call('get', KEYS[1])"))[1]
-		words := strings.NewReplacer("BIG", "v", "SHA", sha, "MAX", "100", "LASTBYTE", "1", "LASTBIT", "1", "GLOB", "*", "-170000", "-9")
+		words := strings.NewReplacer("BIG", "v", "SHA", sha, "MAX", "100", "LASTBYTE", "1", "LASTBIT", "1", "GLOB", "*", "-170000", "-9",
+			"PAYLOAD", payloadOf(node.List, nil))
 
 		for _, s := range allSamples(t, d) {
 			// send runs the sample in all three ways. Its keys have the prefix, except the one at the position own.
