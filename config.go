@@ -20,7 +20,11 @@ import (
 // settings translates c to the configuration of package host.
 func (c Config) settings(ctx context.Context) (host.Config, host.Options, error) {
 	h := host.DefaultConfig()
-	h.Data, h.Join, h.Bootstrap, h.Zone, h.LeaveOnStop = c.Data, c.Join, c.Expect, c.Zone, c.Leave
+	if c.PeerToPeer {
+		h = host.PeerToPeerConfig()
+	}
+	h.Data, h.Join, h.Bootstrap, h.Zone = c.Data, c.Join, c.Expect, c.Zone
+	h.LeaveOnStop = h.LeaveOnStop || c.Leave
 	h.Listen, h.Advertise, h.Admin = c.Listen, c.Advertise, cmp.Or(c.Admin, host.Off)
 	h.Token, h.SecretFile, h.Insecure = c.Token, c.SecretFile, !c.encrypted()
 	h.Resp, h.RespSingle, h.RespPasswordFile = c.Resp, c.RespSingle, c.RespPasswordFile

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -45,7 +46,7 @@ type Gossip struct {
 
 // DefaultGossip returns the gossip parameters that chordd uses by default. With these parameters, the model injects no
 // false or delayed failure reports. To enable gossip, set Gossip.On in the result.
-func DefaultGossip() Gossip { return PacedGossip(1500 * time.Millisecond) }
+func DefaultGossip() Gossip { return PacedGossip(defaults.GossipPace) }
 
 // PacedGossip returns the gossip parameters for the given interval between probes. A real server gets the same
 // parameters from rpc/gossip.PacedConfig. To enable gossip, set Gossip.On in the result.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/yamlfile"
 	"github.com/chordkv/chord/node"
 )
@@ -16,12 +17,32 @@ const (
 	PresetPaper   = "paper"   // the protocol of the Chord papers: fixed timers and no shortcuts
 )
 
-// UsePreset selects a preset, and replaces all protocol parameters (Scenario.Node) with the preset's values. Validate
-// reports an unknown name.
-func (s *Scenario) UsePreset(name string) { s.Preset, s.Node = name, presetConfig(name) }
+// UsePreset selects a preset, and replaces all protocol parameters (Scenario.Node) with the preset's values. The
+// preset "chordd" has all of chordd's defaults, so it also sets VNodes, Placement and Gossip.On. Validate reports an
+// unknown name.
+func (s *Scenario) UsePreset(name string) {
+	s.Preset, s.Node = name, presetConfig(name)
+	if name == defaults.Preset {
+		s.VNodes, s.Placement, s.Gossip.On = defaults.VNodes, defaults.Placement.String(), true
+	}
+}
+
+// implied returns the values of the fields that a file with the scenario's preset and peer-to-peer setting omits.
+func (s *Scenario) implied() Scenario {
+	base := DefaultScenario()
+	base.UsePreset(s.Preset)
+	if s.Node.PeerToPeer {
+		base.Node = defaults.PeerToPeer(base.Node)
+	}
+	base.Preset, base.Node.PeerToPeer = "", false // the file must state these two
+	return base
+}
 
 // presetConfig returns the protocol parameters of a preset, or the defaults if the name is unknown.
 func presetConfig(name string) node.Config {
+	if name == defaults.Preset {
+		return defaults.Node()
+	}
 	c := defaultConfig()
 	if name == PresetPaper {
 		c.PlainMaintenance, c.PlainLookups = true, true
@@ -32,14 +53,13 @@ func presetConfig(name string) node.Config {
 	return c
 }
 
-// decodeScenario reads a scenario without validating it. The preset provides the defaults, wherever it stands in the
-// text, so a text that names a preset is read twice.
+// decodeScenario reads a scenario without validating it. The preset and node.peer-to-peer provide defaults, wherever
+// they stand in the text, so a text that has either is read twice.
 func decodeScenario(text []byte) (Scenario, *yamlfile.Result) {
 	s := DefaultScenario()
 	d := scenarioFormat.Decode(text, &s)
-	if preset := s.Preset; preset != "" {
-		s = DefaultScenario()
-		s.UsePreset(preset)
+	if s.Preset != "" || s.Node.PeerToPeer {
+		s = s.implied()
 		d = scenarioFormat.Decode(text, &s)
 	}
 	return s, d
@@ -54,11 +74,11 @@ type Parameter struct {
 
 // Parameters lists every protocol parameter in c, except the deprecated ones, which have no effect.
 func Parameters(c node.Config) []Parameter {
-	values, defaults := reflect.ValueOf(c), reflect.ValueOf(defaultConfig())
+	values, usual := reflect.ValueOf(c), reflect.ValueOf(defaultConfig())
 	var list []Parameter
 	for i, name := range yamlfile.FieldNames(values.Type()) {
 		if !slices.Contains(ignoredSettings, name) {
-			list = append(list, Parameter{name, fmt.Sprint(values.Field(i)), fmt.Sprint(defaults.Field(i))})
+			list = append(list, Parameter{name, fmt.Sprint(values.Field(i)), fmt.Sprint(usual.Field(i))})
 		}
 	}
 	return list

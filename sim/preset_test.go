@@ -22,11 +22,30 @@ func TestPresetProvidesDefaults(t *testing.T) {
 		t.Errorf("the scenario does not survive as\n%s", s.YAML())
 	}
 	for text, want := range map[string]string{
-		"preset: papers": `preset: the value is "papers", but must be one of: default, paper`,
+		"preset: papers": `preset: the value is "papers", but must be one of: default, paper, chordd`,
 		"preset: paper\nnode: {finger-candidates: 4}": "node.finger-candidates: the value must be at most 1",
 	} {
 		if _, err := sim.ParseScenario("test.yaml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestChorddPresetAndPeerToPeer(t *testing.T) {
+	for text, want := range map[string]string{
+		"preset: chordd": "8 slot true 16; 3 2m0s 0s",
+		"vnodes: 1\ngossip: {on: false}\npreset: chordd":     "1 slot false 16; 3 2m0s 0s",
+		"preset: chordd\nnode: {peer-to-peer: true}":         "8 slot true 16; 5 0s 10s",
+		"node: {replicas: 3, peer-to-peer: true, grace: 1s}": "1  false 1; 3 1s 10s",
+	} {
+		s := parse(t, text)
+		c := s.Node
+		got := fmt.Sprintf("%v %v %v %v; %v %v %v", s.VNodes, s.Placement, s.Gossip.On, c.FingerCandidates, c.Replicas, c.Grace, c.ForgetDead)
+		if got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+		if again := parse(t, string(s.YAML())); !reflect.DeepEqual(again, s) {
+			t.Errorf("%q does not survive as\n%s", text, s.YAML())
 		}
 	}
 }

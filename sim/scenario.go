@@ -33,7 +33,7 @@ type Scenario struct {
 	Crash        string        // what a crash stops: machine (default, Host.Crash) or process (Host.Kill)
 	Placement    string        // how keys map to ring positions: sha256 (default) or slot, which keeps hash tags together
 
-	// Preset selects the defaults of Node in a scenario file: default or paper. In Go, call UsePreset, because assigning
+	// Preset selects the defaults in a scenario file: default, paper or chordd. In Go, call UsePreset, because assigning
 	// to this field does not change Node.
 	Preset string
 

@@ -12,9 +12,7 @@ import (
 
 // YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults.
 func (s Scenario) YAML() []byte {
-	defaults := DefaultScenario()
-	defaults.Node = presetConfig(s.Preset)
-	items := encodeStruct(reflect.ValueOf(s), reflect.ValueOf(defaults))
+	items := encodeStruct(reflect.ValueOf(s), reflect.ValueOf(s.implied()))
 	if s.Seed == DefaultScenario().Seed {
 		items = append(items, yaml.MapItem{Key: "seed", Value: s.Seed})
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/yamlfile"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -61,7 +62,7 @@ func (s Scenario) problems() []Problem {
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
 	v.oneOf("placement", s.Placement, ring.BySHA256.String(), ring.BySlot.String(), "")
-	v.oneOf("preset", s.Preset, PresetDefault, PresetPaper, "")
+	v.oneOf("preset", s.Preset, PresetDefault, PresetPaper, defaults.Preset, "")
 	v.nodeConfig(s.Node)
 	v.network(s.Network)
 	v.duration("disk.sync-interval", s.Disk.SyncInterval, 0)

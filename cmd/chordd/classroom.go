@@ -65,8 +65,6 @@ func (s *settings) adjustForClassroom() {
 		{"routing-peers", &c.RoutingPeers, 0},
 		{"finger-candidates", &c.FingerCandidates, 1},
 	} {
-		if _, given := s.origins[d.name]; !given {
-			*d.field, s.origins[d.name] = d.value, originClassroom
-		}
+		replaceDefault(s, d.name, originClassroom, d.field, d.value)
 	}
 }

@@ -131,6 +131,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"max-key-bytes": "99", "max-value-bytes": "999", "admin": "off", "admin-names": "ring.example.com", "insecure": "true", "leave-on-stop": "true",
 		"gossip": "127.0.0.1:4", "gossip-advertise": "127.0.0.1:5", "gossip-pace": "5s", "routing-peers": "12", "finger-base": "4", "finger-candidates": "3", "minority": "serve", "forget-dead": "9m0s", "grace": "11m0s", "catch-up": "12", "tombstone-grace": "8h0m0s", "repair-interval": "3m0s", "repair-rate": "65536", "scrub-interval": "1h0m0s", "cache-bytes": "65536", "max-memory": "2097152", "zone": "here", "stop-timeout": "7s", "log-level": "debug", "log-format": "json", "dev": "true", "dev-nodes": "6", "dev-servers": "7",
 		"resp": "127.0.0.1:6", "resp-cluster": "127.0.0.1:8", "resp-single": "127.0.0.1:10", "resp-advertise": "127.0.0.1:9", "memcached": "127.0.0.1:7", "resp-timeout": "2s", "memcached-timeout": "3s", "allow-flush": "true", "tls": "on", "secret-file": "secret",
+		"peer-to-peer": "true", "stabilize-interval": "2s", "fix-fingers-interval": "3s",
 		"evict": "1=4GiB", "memcached-db": "1", "resp-password-file": "password", "resp-sentinel": "127.0.0.1:11", "resp-sentinel-name": "harbor=2", "tls-names": "redis.example.com",
 	}
 	for _, name := range newSettings().names() {
@@ -166,6 +167,22 @@ func TestEverySettingFromEverySource(t *testing.T) {
 			if got := strings.Trim(fmt.Sprint(values[settingOf(name)]), "[]"); got != value {
 				t.Errorf("%s from %s: got %s, want %s", name, source, got, value)
 			}
+		}
+	}
+}
+
+// An explicit setting overrides --peer-to-peer, even if it has the usual default value or comes from a weaker source.
+func TestPeerToPeerOnlyChangesDefaults(t *testing.T) {
+	for _, c := range []struct{ environ, flags, want string }{
+		{"", "", "3 2m0s 0s false"},
+		{"", "--peer-to-peer", "5 0s 10s true"},
+		{"", "--peer-to-peer --dev", "5 0s 10s false"},
+		{"CHORDD_PEER_TO_PEER=true", "--replicas=3 --forget-dead=0", "3 0s 0s true"},
+		{"CHORDD_GRACE=2m CHORDD_LEAVE_ON_STOP=false", "--peer-to-peer", "5 2m0s 10s false"},
+	} {
+		v := configValues(t, strings.Fields(c.environ), strings.Fields(c.flags)...)
+		if got := fmt.Sprintf("%v %v %v %v", v[flagReplicas], v[flagGrace], v[flagForgetDead], v[flagLeave]); got != c.want {
+			t.Errorf("%s chordd %s: got %s, want %s", c.environ, c.flags, got, c.want)
 		}
 	}
 }

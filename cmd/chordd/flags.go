@@ -33,6 +33,9 @@ const (
 	flagMaxMemory  = "max-memory"
 	flagTombstone  = "tombstone-grace"
 	flagGrace      = "grace"
+	flagReplicas   = "replicas"
+	flagForgetDead = "forget-dead"
+	flagLeave      = "leave-on-stop"
 	flagMinority   = "minority"
 	flagCatchUp    = "catch-up"
 	flagLogLevel   = "log-level"
@@ -56,7 +59,7 @@ var obsoleteFlags = []string{flagMinority, flagCatchUp}
 // newFlags returns the flags that fill cfg, in the order of --help. Their names are also the keys of a configuration
 // file and, in capitals, the environment variables.
 func newFlags(cfg *Config, file *string) *pflag.FlagSet {
-	d := DefaultConfig()
+	d, peer := DefaultConfig(), host.PeerToPeerConfig()
 	*cfg = d
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
@@ -73,8 +76,11 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "number `N` of other servers whose ring positions this server remembers from gossip, so that it can find a key's owner in one hop. With 0, lookups use only Chord's multi-hop routing (finger tables and successor lists)")
 	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "base `B` of the finger table, which holds a virtual node's routing shortcuts. B must be a power of two from 2 to 256. With a larger base, lookups take fewer hops, but the table is larger")
 	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "for each entry of the finger table (a virtual node's routing shortcuts), consider `N` virtual nodes and choose the one with the lowest latency")
+	f.DurationVar(&cfg.StabilizeInterval, "stabilize-interval", d.StabilizeInterval, "how often a virtual node checks its neighbors on the ring after a change. While nothing changes, a shorter interval grows to 30s")
+	f.DurationVar(&cfg.FixFingersInterval, "fix-fingers-interval", d.FixFingersInterval, "how often a virtual node refreshes one entry of its finger table. After a pass over the table, it waits ten times as long")
+	f.BoolVar(&cfg.PeerToPeer, "peer-to-peer", d.PeerToPeer, fmt.Sprintf("run a ring whose servers come and go without an operator. Changes the defaults to --replicas %d --grace %v --forget-dead %v --leave-on-stop, so acknowledged writes can be lost if most replicas of a key fail together. Use it on every server", peer.Replicas, peer.Grace, peer.ForgetDead))
 	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "no longer has any effect")
-	f.DurationVar(&cfg.ForgetDead, "forget-dead", d.ForgetDead, "how long to wait after losing quorum before continuing with the surviving replicas; 0 waits forever. Continuing loses any writes that reached only the missing replicas")
+	f.DurationVar(&cfg.ForgetDead, flagForgetDead, d.ForgetDead, "how long to wait after losing quorum before continuing with the surviving replicas; 0 waits forever. Continuing loses any writes that reached only the missing replicas")
 	f.DurationVar(&cfg.Grace, flagGrace, d.Grace, "maximum time to wait for a failed server to return before re-replicating its keys. The wait is shorter if there is little data to copy. With 0 (the default with --dev), re-replication starts at once")
 	f.IntVar(&cfg.CatchUp, flagCatchUp, d.CatchUp, "no longer has any effect")
 	for _, name := range obsoleteFlags {
@@ -90,7 +96,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.MaxMemory, flagMaxMemory, d.MaxMemory, "with --store memory, reject writes once keys and values take this many `BYTES`, for example 2G. With --dev, all servers share the limit. 0 means 40% of the available memory")
 	f.Var(cli.NewList(&cfg.Evict), "evict", "bound a Redis database by evicting keys: `DB=SIZE[,POLICY]`, for example 1=4GiB,allkeys-lfu. SIZE is for the whole ring, without replicas. POLICY is one of Redis's maxmemory policies, and defaults to allkeys-lru. Can be repeated. Use the same value on every server")
 
-	f.IntVar(&cfg.Replicas, "replicas", d.Replicas, "store each key on `N` servers. Use the same value on every server")
+	f.IntVar(&cfg.Replicas, flagReplicas, d.Replicas, "store each key on `N` servers. Use the same value on every server")
 	f.IntVar(&cfg.WriteQuorum, "write-quorum", d.WriteQuorum, "acknowledge a write once `W` replicas have stored it; 0 means a majority")
 	f.IntVar(&cfg.ReadQuorum, "read-quorum", d.ReadQuorum, "read from `R` replicas; 0 means a majority")
 	f.IntVar(&cfg.Successors, "successors", d.Successors, "length of each virtual node's successor list, which tracks the next virtual nodes on the ring. The length must exceed the number of consecutive virtual nodes that may fail at once")
@@ -119,7 +125,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto (if other machines can reach this server) or on (always)")
 	f.Var(cli.NewList(&cfg.TLSNames), "tls-names", "further host `NAMES` or IP addresses for this server's TLS certificate, such as those of a load balancer or a Kubernetes Service. The certificate always contains the machine's name and the hosts in --listen and --advertise")
 	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then creates its own TLS certificate from the first secret, and accepts certificates and tokens that were created from any listed secret")
-	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
+	f.BoolVar(&cfg.LeaveOnStop, flagLeave, d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
 	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
 
 	f.Var(newChoice(&cfg.LogLevel, "debug", "info", "warn", "error"), flagLogLevel, "minimum level of messages to log")
@@ -138,12 +144,12 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 func groupFlags(f *pflag.FlagSet) {
 	group := func(title, names string) { cli.GroupFlags(f, title, strings.Fields(names)...) }
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
-	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
+	group("Ring:", "peer-to-peer replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
 	group("Storage:", "store sync max-memory evict max-key-bytes max-value-bytes")
 	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-sentinel-name resp-cluster resp-advertise resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
-		"cache-bytes repair-interval repair-rate scrub-interval")...)
+		"stabilize-interval fix-fingers-interval cache-bytes repair-interval repair-rate scrub-interval")...)
 }
 
 // registerCompletions offers values, files and directories for the flags.

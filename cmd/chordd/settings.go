@@ -24,6 +24,7 @@ const (
 	tokenVariable = envPrefix + "TOKEN"
 	originDefault = "default"
 	originDev     = "default of --dev"
+	originPeer    = "default of --peer-to-peer"
 )
 
 // settings collects a Config from its sources: a flag beats the environment, which beats the file, which beats the
@@ -56,6 +57,7 @@ func (s *settings) load(environ []string) error {
 	}
 	s.cfg.Tidy()
 	_, s.cfg.FixedTombstoneGrace = s.origins[flagTombstone]
+	s.adjustForPeerToPeer()
 	s.adjustForDev()
 	s.listenAsBefore()
 	for _, name := range obsoleteFlags {
@@ -197,26 +199,40 @@ func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 	return nil
 }
 
+// adjustForPeerToPeer replaces the defaults that are different for --peer-to-peer.
+func (s *settings) adjustForPeerToPeer() {
+	if !s.cfg.PeerToPeer {
+		return
+	}
+	peer := host.PeerToPeerConfig()
+	replaceDefault(s, flagReplicas, originPeer, &s.cfg.Replicas, peer.Replicas)
+	replaceDefault(s, flagGrace, originPeer, &s.cfg.Grace, peer.Grace)
+	replaceDefault(s, flagForgetDead, originPeer, &s.cfg.ForgetDead, peer.ForgetDead)
+	if !s.cfg.Dev.on() { // the servers of --dev all stop together
+		replaceDefault(s, flagLeave, originPeer, &s.cfg.LeaveOnStop, peer.LeaveOnStop)
+	}
+}
+
+// replaceDefault gives a setting a value, unless the setting already has one from another origin.
+func replaceDefault[T any](s *settings, name, origin string, field *T, value T) {
+	if _, given := s.origins[name]; !given {
+		*field, s.origins[name] = value, origin
+	}
+}
+
 // adjustForDev replaces the defaults that are different for --dev.
 func (s *settings) adjustForDev() {
 	if !s.cfg.Dev.on() {
 		return
 	}
-	adjust := func(name string, field *string, value string) {
-		if _, given := s.origins[name]; !given {
-			*field = value
-			s.origins[name] = originDev
-		}
-	}
+	adjust := func(name string, field *string, value string) { replaceDefault(s, name, originDev, field, value) }
 	adjust(flagStore, &s.cfg.Store, host.StoreMemory)
 	adjust(flagLogLevel, &s.cfg.LogLevel, "warn")
 	adjust(flagLogFormat, &s.cfg.LogFormat, "console")
 	if _, given := s.origins[flagListen]; given {
 		adjust(flagAdmin, &s.cfg.Admin, host.ShiftPort(s.cfg.Listen, devAdminOffset))
 	}
-	if _, given := s.origins[flagGrace]; !given { // what is killed there never comes back
-		s.cfg.Grace, s.origins[flagGrace] = 0, originDev
-	}
+	replaceDefault(s, flagGrace, originDev, &s.cfg.Grace, 0) // a killed server never returns
 	if s.cfg.Dev == devClassroom {
 		s.adjustForClassroom()
 		return // dozens of servers would take a hundred ports for Redis and memcached
@@ -294,7 +310,7 @@ func (s *settings) contradictions() (problems []error) {
 	if s.cfg.Token != "" {
 		problems = append(problems, fmt.Errorf("%s has no effect with --dev, which runs a standalone in-memory ring", tokenVariable))
 	}
-	for _, name := range []string{"tls", "tls-names", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", "leave-on-stop"} {
+	for _, name := range []string{"tls", "tls-names", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", flagLeave} {
 		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {

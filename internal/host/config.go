@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/typed"
 	"github.com/chordkv/chord/node"
@@ -44,6 +45,9 @@ type Config struct {
 	TombstoneGrace   time.Duration // how long a delete is remembered at least
 
 	FixedTombstoneGrace bool // TombstoneGrace was set explicitly; see node.Config
+	PeerToPeer          bool // see node.Config; PeerToPeerConfig has the settings that go with it
+
+	StabilizeInterval, FixFingersInterval time.Duration // see node.Config
 
 	Data       string // directory
 	Store      string // pebble or memory
@@ -113,12 +117,23 @@ const (
 )
 
 // DefaultConfig returns the settings of a process that is told nothing.
-func DefaultConfig() Config {
-	n, p := node.DefaultConfig(), store.DefaultPebbleOptions()
+func DefaultConfig() Config { return configFor(defaults.Node()) }
+
+// PeerToPeerConfig returns the default settings of a server with --peer-to-peer.
+func PeerToPeerConfig() Config {
+	c := configFor(defaults.PeerToPeer(defaults.Node()))
+	c.LeaveOnStop = true
+	return c
+}
+
+// configFor returns the default settings with the protocol parameters of n.
+func configFor(n node.Config) Config {
+	p := store.DefaultPebbleOptions()
 	return Config{
-		Listen: fmt.Sprintf("127.0.0.1:%d", defaultPort), Data: "./chord-data", Store: StorePebble, Sync: "always", Placement: ring.BySlot.String(),
-		Replicas: n.Replicas, WriteQuorum: n.WriteQuorum, ReadQuorum: n.ReadQuorum, Successors: n.Successors, VNodes: 8, GossipPace: gossip.DefaultPace, RoutingPeers: n.RoutingPeers,
-		FingerBase: n.FingerBase, FingerCandidates: n.FingerCandidates,
+		Listen: fmt.Sprintf("127.0.0.1:%d", defaultPort), Data: "./chord-data", Store: StorePebble, Sync: "always", Placement: defaults.Placement.String(),
+		Replicas: n.Replicas, WriteQuorum: n.WriteQuorum, ReadQuorum: n.ReadQuorum, Successors: n.Successors, VNodes: defaults.VNodes, GossipPace: defaults.GossipPace, RoutingPeers: n.RoutingPeers,
+		FingerBase: n.FingerBase, FingerCandidates: n.FingerCandidates, PeerToPeer: n.PeerToPeer,
+		StabilizeInterval: n.StabilizeInterval, FixFingersInterval: n.FixFingersInterval,
 		Minority: MinorityRefuse, ForgetDead: n.ForgetDead, Grace: n.Grace, CatchUp: n.CatchUp, TombstoneGrace: n.TombstoneGrace,
 		MaxKeyBytes: n.MaxKeyBytes, MaxValueBytes: n.MaxValueBytes,
 		RepairEvery: n.RepairInterval, RepairRate: n.RepairRate, ScrubEvery: p.ScrubInterval, CacheBytes: newBudget(Memory(), 0).cache,
@@ -129,13 +144,14 @@ func DefaultConfig() Config {
 
 // nodeConfig returns what the protocol wants to know.
 func (c Config) nodeConfig() node.Config {
-	n := node.DefaultConfig()
+	n := defaults.Node()
 	n.Replicas, n.WriteQuorum, n.ReadQuorum, n.Successors = c.Replicas, c.WriteQuorum, c.ReadQuorum, c.Successors
 	n.MaxKeyBytes, n.MaxValueBytes, n.RoutingPeers = c.MaxKeyBytes, c.MaxValueBytes, c.RoutingPeers
 	n.RepairInterval, n.RepairRate = c.RepairEvery, c.RepairRate
 	n.FingerBase, n.FingerCandidates = c.FingerBase, c.FingerCandidates
 	n.ForgetDead, n.Grace, n.TombstoneGrace, n.CatchUp = c.ForgetDead, c.Grace, c.TombstoneGrace, c.CatchUp
-	n.FixedTombstoneGrace = c.FixedTombstoneGrace
+	n.FixedTombstoneGrace, n.PeerToPeer = c.FixedTombstoneGrace, c.PeerToPeer
+	n.StabilizeInterval, n.FixFingersInterval = c.StabilizeInterval, c.FixFingersInterval
 	return n
 }
 

@@ -30,6 +30,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/activity", "ring"},
 	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
+	{"internal/defaults", "ring node/kv"},
 	{"internal/census", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
@@ -55,7 +56,7 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/activity internal/dataformat internal/handover internal/reach internal/retry internal/redis"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis"
 	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
 )
 

@@ -47,6 +47,10 @@ type Config struct {
 	//
 	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
+	// PeerToPeer marks a ring whose servers come and go without an operator. ForgetDead then takes effect only on a
+	// server that still reaches most of its neighbors, so that an isolated server does not give up on the rest of the
+	// ring. Unlike "chordd --peer-to-peer", this field changes no other setting.
+	PeerToPeer bool
 
 	// Grace is the longest time to wait before replacing a replica that is down. The wait gives the replica a chance to
 	// return with its data. The wait is shorter if there is little data to copy. If Grace is 0, the replica is replaced at
@@ -247,8 +251,8 @@ func (c Config) Validate() error {
 		name string
 		d    time.Duration
 	}{
-		{"stabilize interval", c.StabilizeInterval},
-		{"fix-fingers interval", c.FixFingersInterval},
+		{"stabilize-interval", c.StabilizeInterval},
+		{"fix-fingers-interval", c.FixFingersInterval},
 		{"repair interval", c.RepairInterval},
 		{"sweep interval", c.SweepInterval},
 		{"settle delay", c.SettleDelay},

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
@@ -56,7 +57,7 @@ type Config struct {
 //
 // The default suspicion timeout is shorter than memberlist's, because wrongly suspecting a server costs only a few
 // RPCs.
-const DefaultPace = 1500 * time.Millisecond
+const DefaultPace = defaults.GossipPace
 
 // maxAwareness limits the factor by which a member that considers itself slow extends its probe timeout. memberlist
 // suggests 8, but a member on the small side of a network partition also considers itself slow, and must learn quickly
