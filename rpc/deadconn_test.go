@@ -1,10 +1,12 @@
 package rpc_test
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,6 +31,7 @@ type faultyConn struct {
 	net.Conn
 	listener          *faultyListener
 	dropIn, dropOut   atomic.Bool
+	grpc              atomic.Bool  // it began with the HTTP/2 preface
 	received, written atomic.Int64 // number of reads and writes
 }
 
@@ -43,18 +46,21 @@ func (l *faultyListener) Accept() (net.Conn, error) {
 	return l.conns[len(l.conns)-1], nil
 }
 
-// frames returns the frames connections of the only caller, whose first connection is for gRPC.
+// frames returns the frames connections of the only caller, whose first connection is for gRPC. A client opens more
+// gRPC connections to refresh its list of servers.
 func (l *faultyListener) frames() []*faultyConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.conns[1:]
+	return slices.DeleteFunc(slices.Clone(l.conns[1:]), func(c *faultyConn) bool { return c.grpc.Load() })
 }
 
 func (c *faultyConn) Read(b []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(b[:min(len(b), 16<<10)])
 		if err != nil || !c.dropIn.Load() {
-			c.received.Add(1)
+			if c.received.Add(1) == 1 {
+				c.grpc.Store(bytes.HasPrefix(b[:n], []byte("P")))
+			}
 			time.Sleep(time.Duration(c.listener.readDelay.Load()))
 			return n, err
 		}

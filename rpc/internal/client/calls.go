@@ -41,13 +41,17 @@ func (c *Client) withServer(ctx context.Context, addr string, call func(ctx cont
 // ended, because it then says nothing about the server.
 func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 	switch {
-	case err == nil || !deadServer(err):
+	case err == nil:
 		s.answered()
-	case ctx.Err() == nil:
+	case ctx.Err() != nil:
+	case !deadServer(err):
+		s.answered()
+	default:
+		first := s.failures.Load() == 0
 		s.failed(time.Now())
 		c.table.forgetServer(s.addr)
-		if errors.Is(err, wire.ErrWrongCluster) {
-			c.hello.Store(nil) // a new ring may have replaced the one that the client knew
+		if first || errors.Is(err, wire.ErrWrongCluster) { // more servers may have gone, or the whole ring
+			c.refresher.soon()
 		}
 	}
 }
@@ -56,7 +60,7 @@ func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 func deadServer(err error) bool {
 	var remote *wire.RemoteError
 	if errors.As(err, &remote) {
-		return errors.Is(err, node.ErrNotReady) || errors.Is(err, wire.ErrWrongCluster)
+		return errors.Is(err, node.ErrNotReady) || errors.Is(err, wire.ErrWrongCluster) || demandsTLS(err)
 	}
 	return errors.Is(err, node.ErrUnreachable)
 }
@@ -114,12 +118,18 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 		if err != nil {
 			return err
 		}
-		hello, err = wire.HelloFromProto(addr, m)
-		if err == nil {
-			c.servers.cluster.SetFirst(hello.Cluster)
-			c.clock.note(hello.RingTime)
+		h, err := wire.HelloFromProto(addr, m)
+		if err != nil {
+			return err
 		}
-		return err
+		c.servers.cluster.SetFirst(h.Cluster)
+		c.refresher.start.Do(func() { c.spawn(c.maintain) })
+		if own, _ := c.servers.cluster.Cluster(); !h.Cluster.IsZero() && h.Cluster != own { // the call began before the ring was known
+			return fmt.Errorf("%s: %w: %w: it belongs to cluster %v instead of %v", addr, node.ErrUnreachable, wire.ErrWrongCluster, h.Cluster, own)
+		}
+		hello = h
+		c.clock.note(h.RingTime)
+		return nil
 	})
 	return hello, err
 }

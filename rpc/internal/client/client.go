@@ -28,6 +28,8 @@ type Client struct {
 	budget  *retryBudget
 	clock   ringClock
 
+	refresher refresher
+
 	hello   atomic.Pointer[node.Hello] // nil until a server has answered
 	watches atomic.Int64               // number of open watches
 
@@ -52,6 +54,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	c := &Client{
 		cfg: cfg, servers: servers, table: newArcTable(cfg.MaxArcs), budget: newRetryBudget(cfg, time.Now()),
 	}
+	c.refresher.wake, c.refresher.next = make(chan struct{}, 1), make(chan struct{})
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
@@ -66,6 +69,15 @@ func (c *Client) Close() error {
 		c.tasks.Wait()
 	})
 	return c.closeErr
+}
+
+// spawn runs f in the background, unless the client is closed.
+func (c *Client) spawn(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() == nil {
+		c.tasks.Go(f)
+	}
 }
 
 // Silent returns the configured servers that appear to be down: the addresses in ClientConfig.Servers that did not
@@ -263,12 +275,15 @@ func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 				break
 			}
 		}
+		own, _ := c.servers.cluster.Cluster()
 		h, err := c.ask(ctx, e)
 		if err == nil {
-			c.servers.cluster.Set(h.Cluster)
 			return h, nil
 		}
 		e.Err = err
+		if errors.Is(err, wire.ErrWrongCluster) && round < enterRounds-1 {
+			c.awaitReplacement(ctx, own)
+		}
 	}
 	e.Elapsed = time.Since(start)
 	e.Retryable = !errors.Is(e.Err, wire.ErrClosed)

@@ -93,7 +93,8 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		if remedy == tryWithQuorum && entry != nil { // the other servers may have elected another owner
 			a.c.table.forget(entry)
 		}
-		if !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) { // a stalled server may resume
+		// A stalled server may resume, and another ring may prove to be the replacement of the client's ring.
+		if !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) || errors.Is(err, wire.ErrWrongCluster) {
 			a.reached = true
 		}
 
@@ -125,6 +126,9 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			more := a.skipServer(s)
 			if !more {
 				return node.Result{}, a.failed(err, true)
+			}
+			if a.fresh && time.Since(now) >= a.c.cfg.AttemptTimeout/2 {
+				a.hint = a.responsive(ctx)
 			}
 		}
 		if stop := a.wait(ctx, err); stop != nil {
@@ -252,6 +256,19 @@ func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 		return s.addr
 	}
 	return other.addr
+}
+
+// responsive returns a server that answers a Hello, or "". It follows an attempt at a silent server, because the
+// operation has no time for many of those.
+func (a *attempts) responsive(ctx context.Context) (addr string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Until(a.deadline)*3/4)
+	defer cancel()
+	for _, g := range a.c.firstResponder(ctx, a.tried) {
+		if g.err == nil {
+			return g.addr
+		}
+	}
+	return ""
 }
 
 // skipServer excludes a server for the rest of this round, and starts a new round if no server is left. It reports

@@ -9,6 +9,7 @@
 //     attempt may still take effect.
 //   - The cache of owners is only a hint. A server that is not the owner rejects a direct operation, so a stale entry
 //     costs a retry but cannot cause a wrong result.
+//   - Every call names the client's ring, so a server of another ring rejects it. Only followReplacement changes the ring.
 //   - Scans and prefix watches learn of keys from enough replicas to see every write that a quorum has acknowledged.
 //     They then read each value with an ordinary get, because one replica's version may not be committed.
 //
@@ -20,6 +21,8 @@
 //     OpError, and ringclock.go supplies the deadlines of writes.
 //   - calls.go makes single RPCs. servers.go tracks the known servers and their health, and owners.go caches the owners
 //     of key ranges. here.go connects to a server in the same program.
+//   - refresh.go keeps the known servers up to date, and replacement.go follows a ring that has been replaced. hedge.go
+//     finds a server that responds.
 //   - many.go executes many operations at once, and largevalue.go labels the operations on parts of a large value.
 //   - lookup.go is Chord's iterative lookup. ring.go lists the virtual nodes, features.go asks all servers about a
 //     feature, and count.go counts records.

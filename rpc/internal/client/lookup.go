@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -39,7 +40,15 @@ func (c *Client) Lookup(ctx context.Context, id ring.ID, visit func(Hop)) (Trace
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	w := &walker{c: c, visit: visit, start: time.Now(), trace: Trace{ID: id}}
+	own, _ := c.servers.cluster.Cluster()
 	owner, err := w.run(ctx)
+	if err != nil && slices.ContainsFunc(w.trace.Hops, func(h Hop) bool { return errors.Is(h.Err, node.ErrWrongCluster) }) {
+		replaced := c.awaitReplacement(ctx, own)
+		if replaced {
+			w = &walker{c: c, visit: visit, start: w.start, trace: Trace{ID: id}}
+			owner, err = w.run(ctx)
+		}
+	}
 	var hello node.Hello
 	if err == nil {
 		hello, err = c.Hello(ctx)
@@ -131,16 +140,17 @@ func (w *walker) next(ctx context.Context) (lead, bool) {
 		}
 	}
 	for ctx.Err() == nil {
-		s := w.c.servers.pick(w.tried)
-		if s == nil || slices.Contains(w.tried, s.addr) {
+		finished := w.c.firstResponder(ctx, w.tried)
+		if len(finished) == 0 {
 			return lead{}, false
 		}
-		w.tried = append(w.tried, s.addr)
-		asked := time.Now()
-		hello, err := w.c.askHello(ctx, s.addr)
-		if err != nil {
-			w.hop(Hop{Node: ring.Ref{Addr: s.addr}, Via: ring.ViaStart, RTT: time.Since(asked), Err: err})
-			continue
+		var hello node.Hello
+		for _, g := range finished {
+			w.tried = append(w.tried, g.addr)
+			hello = g.hello
+			if g.err != nil {
+				w.hop(Hop{Node: ring.Ref{Addr: g.addr}, Via: ring.ViaStart, RTT: g.took, Err: g.err})
+			}
 		}
 		if nodes := slices.DeleteFunc(slices.Clone(hello.Nodes), w.avoided); len(nodes) > 0 {
 			return lead{slices.MinFunc(nodes, func(a, b ring.Ref) int {
@@ -152,6 +162,9 @@ func (w *walker) next(ctx context.Context) (lead, bool) {
 }
 
 func (w *walker) route(ctx context.Context, at lead) (ring.Step, error) {
+	if err := w.skipSilent(at.Ref); err != nil {
+		return ring.Step{}, err
+	}
 	asked := time.Now()
 	step, err := w.c.askRoute(ctx, at.Ref, w.trace.ID, w.avoid)
 	w.hop(Hop{Node: at.Ref, Via: at.via, Covered: step.Covered, RTT: time.Since(asked), Err: err})
@@ -179,6 +192,9 @@ func (w *walker) confirmOwner(ctx context.Context, nodes []lead) (ring.View, boo
 }
 
 func (w *walker) neighbors(ctx context.Context, n lead) (ring.View, error) {
+	if err := w.skipSilent(n.Ref); err != nil {
+		return ring.View{}, err
+	}
 	asked := time.Now()
 	view, err := w.c.askNeighbors(ctx, n.Ref)
 	hop := Hop{Node: n.Ref, Via: n.via, Settled: true, RTT: time.Since(asked), Err: err}
@@ -188,6 +204,17 @@ func (w *walker) neighbors(ctx context.Context, n lead) (ring.View, error) {
 	}
 	w.hop(hop)
 	return view, err
+}
+
+// skipSilent avoids a node, and returns an error, if its server has already let an RPC of this lookup time out.
+func (w *walker) skipSilent(n ring.Ref) error {
+	for _, h := range w.trace.Hops {
+		if h.Node.Addr == n.Addr && errors.Is(h.Err, context.DeadlineExceeded) {
+			w.avoid = append(w.avoid, n.ID)
+			return h.Err
+		}
+	}
+	return nil
 }
 
 func (w *walker) hop(h Hop) {

@@ -33,6 +33,8 @@ func diagnose(kind node.Kind, err error) (Outcome, remedy) {
 		outcome = OutcomeUnknown
 	}
 	switch {
+	case demandsTLS(err): // the client's ring has answered a Hello in plaintext, so this is probably another ring
+		return outcome, tryElsewhere
 	case errors.Is(err, wire.ErrClosed), errors.Is(err, node.ErrForgotten), errors.Is(err, access.ErrLogin), errors.Is(err, access.ErrDenied):
 		return outcome, giveUp
 	case errors.Is(err, wire.ErrNotSent), errors.Is(err, access.ErrCrowded):

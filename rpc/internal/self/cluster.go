@@ -17,8 +17,7 @@ import (
 // clusters whose addresses were mixed up can therefore never merge or write into each other. The value never changes,
 // so header compression reduces it to one byte per RPC.
 //
-// A server that has not joined a cluster yet omits the key. A client sends it only to the servers that it has
-// discovered through the ring.
+// A server that has not joined a cluster yet omits the key. So does a client until a server has responded.
 const clusterKey = "chord-cluster"
 
 // Mark holds the cluster ID that a server or client attaches to its RPCs. The zero Mark attaches nothing. A Mark is

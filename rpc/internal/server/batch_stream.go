@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/gate"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -73,12 +74,19 @@ func (c *callStream[C, P]) serve() error {
 func (c *callStream[C, P]) receive(ctx context.Context) error {
 	from := c.s.callerAddr(ctx)
 	conn, client := gate.ClientConnOf(ctx), gate.IsClient(c.s.gate.Caller(ctx))
+	checked := false // the ring that the stream names has been compared with the server's
 	for {
 		m := c.messages.Get()
 		m.pool = c.messages
 		m.users.Store(1)
 		if err := c.RecvMsg(&m.Batch); err != nil {
 			return err
+		}
+		if !checked { // a server without a ring admits every stream, and may then join another ring than the caller's
+			_, checked = c.s.local.Cluster()
+			if err := self.Admit(ctx, c.s.local); err != nil {
+				return err
+			}
 		}
 		if err := c.s.admit(ctx, from); err != nil {
 			return err
