@@ -11,6 +11,7 @@ import (
 type Counters struct {
 	neighborChanges     prometheus.Counter
 	peerFailures        prometheus.Counter
+	hops                prometheus.Histogram
 	settleSeconds       prometheus.Histogram
 	reconcilesDone      prometheus.Counter
 	reconcilesFailed    prometheus.Counter
@@ -46,10 +47,15 @@ func NewCounters(r prometheus.Registerer) *Counters {
 		Name: "chord_claim_seconds", Help: "Time that a virtual node takes to acquire ownership of a key range. The previous owner, if it is up, serves the range meanwhile.",
 		NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(0.001, 4, 10),
 	})
-	r.MustRegister(reconciles, settle, claim)
+	hops := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "chord_routing_hops", Help: "Answered RPCs per successful lookup that started on this server, including the RPC to the owner. A forwarded operation counts as a lookup, unless it is sent in a batch to a known owner. Ring maintenance and repair are not counted.",
+		Buckets: []float64{0, 1, 2, 3, 4, 5, 6, 8, 12, 16},
+	})
+	r.MustRegister(reconciles, settle, claim, hops)
 	return &Counters{
 		neighborChanges:     counter("neighbor_changes_total", "Times that one of this server's virtual nodes changed its predecessor or its first successor."),
 		peerFailures:        counter("peer_failures_total", "Failed ring protocol RPCs that caused this server to treat a peer as dead."),
+		hops:                hops,
 		settleSeconds:       settle,
 		reconcilesDone:      reconciles.WithLabelValues("ok"),
 		reconcilesFailed:    reconciles.WithLabelValues("error"),
@@ -65,6 +71,9 @@ func NewCounters(r prometheus.Registerer) *Counters {
 		claimSeconds:        claim,
 	}
 }
+
+// Lookup counts a successful lookup.
+func (m *Counters) Lookup(hops int) { m.hops.Observe(float64(hops)) }
 
 // CopiedBytes returns how many bytes comparisons of arcs have sent to replicas and received from them.
 func (m *Counters) CopiedBytes() float64 { return valueOf(m.bytesSent) + valueOf(m.bytesReceived) }

@@ -23,6 +23,7 @@ func (o *Overlay) LookupBy(ctx context.Context, style kv.Style, id ring.ID) (kv.
 	if style == kv.Recursive && o.recursionHelps(id) {
 		owner, hops := o.query(ctx, id)
 		if !owner.Self.IsZero() {
+			o.CountHops(hops)
 			return kv.Lookup{ID: id, Owner: owner, Hops: hops}, nil
 		}
 		w.Hops = append(w.Hops, hops...)
@@ -30,7 +31,24 @@ func (o *Overlay) LookupBy(ctx context.Context, style kv.Style, id ring.ID) (kv.
 	}
 	w.start(ring.Ref{})
 	owner, err := w.resolve(ctx)
+	if err == nil {
+		o.CountHops(w.Hops)
+	}
 	return kv.Lookup{ID: id, Owner: owner, Hops: slices.Clone(w.Hops)}, err
+}
+
+// CountHops reports the length of a successful lookup to OnLookup. As in the simulator, a failed RPC is not a hop.
+func (o *Overlay) CountHops(hops []kv.Hop) {
+	if o.OnLookup == nil {
+		return
+	}
+	answered := 0
+	for i := range hops {
+		if hops[i].Err == nil {
+			answered++
+		}
+	}
+	o.OnLookup(answered)
 }
 
 // recursionHelps reports whether a recursive lookup of id is possible and could be faster than an iterative one. If the
