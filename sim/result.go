@@ -170,6 +170,7 @@ type Event struct {
 	At time.Duration
 	// Kind names the event. For churn, it is "join", "restart", "leave", "crash" or "group". For the start of a fault,
 	// it is the value of Fault.Kind. For the end of a fault, it is that value with the suffix "-end".
+	// A graceful leave reports "leaving" when it starts, and "leave" when it has finished.
 	Kind string
 	Node int    // number of the host, or -1 for several hosts or the network
 	Note string // details

@@ -221,6 +221,9 @@ func (r *runner) leave(h *Host, returns bool, done func()) bool {
 	}
 	r.dismiss(st)
 	st.phase = phaseLeaving
+	if r.observer.Event != nil { // not r.event, because the checks count from the end of a leave
+		r.observer.Event(Event{At: r.w.Now(), Kind: "leaving", Node: h.Number()})
+	}
 	epoch := st.epoch
 	nodes := h.Process().Nodes()
 	r.w.Go(func() {

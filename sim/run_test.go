@@ -56,6 +56,8 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"reads":             func(s *sim.Scenario) { s.Duration = 20 * time.Second },
 	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },
 	"returning":         func(s *sim.Scenario) { s.VNodes, s.Node.Successors = 2, 8 },
+	"side-by-side":      func(s *sim.Scenario) { s.Duration = time.Minute },
+	"turnover":          func(s *sim.Scenario) { s.Duration = time.Minute },
 	"trace":             func(*sim.Scenario) {},
 	"matrix":            func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
 	"churn-groups":      func(s *sim.Scenario) { s.Nodes, s.Churn[0].Interval, s.Duration = 36, 40*time.Second, 2*time.Minute },

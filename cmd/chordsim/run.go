@@ -25,6 +25,10 @@ A scenario can enable correctness checks, such as that every lookup returns the 
 one of these checks fails. Some checks run only under certain conditions, for example while no messages are being lost.
 The exit code is also 9 if an enabled check never ran.
 
+With --real, the command simulates the scenario with five seeds, plays the first of those runs on real chordd processes
+on this machine, and compares the results. That takes at least as long as the scenario's duration. It uses the chordd
+in the same directory as chordsim, or else the one on your PATH.
+
 Flags and --set override fields of the scenario. The fields are documented at
 ` + scenarioDocs
 
@@ -34,6 +38,8 @@ type runFlags struct {
 	seed     uint64
 	wire     bool
 	record   bool
+	real     bool
+	tls      bool
 }
 
 func newRun(a *app) *cobra.Command {
@@ -44,6 +50,7 @@ func newRun(a *app) *cobra.Command {
 		Long:  runLong,
 		Example: `  chordsim run first
   chordsim run first --record
+  chordsim run side-by-side --real
   chordsim run my.yaml --seed 7
   chordsim run --nodes 1000000 --duration 60s
   chordsim run first --set churn[0].crashes=0.5
@@ -60,6 +67,8 @@ func newRun(a *app) *cobra.Command {
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
 	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and also report the encoded size")
 	fl.BoolVar(&f.record, "record", false, "also write replay.html, which plays the run in a browser")
+	fl.BoolVar(&f.real, "real", false, "also play the run on real chordd processes, and compare the results")
+	fl.BoolVar(&f.tls, "tls", false, "with --real, encrypt the real ring")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
 }
@@ -83,6 +92,14 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 		}
 	}
 	m := a.describe(cmd, args, runMeta(s, f.wire))
+	switch {
+	case f.real && (f.wire || f.record):
+		return cli.Usagef("--real cannot be combined with --wire or --record")
+	case f.real:
+		return a.runReal(cmd.Context(), s, m, f, changed)
+	case f.tls:
+		return cli.Usagef("--tls needs --real, because the simulator does not model encryption")
+	}
 	d, err := a.openDir(f.results.dir(fmt.Sprintf("%s-%d", s.Name, s.Seed), m, !changed && !f.wire), m, f.results.fresh)
 	if err != nil {
 		return err

@@ -127,7 +127,7 @@ func (r *Recorder) afterStep(s sim.Step) {
 }
 
 func (r *Recorder) event(e sim.Event) {
-	if r.room <= 0 {
+	if r.room <= 0 || e.Kind == "leaving" { // the page shows a leave when it has finished
 		return
 	}
 	switch {

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package realrun
+
+import "syscall"
+
+func endsWithParent() *syscall.SysProcAttr { return nil }
