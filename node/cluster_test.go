@@ -63,6 +63,9 @@ type process struct {
 	ahead atomic.Int64 // how far the server's clock is ahead
 	taken atomic.Int64 // number of calls of Events.Opened
 	time  *node.Timekeeper
+
+	forced atomic.Int64 // forced elections that it has won
+	aside  sync.Map     // the values that it has set aside, by key
 }
 
 // sized is a store that reports a fixed disk usage.
@@ -184,6 +187,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 	}
 	proc.SetDataFormat(func() int { return cmp.Or(int(c.format.Load()), 8) })
 	p.Process = proc
+	c.attachHooks(p)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.procs[addr] = p

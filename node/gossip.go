@@ -28,12 +28,20 @@ func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
 // HearStopped handles a gossip report that a peer has announced its shutdown. The peer may return with its data. In
 // other respects, HearStopped works like HearDead.
 func (p *Process) HearStopped(ctx context.Context, nodes []ring.Ref) {
+	p.hearExit(nodes)
 	p.ring.HearStopped(ctx, nodes)
 }
 
 // HearLeft handles a gossip report that a peer has left the ring. It works like HearDead.
 func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
+	p.hearExit(nodes)
 	p.ring.HearLeft(ctx, nodes)
+}
+
+func (p *Process) hearExit(nodes []ring.Ref) {
+	if p.owner != nil && len(nodes) > 0 {
+		p.owner.HearExit(nodes[0].Addr)
+	}
 }
 
 // HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. If a local

@@ -130,6 +130,7 @@ func (p *Process) begin() {
 			p.env.Every(p.owner.CollectInterval(), p.owner.Collect)
 		}
 		p.env.Every(p.env.Config.SweepInterval, p.owner.Sweep)
+		p.owner.WatchNeighbors()
 		if _, tells := p.replica.Store.(Strainer); tells {
 			p.checkStoreAfter(p.env.Config.RingTimeout / 4)
 		}

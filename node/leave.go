@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -133,7 +134,9 @@ func (p *Process) replaceable(ctx context.Context, d Promise) bool {
 	return kv.Most(d.Group, func(m Member) bool {
 		g, err := p.replica.CallGrant(ctx, m, Ballot{}, []ring.Arc{d.Arc})
 		for _, h := range g.Holdings {
-			_ = p.replica.Settle(ctx, Member{}, []Promise{{Arc: h.Deed.Arc, Settled: h.Deed.Settled, Group: h.Deed.Group, Before: h.Deed.Before}})
+			result := Promise{Arc: h.Deed.Arc, Settled: h.Deed.Settled, Group: h.Deed.Group, Before: h.Deed.Before}
+			*forced.Of(&result) = *forced.Of(&h.Deed)
+			_ = p.replica.Settle(ctx, Member{}, []Promise{result})
 		}
 		return err == nil
 	})

@@ -25,9 +25,9 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 // it is stored only on the abandoned replicas. If the abandoned replicas are still running behind a partition, the
 // writes that they acknowledge are lost too.
 //
-// Recover returns ErrInvalid if no keys in the given range are unavailable. If no surviving replica has the data of
-// some part of the range, that part stays unavailable, and Recover returns an error for it. Recover can also return
-// ErrNotReady.
+// A part of the range that has no surviving replica starts empty.
+//
+// Recover returns ErrInvalid if no keys in the given range are unavailable. It can also return ErrNotReady.
 func (p *Process) Recover(ctx context.Context, within ring.Arc) error {
 	if p.owner == nil {
 		return ErrNotReady

@@ -45,6 +45,8 @@ type Config struct {
 	// replicas are lost. In addition, the missing replicas may still be running on the other side of a network
 	// partition, and any writes that they acknowledge there are lost.
 	//
+	// A range without any surviving replica starts empty, but only on a server that reaches most of its neighbors.
+	//
 	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
 	// PeerToPeer marks a ring whose servers come and go without an operator. ForgetDead then takes effect only on a

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/ring"
 )
@@ -73,6 +74,8 @@ type Promise struct {
 	// back. Synced is zero if nothing is known. See docs/decisions/0033-outdated-disks.md.
 	Synced        Ballot
 	SyncedMembers []Member
+
+	promiseLineage
 }
 
 // Check validates a Promise that an owner has sent as the result of an election. It returns an error that wraps
@@ -84,6 +87,9 @@ func (d *Promise) Check() error {
 				return fmt.Errorf("%w: the election result lists an empty or duplicate replica: %v", ErrInvalid, group)
 			}
 		}
+	}
+	if lineage := forced.Of(d); max(lineage.Forced, lineage.Since) > d.Settled.Epoch {
+		return fmt.Errorf("%w: the election result descends from a later election: %v", ErrInvalid, *d)
 	}
 	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled || d.Synced.Newer(d.Settled) {
 		return fmt.Errorf("%w: the election result is incomplete or inconsistent: %v", ErrInvalid, *d)
@@ -115,10 +121,16 @@ type Granted struct {
 
 	//lint:ignore U1000 package headroom reaches the field through its promoted method
 	grantedExtension
+	//lint:ignore U1000 package forced reaches the field through its promoted method
+	grantedSide
 }
 
-// The alias makes the embedded field unexported.
-type grantedExtension = headroom.Extension
+// The aliases make the embedded fields unexported.
+type (
+	grantedExtension = headroom.Extension
+	grantedSide      = forced.Field[forced.Side]
+	promiseLineage   = forced.Field[forced.Lineage]
+)
 
 // KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
 // Granted.TombstoneGrace.
@@ -192,7 +204,7 @@ func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0
 // Alike reports whether two promises are equal apart from their key ranges.
 func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before) &&
-		d.Synced == other.Synced && slices.Equal(d.SyncedMembers, other.SyncedMembers)
+		d.Synced == other.Synced && slices.Equal(d.SyncedMembers, other.SyncedMembers) && d.promiseLineage == other.promiseLineage
 }
 
 // Superseded returns a SupersededError for the given ballot. A replica returns this error to an outdated owner of a key

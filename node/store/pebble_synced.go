@@ -6,17 +6,18 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// The fields Synced and SyncedMembers of a promise have their own row:
+// The fields Synced and SyncedMembers of a promise, and its forced.Lineage, have their own row:
 //
-//	0x00 'h' | through (20)  synced (28) | members | CRC-32C (4)
+//	0x00 'h' | through (20)  synced (28) | members | forced (8) | since (8) | CRC-32C (4)
 //
 // This row is optional, and is not part of the data format. A release that does not know the row may therefore change
 // the promise and leave the row as it is. To detect that, the checksum also covers this row's key and the encoded
-// promise. A row with a wrong checksum counts as absent.
+// promise. A row with a wrong checksum counts as absent. Older releases omit the lineage, and ignore it.
 const syncedSpace = promiseSpace + 1
 
 func syncedKey(through ring.ID) []byte { return append([]byte{metaSpace, syncedSpace}, through[:]...) }
@@ -27,10 +28,12 @@ func syncedChecksum(through ring.ID, promiseRow, body []byte) uint32 {
 
 // encodeSynced returns the row that belongs to the encoded promise, or nil if the promise needs none.
 func encodeSynced(promiseRow []byte, d *kv.Promise) []byte {
-	if d.Synced.IsZero() {
+	lineage := *forced.Of(d)
+	if d.Synced.IsZero() && lineage == (forced.Lineage{}) {
 		return nil
 	}
 	body := appendGroup(appendBallot(nil, d.Synced), d.SyncedMembers)
+	body = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(body, lineage.Forced), lineage.Since)
 	return binary.BigEndian.AppendUint32(body, syncedChecksum(d.Arc.Through, promiseRow, body))
 }
 
@@ -43,6 +46,9 @@ func decodeSynced(promiseRow, raw []byte, d *kv.Promise) {
 	r := promiseReader{rest: raw[:end]}
 	if ballot, members := r.ballot(), r.group(); !r.short {
 		d.Synced, d.SyncedMembers = ballot, members
+	}
+	if raw := r.take(16); !r.short {
+		*forced.Of(d) = forced.Lineage{Forced: binary.BigEndian.Uint64(raw), Since: binary.BigEndian.Uint64(raw[8:])}
 	}
 }
 

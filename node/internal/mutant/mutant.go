@@ -213,6 +213,42 @@ const (
 	NearSelfTwice
 	// WitnessesUnasked: a new owner asks only a quorum about a first attempt, even if that quorum consists of newcomers.
 	WitnessesUnasked
+	// ReopenNever: a key range without a surviving replica stays unavailable.
+	ReopenNever
+	// ReopenSurvived: a forced election starts empty although a replica survives.
+	ReopenSurvived
+	// ReopenStale: a reopened range keeps the records that its new owner happened to have.
+	ReopenStale
+	// GuardNever: a server gives up on replicas without reaching most of its neighbors.
+	GuardNever
+	// SurvivorUnguarded: in a peer-to-peer ring, a server that is cut off continues with its own replica.
+	SurvivorUnguarded
+	// NeighborsForgotten: a server that is cut off counts only the neighbors on its side.
+	NeighborsForgotten
+	// RestartForgets: a server counts only the neighbors that it has seen since its restart.
+	RestartForgets
+	// NewcomerUnvouched: a server that has joined the smaller side of a partition gives up on the larger one.
+	NewcomerUnvouched
+	// IsolationCounts: the time in which a server was cut off counts toward Config.ForgetDead.
+	IsolationCounts
+	// RefusedCounted: a neighbor whose machine refuses connections counts as unreachable.
+	RefusedCounted
+	// ExitCounted: a neighbor that has announced its exit counts as unreachable.
+	ExitCounted
+	// RejoinServing: a server that was cut off keeps serving its ranges when the partition ends.
+	RejoinServing
+	// BallotOutranks: a result that a forced election has abandoned wins if its ballot is newer.
+	BallotOutranks
+	// LineageUninherited: an ordinary election does not pass on the lineage.
+	LineageUninherited
+	// LineageAssumed: a result from an older release counts as not descending from any forced election.
+	LineageAssumed
+	// AbandonedMerged: an election uses the records of a replica that was given up.
+	AbandonedMerged
+	// AbandonedDeleted: a replica that was given up does not set its records aside.
+	AbandonedDeleted
+	// FillUnaligned: an owner overwrites a replica without comparing their lineages.
+	FillUnaligned
 	// DropUnthreatened: an owner drops a replica that is down although the stores have room for its tombstones.
 	DropUnthreatened
 	// DropForOwnerOnly: an owner ignores that tombstones are filling the store of another replica.

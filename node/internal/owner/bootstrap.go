@@ -53,6 +53,7 @@ func (o *Owner) Found(members kv.Membership) error {
 		return err
 	}
 	o.replica.Promises.Load(promises)
+	o.neighbors.establish()
 	o.Ranges.take(&o.replica.Promises, owned...)
 	return nil
 }

@@ -94,6 +94,9 @@ func (o *Owner) RefillAnew(ctx context.Context, promise kv.Promise) error {
 	if err != nil {
 		return err
 	}
+	if err := o.align(ctx, resp.Member, []kv.Promise{promise}, resp.Holdings); err != nil {
+		return err
+	}
 	for _, h := range resp.Holdings {
 		by := h.Deed
 		isOwner := by.Filled == by.Promised && len(by.Group) > 0 && by.Group[0].Is(resp.Member)

@@ -93,7 +93,10 @@
 //	election_install.go  storing the records and the result on the replicas
 //	reconfigure.go       choosing and changing the replica set
 //	bootstrap.go         the first owners of a new ring
-//	recover.go           forced elections after a quorum is lost for good
+//	recover.go           when an election is forced
+//	election_forced.go   continuing with the surviving replicas, or with none
+//	neighbors.go         keeping a server that is cut off from giving up on the ring
+//	lineage.go           the return of replicas that were given up
 //	redirect.go          the response to a request for a key that this server does not own
 //	unavailable.go       the errors for key ranges without a quorum
 //
@@ -124,5 +127,6 @@
 //	state_missed.go      how many writes each replica has missed
 //	state_feeds.go       the backlogs of forwarded writes
 //	state_handovers.go   the tasks that run for candidates
+//	state_neighbors.go   the neighbors that the server knew, and whether it reaches most of them
 //	state_repairs.go     the queue of virtual nodes that are waiting to repair
 package owner

@@ -63,6 +63,7 @@ func (n *Node) deferTo(ctx context.Context, incumbent ring.Ref) bool {
 // HearBack handles the news that the server at addr is reachable again. It starts an election at once for each virtual
 // node whose last election failed.
 func (o *Owner) HearBack(addr string) {
+	o.rejoin(addr)
 	for _, n := range o.Nodes {
 		if n.misses(addr) {
 			now := o.Steady()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
@@ -28,6 +29,8 @@ func (e *Election) install(ctx context.Context) error {
 			return err
 		}
 		e.nextGroup(span)
+		span.givesUp = e.forced() && !e.majority(span, promised)
+		span.lineage = e.nextLineage(span)
 		for _, v := range e.Voters {
 			if span.outdated(v) {
 				e.Node.owner.reportOutdated(v.Member, span.Arc)
@@ -50,6 +53,7 @@ func (e *Election) install(ctx context.Context) error {
 		return err
 	}
 	e.noteInstalled(own)
+	e.reportForced() // Even if this election fails now, the next one continues from its result.
 	// If this server is not in a span's new replica set, it only completes another candidate's change. It declares that
 	// change complete below, so it waits for all replicas instead of only a quorum.
 	onlyCompletes := !e.every(func(span *Span) bool { return kv.Has(span.group, own) })
@@ -89,7 +93,7 @@ func (e *Election) install(ctx context.Context) error {
 			})
 		default:
 			closed = append(closed, errFinished)
-			finished = append(finished, kv.Promise{Arc: span.Arc, Settled: e.Ballot, Group: span.group, Before: span.before})
+			finished = append(finished, e.result(span))
 		}
 	}
 	e.resetLags(got)
@@ -133,11 +137,18 @@ func (e *Election) since(span *Span) (uint64, time.Duration) {
 // server. The next election can make the node the owner.
 var errFinished = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: its election only completed an unfinished change to the replica set, so another election is needed")
 
+// result returns the election's result for a span.
+func (e *Election) result(span *Span) kv.Promise {
+	result := kv.Promise{Arc: span.Arc, Settled: e.Ballot, Group: span.group, Before: span.before}
+	*forced.Of(&result) = span.lineage
+	return result
+}
+
 // promisesOf returns the election's result as server m has to store it, with one promise for each span in which m is an
 // old or a new replica. Only a new replica gets the records, so only its promises have Filled set.
 func (e *Election) promisesOf(m kv.Member) (promises []kv.Promise) {
 	for _, span := range e.Spans {
-		promise := kv.Promise{Arc: span.Arc, Settled: e.Ballot, Group: span.group, Before: span.before}
+		promise := e.result(span)
 		promise.Synced, promise.SyncedMembers = span.inheritedSynced()
 		if kv.Has(span.group, m) {
 			promise.Filled = e.Ballot
@@ -194,6 +205,9 @@ func (e *Election) fill(ctx context.Context, m kv.Member) error {
 			return err
 		}
 		granted = resp.Holdings
+	}
+	if err := o.align(ctx, m, promises, granted); err != nil {
+		return err
 	}
 	for _, span := range e.Spans {
 		if !kv.Has(span.group, m) {

@@ -25,7 +25,7 @@ import (
 func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 	o := e.Node.owner
 	from := span.seenSource(e.Voters)
-	if from == nil || from == e.Voters[0] || span.handedOver {
+	if from == nil || from == e.Voters[0] || span.handedOver || e.reopens(span) {
 		return nil
 	}
 	newest := span.holdingFrom(from.Seen).Deed.Filled
@@ -92,7 +92,7 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 
 // seenSource is source for the responses to the survey.
 func (span *Span) seenSource(voters []*Voter) *Voter {
-	return source(voters, func(v *Voter) *kv.Holding { return span.holdingFrom(v.Seen) })
+	return source(voters, func(v *Voter) *kv.Holding { return span.usable(v.Seen) })
 }
 
 // merge makes the local store hold the newest records among the voters that have promised the ballot. It uses only the
@@ -104,7 +104,10 @@ func (span *Span) seenSource(voters []*Voter) *Voter {
 // higher version than the value that the next owner has decided. That write would replace an acknowledged value (mutant
 // NewestWins).
 func (e *Election) merge(ctx context.Context, span *Span) error {
-	has := func(v *Voter) *kv.Holding { return span.holdingFrom(v.granted) }
+	if e.reopens(span) {
+		return e.startEmpty(ctx, span)
+	}
+	has := func(v *Voter) *kv.Holding { return span.usable(v.granted) }
 	from := source(e.Voters, has)
 	if from == nil {
 		return errlike.New(kv.ErrConsistency, "no replica has the data of key range %v", span.Arc)

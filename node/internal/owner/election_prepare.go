@@ -20,13 +20,20 @@ import (
 //
 // The survey normally ends when a quorum has responded. If this server knows the replica set only from before its
 // restart, the survey waits for all voters. A forced election may have dropped a majority of that set in the meantime,
-// and only the remaining replicas would know.
+// and only the remaining replicas would know. For the same reason, a server that was cut off asks all its neighbors.
+// So does a server that is about to abandon replicas, because the set that it knows may have been replaced long ago.
 func (e *Election) survey(ctx context.Context) {
 	o := e.Node.owner
 	e.askAll = slices.ContainsFunc(e.arcs, o.replica.Promises.Outdated)
 	e.addVoter(o.replica.Self())
 	for _, r := range e.Node.Snap.Load().View.Candidates(o.Config.Replicas) {
 		e.addVoter(kv.Member{Addr: r.Addr})
+	}
+	if _, rejoined := o.rejoining(); (rejoined && e.takesOver()) || e.force >= guarded {
+		e.askAll = true
+		for _, addr := range o.currentNeighbors() {
+			e.addVoter(kv.Member{Addr: addr})
+		}
 	}
 	e.computeSpans()
 	for range o.Config.MaxAttempts {
@@ -36,7 +43,7 @@ func (e *Election) survey(ctx context.Context) {
 				open = append(open, v)
 			}
 		}
-		mustAskMore := e.forced || (e.askAll && len(open) > 0)
+		mustAskMore := e.forced() || (e.askAll && len(open) > 0)
 		if e.every(e.reachable) && !mustAskMore {
 			return
 		}
@@ -92,7 +99,7 @@ func (e *Election) gatherPromises(ctx context.Context) error {
 				open = append(open, v)
 			}
 		}
-		if len(open) == 0 || (e.every(e.granted) && !e.forced) {
+		if len(open) == 0 || (e.every(e.granted) && !e.forced()) {
 			break
 		}
 		e.poll(ctx, open, e.Ballot, e.missingPromises, e.granted)
@@ -138,8 +145,7 @@ func (e *Election) missingPromises(v *Voter) (arcs []ring.Arc) {
 		return nil
 	}
 	for _, span := range e.Spans {
-		isReplica := kv.Has(span.newest.Group, v.Member) || kv.Has(span.newest.Before, v.Member)
-		if isReplica && span.holdingFrom(v.granted) == nil {
+		if span.isReplica(v.Member) && span.holdingFrom(v.granted) == nil {
 			arcs = append(arcs, span.Arc)
 		}
 	}
@@ -186,7 +192,7 @@ func (e *Election) poll(ctx context.Context, open []*Voter, ballot kv.Ballot, ar
 		// As the owner, this server must assign newer versions than any that the voter has seen.
 		o.replica.Clock.Follow(answers[i].Last)
 		e.computeSpans()
-		waitForAll := e.forced || (e.askAll && ballot.IsZero())
+		waitForAll := e.forced() || (e.askAll && ballot.IsZero())
 		return e.every(enough) && !waitForAll
 	})
 }

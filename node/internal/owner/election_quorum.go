@@ -6,23 +6,37 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
-// quorum reports whether the voters for which f is true form a quorum for a span. A quorum is a majority of the newest
-// replica set, and enough of its members must have disks that were not rolled back (see halfUpToDate). In a forced
-// election, one replica is enough.
+// quorum reports whether the election may proceed for a span, given the voters' responses to the survey or to phase 1.
+// In a forced election, one replica is enough, and a span that is reopened needs only the candidate.
+func (e *Election) quorum(span *Span, response func(*Voter) []kv.Holding) bool {
+	switch {
+	case !e.forced():
+		return e.majority(span, response)
+	case e.reopens(span):
+		return span.holdingFrom(response(e.Voters[0])) != nil
+	}
+	return e.survives(span, response)
+}
+
+// majority reports whether a majority of the span's newest replica set has responded. Enough of its members must have
+// disks that were not rolled back (see halfUpToDate).
 //
 // While a change of the replica set is unfinished, a quorum also needs a majority of the previous set. The election
 // that began the change may have failed before the previous set learned of it. That set may then have elected another
 // owner, whose writes the new set has never seen (mutant OneMajority).
-func (e *Election) quorum(span *Span, f func(v *Voter) bool) bool {
+func (e *Election) majority(span *Span, response func(*Voter) []kv.Holding) bool {
+	f := func(v *Voter) bool { return span.holdingFrom(response(v)) != nil }
 	is := func(m kv.Member) bool {
 		return slices.ContainsFunc(e.Voters, func(v *Voter) bool { return v.Is(m) && f(v) })
 	}
 	promise := &span.newest
-	if e.forced {
-		return slices.ContainsFunc(slices.Concat(promise.Group, promise.Before), is)
+	// A forced election leaves no previous set to fall back on, and may have failed before it had filled the new one.
+	if replica.LineageOf(promise).Forced != 0 && !e.survives(span, response) {
+		return false
 	}
 	most := func(group []kv.Member) bool { return kv.Most(group, is) && e.halfUpToDate(span, group, f) }
 	return most(promise.Group) && (len(promise.Before) == 0 || most(promise.Before) || mutant.OneMajority.On())
@@ -30,12 +44,12 @@ func (e *Election) quorum(span *Span, f func(v *Voter) bool) bool {
 
 // reachable reports whether a quorum of the span's replicas has responded to the survey.
 func (e *Election) reachable(span *Span) bool {
-	return e.quorum(span, func(v *Voter) bool { return span.holdingFrom(v.Seen) != nil })
+	return e.quorum(span, surveyed)
 }
 
 // granted reports whether a quorum of the span's replicas has promised the ballot.
 func (e *Election) granted(span *Span) bool {
-	return e.quorum(span, func(v *Voter) bool { return span.holdingFrom(v.granted) != nil })
+	return e.quorum(span, promised)
 }
 
 // noQuorumError returns the error for a span without a quorum. The error names the replica set that lacks a majority,

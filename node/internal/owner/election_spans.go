@@ -1,9 +1,12 @@
 package owner
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -126,10 +129,11 @@ func (e *Election) limitTo(spans []*Span) {
 // says so, and the newest Synced ballot wins.
 func (span *Span) learn(promise *kv.Promise) {
 	switch {
-	case promise.Settled.Newer(span.newest.Settled):
+	case replica.Outranks(promise, &span.newest):
 		span.newest = *promise
 	case promise.Settled == span.newest.Settled:
 		known := span.newest
+		lineage := cmp.Or(*forced.Of(&span.newest), *forced.Of(promise)) // an older release does not store it
 		if len(promise.Before) == 0 {
 			span.newest = *promise
 		}
@@ -137,5 +141,6 @@ func (span *Span) learn(promise *kv.Promise) {
 			known = *promise
 		}
 		span.newest.Synced, span.newest.SyncedMembers = known.Synced, known.SyncedMembers
+		*forced.Of(&span.newest) = lineage
 	}
 }

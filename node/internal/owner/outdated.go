@@ -96,13 +96,16 @@ func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Tim
 // any work is left.
 func (rng *Range) recordSynced(ctx context.Context) bool {
 	o := rng.Node.owner
+	own, err := rng.promises()
+	if err != nil {
+		return false
+	}
 	var promises []kv.Promise
-	for _, promise := range o.replica.Promises.Within(rng.Arc) {
+	for _, promise := range own {
 		if promise.Synced != rng.Ballot {
-			promises = append(promises, kv.Promise{
-				Arc: promise.Arc, Settled: rng.Ballot, Group: rng.Group, Before: promise.Before,
-				Synced: rng.Ballot, SyncedMembers: rng.Group,
-			})
+			result := rng.result(promise)
+			result.Synced, result.SyncedMembers = rng.Ballot, rng.Group
+			promises = append(promises, result)
 		}
 	}
 	if len(promises) == 0 || len(rng.Group) == 1 || mutant.SyncedUnrecorded.On() {
@@ -122,7 +125,7 @@ func (rng *Range) recordSynced(ctx context.Context) bool {
 	if stored < len(rng.Group)-1 {
 		return false
 	}
-	err := o.replica.Settle(ctx, kv.Member{}, promises)
+	err = o.replica.Settle(ctx, kv.Member{}, promises)
 	return err == nil
 }
 

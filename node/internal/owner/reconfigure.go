@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/kv"
@@ -163,10 +164,13 @@ func (n *Node) target(ctx context.Context, snap *overlay.Snapshot, group []kv.Me
 // promise names only two sets, so a further change would drop the oldest one. Later elections would then ignore a set
 // that may still hold the only copies of acknowledged writes (mutant UnfinishedIgnored).
 func (e *Election) nextGroup(span *Span) {
-	if e.forced {
+	if e.forced() {
 		span.group = []kv.Member{e.Node.owner.replica.Self()}
 		for _, v := range e.Voters[1:] {
-			if span.holdingFrom(v.granted) != nil && len(span.group) < e.Node.owner.Config.Replicas {
+			// A voter whose records the merge has ignored must set them aside, so repair adds it later.
+			h := span.holdingFrom(v.granted)
+			ignored := h != nil && !h.Deed.Filled.IsZero() && span.usable(v.granted) == nil
+			if h != nil && !ignored && !e.reopens(span) && len(span.group) < e.Node.owner.Config.Replicas {
 				span.group = append(span.group, v.Member)
 			}
 		}
@@ -224,6 +228,7 @@ func (o *Owner) conclude(ctx context.Context, promise kv.Promise) {
 	}
 	everybody := slices.Concat(promise.Group, promise.Before)
 	over := []kv.Promise{{Arc: promise.Arc, Settled: promise.Settled, Group: promise.Group}}
+	*forced.Of(&over[0]) = *forced.Of(&promise)
 	_ = o.replica.Settle(ctx, kv.Member{}, over)
 	o.Runtime.Gather(len(everybody), func(i int) error {
 		if everybody[i].Addr == o.Address {

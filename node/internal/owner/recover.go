@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
+
+// This file decides when an election is forced: at an operator's request, or after Config.ForgetDead.
 
 // Recover implements Process.Recover. It runs forced elections for the unavailable parts of the given key range. A
 // forced election proceeds without a quorum, so it loses the writes that only the missing replicas have stored.
@@ -39,11 +43,93 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 // forceElection makes the node the owner of arcs with the votes of only the remaining replicas, and drops the other
 // replicas.
 func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
-	if !n.electing.CompareAndSwap(false, true) {
-		return errBusy
+	// Bound: the running election ends, and the node pauses before its next one.
+	for !n.electing.CompareAndSwap(false, true) {
+		if err := n.owner.Runtime.Sleep(ctx, firstPause); err != nil {
+			return errors.Join(errBusy, err)
+		}
 	}
-	err := n.elect(ctx, arcs, true)
+	var unowned []ring.Arc // The election that has just ended may have won some keys.
+	for _, arc := range arcs {
+		unowned = append(unowned, n.owner.Ranges.Unowned(n, arc)...)
+	}
+	e := &Election{Node: n, arcs: unowned, force: ordered, mayReopen: unowned}
+	err := e.run(ctx)
 	n.electing.Store(false)
 	n.electAfter(0)
 	return err
+}
+
+// outage is a key range that has had no quorum in consecutive elections.
+type outage struct {
+	arc   ring.Arc
+	lost  bool // no replica has responded either
+	since time.Time
+}
+
+// elect runs the next election of an attempt. It then runs a guarded election for the keys that have waited long enough.
+func (n *Node) elect(ctx context.Context, arcs []ring.Arc, current *attempt) error {
+	o := n.owner
+	overdue := func(since time.Time) bool {
+		return o.Config.ForgetDead > 0 && o.Steady().Sub(since) >= o.Config.ForgetDead
+	}
+	e := &Election{Node: n, arcs: arcs}
+	if overdue(current.noQuorumSince()) && (!o.Config.PeerToPeer || mutant.SurvivorUnguarded.On()) {
+		e.force = unguarded
+	}
+	err := e.run(ctx)
+	current.outages = continued(current.outages, e.outages)
+	if len(current.outages) == 0 {
+		return err
+	}
+	o.checkNeighborsSoon()
+	e = &Election{Node: n, force: guarded}
+	for _, out := range current.outages {
+		if !overdue(out.since) {
+			continue
+		}
+		e.arcs = append(e.arcs, out.arc)
+		if out.lost {
+			e.mayReopen = append(e.mayReopen, out.arc)
+		}
+	}
+	if len(e.arcs) > 0 && o.mayGiveUp() {
+		_ = e.run(ctx) // The first error still describes the keys that remain unowned.
+	}
+	return err
+}
+
+// noteOutages records the spans that only a guarded election can win.
+func (e *Election) noteOutages() {
+	o := e.Node.owner
+	if o.Config.ForgetDead == 0 {
+		return
+	}
+	for _, span := range e.Spans {
+		if lost := e.lost(span); !e.reachable(span) && (lost || o.Config.PeerToPeer) {
+			e.outages = append(e.outages, outage{arc: span.Arc, lost: lost, since: o.Steady()})
+		}
+	}
+}
+
+// continued gives the outages that an election has found the start times of the earlier ones. Each key has its own
+// clock, which restarts when its last replica falls silent. A brief fault thus never empties a range, even during a
+// long outage.
+func continued(earlier, found []outage) (all []outage) {
+	for _, out := range found {
+		fresh := []ring.Arc{out.arc}
+		for _, was := range earlier {
+			if out.lost && !was.lost {
+				continue
+			}
+			for _, arc := range out.arc.Overlap(was.arc) {
+				all = append(all, outage{arc: arc, lost: out.lost, since: was.since})
+				fresh = outside(fresh, arc)
+			}
+		}
+		for _, arc := range fresh {
+			all = append(all, outage{arc: arc, lost: out.lost, since: out.since})
+		}
+	}
+	return all
 }

@@ -47,12 +47,13 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		defer o.feeds.close(f)
 	}
 	if !filled || !told {
-		var promises []kv.Promise
-		for _, promise := range o.replica.Promises.Within(rng.Arc) {
-			promises = append(promises, kv.Promise{
-				Arc: promise.Arc, Settled: rng.Ballot, Group: rng.Group, Before: promise.Before,
-				Filled: rng.Ballot, Synced: promise.Synced, SyncedMembers: promise.SyncedMembers,
-			})
+		promises, err := rng.promises()
+		if err != nil {
+			return err
+		}
+		for i, own := range promises {
+			promises[i] = rng.result(own)
+			promises[i].Filled, promises[i].Synced, promises[i].SyncedMembers = rng.Ballot, own.Synced, own.SyncedMembers
 		}
 		if err := o.replica.CallSettle(ctx, m, promises); err != nil {
 			return err
@@ -81,7 +82,12 @@ const fillPasses = 4
 // writes through the returned feed, which the caller must close.
 func (n *Node) fillLearner(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress, report func(kv.Repaired)) (*feed, error) {
 	o := n.owner
-	if _, err := o.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc}); err != nil {
+	own, err := rng.promises()
+	if err != nil {
+		return nil, err
+	}
+	granted, err := o.replica.CallGrant(ctx, m, rng.Ballot, []ring.Arc{rng.Arc})
+	if err != nil {
 		var by *kv.SupersededError
 		if errors.As(err, &by) && o.Ranges.At(rng.Arc.Through) != nil {
 			o.replica.Promises.Observe(by.Epoch)
@@ -89,6 +95,9 @@ func (n *Node) fillLearner(ctx context.Context, rng *Range, m kv.Member, progres
 			// accept this owner again only under an even newer ballot.
 			_ = n.renew(ctx, rng.Arc, nil)
 		}
+		return nil, err
+	}
+	if err := o.align(ctx, m, own, granted.Holdings); err != nil {
 		return nil, err
 	}
 	// The feed opens first. Each write is then either forwarded, or in the local store before the copy begins.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -110,14 +112,14 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 // the current one (mutant GroupForgotten).
 func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.Member, wanted bool) error {
 	self := o.replica.Self()
-	if own.Settled.Newer(theirs.Settled) {
+	if replica.Outranks(&own, &theirs) {
 		if kv.Has(o.handovers.candidates(own.Arc), owner) {
 			return nil // The candidate has found this owner, and a newer ballot would make it reject its own refill.
 		}
-		return o.replica.CallSettle(ctx, owner, []kv.Promise{{
-			Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before,
-			Synced: own.Synced, SyncedMembers: own.SyncedMembers,
-		}})
+		return o.replica.CallSettle(ctx, owner, []kv.Promise{replica.ResultOf(own, own.Arc)})
+	}
+	if replica.Abandons(&theirs, &own) && !own.Filled.IsZero() { // This sets the records aside, and the next sweep drops them.
+		return o.replica.Settle(ctx, kv.Member{}, []kv.Promise{replica.ResultOf(theirs, own.Arc)})
 	}
 	// A server that has stepped aside keeps its records, because the ring will want it as a replica when it returns. If
 	// its store is full, however, it has to drop them, or it would never have space again.
@@ -138,6 +140,7 @@ func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.
 		return nil
 	}, func(promise *kv.Promise) {
 		*promise = kv.Promise{Arc: promise.Arc, Promised: ballot, Settled: theirs.Settled, Group: theirs.Group}
+		*forced.Of(promise) = *forced.Of(&theirs)
 	})
 	saveErr := o.replica.Note(change)
 	if err := cmp.Or(err, saveErr); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -48,6 +49,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	if len(arcs) == 0 {
 		resp.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
 		*headroom.Of(&resp) = r.headroom()
+		*forced.Of(&resp) = r.Overseer.Side()
 		return resp, nil
 	}
 	var parts []ring.Arc
@@ -109,7 +111,9 @@ func (r *Replica) Promise(ballot kv.Ballot, arcs []ring.Arc) error {
 // A sender obtains this server's promise before it compares the records. If that promise is missing, the server has
 // restarted from an old disk snapshot since then, and its records are not those that the sender compared. Settle then
 // rejects the result with kv.ErrNotFilled. Otherwise repair would copy the snapshot's deleted keys back to the owner.
-func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise) (err error) {
+//
+// Settle rejects a result that a forced election has abandoned. For the opposite case, see abandoned.go.
+func (r *Replica) Settle(ctx context.Context, to kv.Member, promises []kv.Promise) (err error) {
 	if err := r.checkAddressee(to); err != nil {
 		return err
 	}
@@ -119,7 +123,17 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			return err
 		}
 		r.Promises.Observe(result.Settled.Epoch)
+		if failed := r.retireFor(ctx, &result); failed != nil {
+			err = cmp.Or(err, failed)
+			continue
+		}
 		checkPromised := func(promise *kv.Promise) error {
+			if Abandons(promise, &result) && !mutant.BallotOutranks.On() {
+				return kv.Superseded(promise.Promised)
+			}
+			if r.mustRetire(promise, &result) && !mutant.AbandonedMerged.On() { // The old owner has just refilled it.
+				return kv.ErrNotFilled
+			}
 			if !result.Filled.IsZero() && result.Filled.Newer(promise.Promised) {
 				return kv.ErrNotFilled
 			}
@@ -137,11 +151,15 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 				r.memory.joined(promise.Arc, r.Steady().Sub(r.Began))
 			}
 			switch {
-			case result.Settled.Newer(promise.Settled):
+			case Outranks(&result, promise):
+				*forced.Of(promise) = *forced.Of(&result)
 				promise.Settled, promise.Group, promise.Before = result.Settled, result.Group, result.Before
 				promise.Synced, promise.SyncedMembers = result.Synced, result.SyncedMembers
 			case result.Settled == promise.Settled && len(result.Before) == 0: // The change of the replica set is complete.
 				promise.Before = nil
+			}
+			if result.Settled == promise.Settled && *forced.Of(promise) == (forced.Lineage{}) {
+				*forced.Of(promise) = *forced.Of(&result)
 			}
 			if result.Settled == promise.Settled && result.Synced.Newer(promise.Synced) {
 				promise.Synced, promise.SyncedMembers = result.Synced, result.SyncedMembers

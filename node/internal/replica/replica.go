@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/watch"
@@ -37,6 +38,9 @@ type Replica struct {
 
 	ClaimedBytes atomic.Int64 // see headroom.Report
 
+	Hooks    forced.Hooks
+	retiring atomic.Bool // a task is setting records aside
+
 	OnStoreFull func() // called when a write or a copy finds the store full; it must not block
 }
 
@@ -52,6 +56,8 @@ type overseer interface {
 	Joining() bool
 	// Repairing reports whether any owned range has a replica that is not known to be in sync.
 	Repairing() bool
+	// Side reports whether the server reaches most of its neighbors.
+	Side() forced.Side
 	// OwnsAny reports whether the server owns at least one range.
 	OwnsAny() bool
 	// Expired receives the keys whose values were removed from the store because their TTL expired.

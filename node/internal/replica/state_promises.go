@@ -58,6 +58,9 @@ func (d *Promises) Load(stored []kv.Promise) {
 	d.Table.Store(&table)
 }
 
+// Restored reports whether the server had promises when it started.
+func (d *Promises) Restored() bool { return d.earlier != 0 }
+
 // Outdated reports whether this server's knowledge of the replica set may date from before its start, for any part of a
 // key range.
 func (d *Promises) Outdated(arc ring.Arc) bool {

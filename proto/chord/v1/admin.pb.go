@@ -1634,8 +1634,9 @@ func (x *RecoverRequest) GetWithin() *Arc {
 
 type RecoverResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	RolledBack    [][]byte               `protobuf:"bytes,1,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"` // keys of corrupt collections that were returned to an earlier state
-	Corrupt       [][]byte               `protobuf:"bytes,2,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                         // keys of collections that remain corrupt
+	RolledBack    [][]byte               `protobuf:"bytes,1,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`   // keys of corrupt collections that were returned to an earlier state
+	Corrupt       [][]byte               `protobuf:"bytes,2,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                           // keys of collections that remain corrupt
+	EmptyShare    float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // fraction of the ring that had no surviving replica, and has started empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1682,6 +1683,13 @@ func (x *RecoverResponse) GetCorrupt() [][]byte {
 		return x.Corrupt
 	}
 	return nil
+}
+
+func (x *RecoverResponse) GetEmptyShare() float64 {
+	if x != nil {
+		return x.EmptyShare
+	}
+	return 0
 }
 
 type BackupRequest struct {
@@ -2175,11 +2183,13 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\breceived\x18\x05 \x01(\x03R\breceived\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\"7\n" +
 	"\x0eRecoverRequest\x12%\n" +
-	"\x06within\x18\x01 \x01(\v2\r.chord.v1.ArcR\x06within\"L\n" +
+	"\x06within\x18\x01 \x01(\v2\r.chord.v1.ArcR\x06within\"m\n" +
 	"\x0fRecoverResponse\x12\x1f\n" +
 	"\vrolled_back\x18\x01 \x03(\fR\n" +
 	"rolledBack\x12\x18\n" +
-	"\acorrupt\x18\x02 \x03(\fR\acorrupt\"!\n" +
+	"\acorrupt\x18\x02 \x03(\fR\acorrupt\x12\x1f\n" +
+	"\vempty_share\x18\x03 \x01(\x01R\n" +
+	"emptyShare\"!\n" +
 	"\rBackupRequest\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\"D\n" +
 	"\x0eBackupResponse\x12\x18\n" +

@@ -49,7 +49,7 @@ type AdminServiceClient interface {
 	// several times per second.
 	Repair(ctx context.Context, in *RepairRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepairProgress], error)
 	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
-	// Any write that is stored only on the missing replicas is lost.
+	// Any write that is stored only on the missing replicas is lost. A range without a surviving replica starts empty.
 	Recover(ctx context.Context, in *RecoverRequest, opts ...grpc.CallOption) (*RecoverResponse, error)
 	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
 	// server's machine.
@@ -190,7 +190,7 @@ type AdminServiceServer interface {
 	// several times per second.
 	Repair(*RepairRequest, grpc.ServerStreamingServer[RepairProgress]) error
 	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
-	// Any write that is stored only on the missing replicas is lost.
+	// Any write that is stored only on the missing replicas is lost. A range without a surviving replica starts empty.
 	Recover(context.Context, *RecoverRequest) (*RecoverResponse, error)
 	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
 	// server's machine.

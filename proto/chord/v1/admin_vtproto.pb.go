@@ -1550,6 +1550,12 @@ func (m *RecoverResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EmptyShare != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(math.Float64bits(float64(m.EmptyShare))))
+		i--
+		dAtA[i] = 0x19
+	}
 	if len(m.Corrupt) > 0 {
 		for iNdEx := len(m.Corrupt) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Corrupt[iNdEx])
@@ -2497,6 +2503,9 @@ func (m *RecoverResponse) SizeVT() (n int) {
 			l = len(b)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.EmptyShare != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6547,6 +6556,17 @@ func (m *RecoverResponse) UnmarshalVT(dAtA []byte) error {
 			m.Corrupt = append(m.Corrupt, make([]byte, postIndex-iNdEx))
 			copy(m.Corrupt[len(m.Corrupt)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 3:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EmptyShare", wireType)
+			}
+			var v uint64
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+			m.EmptyShare = float64(math.Float64frombits(v))
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -125,6 +125,7 @@ type ObserveResponse struct {
 	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                               // unset unless requested, and for older versions
 	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                 // only if requested
 	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                       // unset for older versions
+	Forced           *ForcedStatus          `protobuf:"bytes,50,opt,name=forced,proto3" json:"forced,omitempty"`                                     // unset for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -285,6 +286,135 @@ func (x *ObserveResponse) GetLinks() *PeerLinks {
 	return nil
 }
 
+func (x *ObserveResponse) GetForced() *ForcedStatus {
+	if x != nil {
+		return x.Forced
+	}
+	return nil
+}
+
+// ForcedStatus describes the forced elections that a server has won in the last day, and the records that it has set
+// aside after those of other servers.
+type ForcedStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Elections     []*ForcedElection      `protobuf:"bytes,1,rep,name=elections,proto3" json:"elections,omitempty"`                // the oldest first; at most 64
+	SetAside      int64                  `protobuf:"varint,2,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"` // number of records
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForcedStatus) Reset() {
+	*x = ForcedStatus{}
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForcedStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForcedStatus) ProtoMessage() {}
+
+func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForcedStatus.ProtoReflect.Descriptor instead.
+func (*ForcedStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ForcedStatus) GetElections() []*ForcedElection {
+	if x != nil {
+		return x.Elections
+	}
+	return nil
+}
+
+func (x *ForcedStatus) GetSetAside() int64 {
+	if x != nil {
+		return x.SetAside
+	}
+	return 0
+}
+
+type ForcedElection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`                             // fraction of the ring for which a majority of the replicas was given up
+	EmptyShare    float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // the part of share that started empty
+	Missed        []string               `protobuf:"bytes,4,rep,name=missed,proto3" json:"missed,omitempty"`                             // addresses of the replicas that were given up
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForcedElection) Reset() {
+	*x = ForcedElection{}
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForcedElection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForcedElection) ProtoMessage() {}
+
+func (x *ForcedElection) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForcedElection.ProtoReflect.Descriptor instead.
+func (*ForcedElection) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ForcedElection) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *ForcedElection) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *ForcedElection) GetEmptyShare() float64 {
+	if x != nil {
+		return x.EmptyShare
+	}
+	return 0
+}
+
+func (x *ForcedElection) GetMissed() []string {
+	if x != nil {
+		return x.Missed
+	}
+	return nil
+}
+
 // PeerLinks lists the peers that a server does not call directly. A server examines a link only while it uses the link.
 type PeerLinks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -295,7 +425,7 @@ type PeerLinks struct {
 
 func (x *PeerLinks) Reset() {
 	*x = PeerLinks{}
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +437,7 @@ func (x *PeerLinks) String() string {
 func (*PeerLinks) ProtoMessage() {}
 
 func (x *PeerLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +450,7 @@ func (x *PeerLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
 func (*PeerLinks) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerLinks) GetIndirect() []*PeerLink {
@@ -346,7 +476,7 @@ type PeerLink struct {
 
 func (x *PeerLink) Reset() {
 	*x = PeerLink{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +488,7 @@ func (x *PeerLink) String() string {
 func (*PeerLink) ProtoMessage() {}
 
 func (x *PeerLink) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +501,7 @@ func (x *PeerLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
 func (*PeerLink) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerLink) GetAddr() string {
@@ -425,7 +555,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +567,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +580,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -509,7 +639,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +651,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +664,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -588,7 +718,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +730,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +743,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -692,7 +822,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +834,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +847,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -857,7 +987,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +999,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +1012,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -964,7 +1094,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1106,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1119,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1052,7 +1182,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1194,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1207,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1155,7 +1285,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\xf5\x05\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xa5\x06\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1176,7 +1306,17 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\x05known\x18\x0f \x03(\v2\x16.chord.v1.AcquaintanceR\x05known\x121\n" +
 	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\x12.\n" +
 	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\x12)\n" +
-	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\";\n" +
+	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\x12.\n" +
+	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\"c\n" +
+	"\fForcedStatus\x126\n" +
+	"\telections\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\telections\x12\x1b\n" +
+	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"t\n" +
+	"\x0eForcedElection\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x1f\n" +
+	"\vempty_share\x18\x03 \x01(\x01R\n" +
+	"emptyShare\x12\x16\n" +
+	"\x06missed\x18\x04 \x03(\tR\x06missed\";\n" +
 	"\tPeerLinks\x12.\n" +
 	"\bindirect\x18\x01 \x03(\v2\x12.chord.v1.PeerLinkR\bindirect\"w\n" +
 	"\bPeerLink\x12\x12\n" +
@@ -1273,46 +1413,50 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*PeerLinks)(nil),        // 2: chord.v1.PeerLinks
-	(*PeerLink)(nil),         // 3: chord.v1.PeerLink
-	(*Activity)(nil),         // 4: chord.v1.Activity
-	(*HotName)(nil),          // 5: chord.v1.HotName
-	(*SlowCommand)(nil),      // 6: chord.v1.SlowCommand
-	(*Happening)(nil),        // 7: chord.v1.Happening
-	(*Sample)(nil),           // 8: chord.v1.Sample
-	(*Trouble)(nil),          // 9: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 10: chord.v1.Acquaintance
-	nil,                      // 11: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 12: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 13: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 14: chord.v1.Inventory
+	(*ForcedStatus)(nil),     // 2: chord.v1.ForcedStatus
+	(*ForcedElection)(nil),   // 3: chord.v1.ForcedElection
+	(*PeerLinks)(nil),        // 4: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 5: chord.v1.PeerLink
+	(*Activity)(nil),         // 6: chord.v1.Activity
+	(*HotName)(nil),          // 7: chord.v1.HotName
+	(*SlowCommand)(nil),      // 8: chord.v1.SlowCommand
+	(*Happening)(nil),        // 9: chord.v1.Happening
+	(*Sample)(nil),           // 10: chord.v1.Sample
+	(*Trouble)(nil),          // 11: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 12: chord.v1.Acquaintance
+	nil,                      // 13: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 14: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 15: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 16: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	12, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	13, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	7,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	8,  // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	9,  // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	10, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	14, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	4,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	2,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
-	3,  // 9: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	11, // 10: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	5,  // 11: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	5,  // 12: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	6,  // 13: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 14: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 15: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	15, // [15:16] is the sub-list for method output_type
-	14, // [14:15] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	15, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	9,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	10, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	11, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	12, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	16, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	6,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	4,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	2,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
+	3,  // 10: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
+	5,  // 11: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	13, // 12: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	7,  // 13: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	7,  // 14: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	8,  // 15: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 16: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 17: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	17, // [17:18] is the sub-list for method output_type
+	16, // [16:17] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1328,7 +1472,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -148,8 +148,12 @@ type Deed struct {
 	Filled        *Title                 `protobuf:"bytes,6,opt,name=filled,proto3" json:"filled,omitempty"`
 	Synced        *Title                 `protobuf:"bytes,7,opt,name=synced,proto3" json:"synced,omitempty"` // each of synced_members has been in sync under this ballot; never set by older versions
 	SyncedMembers []*Member              `protobuf:"bytes,8,rep,name=synced_members,json=syncedMembers,proto3" json:"synced_members,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The epoch of the last forced election from which the result descends, and the epoch since which that is known. Both
+	// are 0 if an older version has produced or stored the result.
+	Forced           uint64 `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
+	ForcedKnownSince uint64 `protobuf:"varint,10,opt,name=forced_known_since,json=forcedKnownSince,proto3" json:"forced_known_since,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Deed) Reset() {
@@ -236,6 +240,20 @@ func (x *Deed) GetSyncedMembers() []*Member {
 		return x.SyncedMembers
 	}
 	return nil
+}
+
+func (x *Deed) GetForced() uint64 {
+	if x != nil {
+		return x.Forced
+	}
+	return 0
+}
+
+func (x *Deed) GetForcedKnownSince() uint64 {
+	if x != nil {
+		return x.ForcedKnownSince
+	}
+	return 0
 }
 
 type GrantRequest struct {
@@ -400,9 +418,10 @@ type GrantResponse struct {
 	// give up the range soon. 3: it is copying. 4: the candidate has the records, and should run its election.
 	Handover uint32 `protobuf:"varint,9,opt,name=handover,proto3" json:"handover,omitempty"`
 	// The next three fields are set only if the request has no key ranges, and never by older versions.
-	Threatened    bool  `protobuf:"varint,12,opt,name=threatened,proto3" json:"threatened,omitempty"`                         // tombstones will soon stop its writes
-	FreeBytes     int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`          // on its disk; 0 if it has none, or if unknown
-	ClaimedBytes  int64 `protobuf:"varint,14,opt,name=claimed_bytes,json=claimedBytes,proto3" json:"claimed_bytes,omitempty"` // disk space that the transactions which it is committing need on each replica
+	Threatened    bool   `protobuf:"varint,12,opt,name=threatened,proto3" json:"threatened,omitempty"`                         // tombstones will soon stop its writes
+	FreeBytes     int64  `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`          // on its disk; 0 if it has none, or if unknown
+	ClaimedBytes  int64  `protobuf:"varint,14,opt,name=claimed_bytes,json=claimedBytes,proto3" json:"claimed_bytes,omitempty"` // disk space that the transactions which it is committing need on each replica
+	Side          uint32 `protobuf:"varint,15,opt,name=side,proto3" json:"side,omitempty"`                                     // 1: it reaches most of the neighbors that it knew. 2: it does not. 0: unknown.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -517,6 +536,13 @@ func (x *GrantResponse) GetFreeBytes() int64 {
 func (x *GrantResponse) GetClaimedBytes() int64 {
 	if x != nil {
 		return x.ClaimedBytes
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetSide() uint32 {
+	if x != nil {
+		return x.Side
 	}
 	return 0
 }
@@ -1782,7 +1808,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06Member\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x14\n" +
 	"\x05birth\x18\x02 \x01(\x06R\x05birth\x12\x12\n" +
-	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xdc\x02\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xa2\x03\n" +
 	"\x04Deed\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12+\n" +
 	"\bpromised\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\bpromised\x12)\n" +
@@ -1791,7 +1817,10 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06before\x18\x05 \x03(\v2\x10.chord.v1.MemberR\x06before\x12'\n" +
 	"\x06filled\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06filled\x12'\n" +
 	"\x06synced\x18\a \x01(\v2\x0f.chord.v1.TitleR\x06synced\x127\n" +
-	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"\xa8\x02\n" +
+	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\x12\x16\n" +
+	"\x06forced\x18\t \x01(\x04R\x06forced\x12,\n" +
+	"\x12forced_known_since\x18\n" +
+	" \x01(\x04R\x10forcedKnownSince\"\xa8\x02\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +
@@ -1802,7 +1831,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x03\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xac\x03\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1818,7 +1847,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"threatened\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\r \x01(\x03R\tfreeBytes\x12#\n" +
-	"\rclaimed_bytes\x18\x0e \x01(\x03R\fclaimedBytes\"W\n" +
+	"\rclaimed_bytes\x18\x0e \x01(\x03R\fclaimedBytes\x12\x12\n" +
+	"\x04side\x18\x0f \x01(\rR\x04side\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +

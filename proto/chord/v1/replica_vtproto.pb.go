@@ -148,6 +148,16 @@ func (m *Deed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ForcedKnownSince != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ForcedKnownSince))
+		i--
+		dAtA[i] = 0x50
+	}
+	if m.Forced != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Forced))
+		i--
+		dAtA[i] = 0x48
+	}
 	if len(m.SyncedMembers) > 0 {
 		for iNdEx := len(m.SyncedMembers) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.SyncedMembers[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -424,6 +434,11 @@ func (m *GrantResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Side != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Side))
+		i--
+		dAtA[i] = 0x78
 	}
 	if m.ClaimedBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ClaimedBytes))
@@ -1893,6 +1908,12 @@ func (m *Deed) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.Forced != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Forced))
+	}
+	if m.ForcedKnownSince != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ForcedKnownSince))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2000,6 +2021,9 @@ func (m *GrantResponse) SizeVT() (n int) {
 	}
 	if m.ClaimedBytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ClaimedBytes))
+	}
+	if m.Side != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Side))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3026,6 +3050,44 @@ func (m *Deed) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Forced", wireType)
+			}
+			m.Forced = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Forced |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ForcedKnownSince", wireType)
+			}
+			m.ForcedKnownSince = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ForcedKnownSince |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3753,6 +3815,25 @@ func (m *GrantResponse) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ClaimedBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Side", wireType)
+			}
+			m.Side = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Side |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

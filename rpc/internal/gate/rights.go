@@ -76,6 +76,9 @@ var rights = map[string]roles{
 
 	chordv1.FormatService_DataFormat_FullMethodName: operators | audited,
 
+	chordv1.SetAsideService_ReadSetAside_FullMethodName:    operators,
+	chordv1.SetAsideService_DiscardSetAside_FullMethodName: operators | audited,
+
 	chordv1.ObserveService_Observe_FullMethodName: processes | operators,
 	chordv1.CheckService_Tell_FullMethodName:      processes,
 

@@ -1,0 +1,36 @@
+package forced
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/ring"
+)
+
+// Election describes a forced election that a server has won.
+type Election struct {
+	Continued []ring.Arc // the key ranges that continue with the records of a surviving replica
+	Reopened  []ring.Arc // the key ranges that start empty
+	Missed    []string   // the addresses of the replicas that were given up, as far as they are known
+}
+
+// Hooks connects a server to the program that hosts it. Any field may be nil.
+type Hooks struct {
+	// Elected reports a forced election. It must not block.
+	Elected func(Election)
+	// SetAside durably copies the server's records in a key range to a place where the ring does not use them. The
+	// originals stay until a call has succeeded. Calls do not overlap.
+	SetAside func(ctx context.Context, arc ring.Arc) error
+	// Refuses reports whether the machine at addr responds to a new connection by refusing it.
+	Refuses func(ctx context.Context, addr string) bool
+}
+
+// Attach sets the hooks of a *node.Process that has not entered a ring yet. Package node sets this variable.
+var Attach func(process any, hooks Hooks)
+
+// Share returns the fraction of the ring that disjoint key ranges cover.
+func Share(arcs []ring.Arc) (share float64) {
+	for _, arc := range arcs {
+		share += arc.Share()
+	}
+	return share
+}

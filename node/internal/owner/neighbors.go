@@ -1,0 +1,161 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// To a server that has lost its network, all other servers look dead. Before it gives up on replicas, a server
+// therefore checks that it reaches more than half of the neighbors that it knew before the loss (mutant GuardNever).
+// The successor lists cannot tell, because they drop a silent server within seconds.
+//
+// This file polls the neighbors, and state_neighbors.go judges the responses. Nothing here runs without
+// Config.ForgetDead.
+
+// WatchNeighbors starts to track the neighbors of a server that has just entered its ring. A server that restarts
+// during a partition finds only its own side, so the servers that it remembers count too (mutant RestartForgets).
+func (o *Owner) WatchNeighbors() {
+	if o.neighbors == nil {
+		return
+	}
+	known := o.currentNeighbors()
+	if o.replica.Promises.Restored() && !mutant.RestartForgets.On() {
+		known = append(known, o.ring.Known()...)
+		for _, promise := range o.replica.Promises.Within(ring.FullArc()) {
+			for _, m := range promise.Group {
+				if !promise.Filled.IsZero() && m.Addr != o.Address {
+					known = append(known, m.Addr)
+				}
+			}
+		}
+	}
+	o.neighbors.begin(distinct(known))
+	o.checkNeighborsSoon()
+}
+
+func distinct(addrs []string) []string {
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// currentNeighbors returns the addresses of the other servers that host a predecessor or successor of a local node.
+func (o *Owner) currentNeighbors() (addrs []string) {
+	for _, n := range o.Nodes {
+		for _, r := range n.Snap.Load().Neighbors() {
+			if r.Addr != o.Address && r.Addr != "" {
+				addrs = append(addrs, r.Addr)
+			}
+		}
+	}
+	return distinct(addrs)
+}
+
+func (o *Owner) checkNeighborsSoon() {
+	if o.neighbors != nil && o.Ready() {
+		o.After(&o.neighbors.nextCheck, o.Config.RingTimeout, o.checkNeighbors)
+	}
+}
+
+// checkNeighbors polls the neighbors if a poll is due. In a ring that does not change, none is.
+func (o *Owner) checkNeighbors(ctx context.Context) {
+	outage := slices.ContainsFunc(o.Nodes, func(n *Node) bool {
+		last := n.attempt.Load()
+		return last != nil && len(last.outages) > 0
+	})
+	wait, needed := o.neighbors.nextPoll(o.currentNeighbors(), outage, o.Steady())
+	if !needed || !o.Ready() {
+		return
+	}
+	if wait <= 0 {
+		o.pollNeighbors(ctx)
+	}
+	o.After(&o.neighbors.nextCheck, max(wait, o.Config.RingTimeout), o.checkNeighbors)
+}
+
+// pollNeighbors calls the known and the current neighbors, and updates the verdict.
+func (o *Owner) pollNeighbors(ctx context.Context) {
+	p := poll{began: o.Steady(), current: o.currentNeighbors(), repairing: o.Repairing()}
+	addrs := distinct(append(o.neighbors.beginPoll(p.began), p.current...))
+	p.responses = make([]response, len(addrs))
+	if len(addrs) > 0 {
+		o.Runtime.Gather(len(addrs), func(i int) error {
+			p.responses[i] = o.askNeighbor(ctx, addrs[i])
+			return nil
+		}, nil, func(int, error) (enough bool) { return false })
+	}
+	if ctx.Err() == nil {
+		o.neighbors.judge(&p)
+	}
+}
+
+// askNeighbor calls a server, even if it is suspected. The outcome does not affect the ring.
+func (o *Owner) askNeighbor(ctx context.Context, addr string) response {
+	ctx, cancel := o.Runtime.WithTimeout(ctx, o.Config.RingTimeout)
+	defer cancel()
+	granted, err := o.Peers.Grant(ctx, kv.Member{Addr: addr}, kv.Ballot{}, nil)
+	r := response{addr: addr, reached: err == nil || errors.Is(err, kv.ErrNotReady)}
+	switch refuses := o.replica.Hooks.Refuses; {
+	case r.reached:
+		r.side, r.inSync = *forced.Of(&granted), err == nil && !granted.Repairing
+		o.rejoin(addr)
+	case refuses != nil && ctx.Err() == nil && !mutant.RefusedCounted.On():
+		r.refused = refuses(ctx, addr)
+	}
+	return r
+}
+
+// HearExit handles a server's announcement that it stops. Its silence is then no sign of a partition.
+func (o *Owner) HearExit(addr string) {
+	if o.neighbors != nil && !mutant.ExitCounted.On() {
+		o.neighbors.forget(addr)
+	}
+}
+
+// Side returns this server's verdict, for its neighbors.
+func (o *Owner) Side() forced.Side { return o.neighbors.verdict().side }
+
+// mayGiveUp reports whether the guard holds, and has not failed within Config.ForgetDead. The time in which a server was
+// cut off must not count. Otherwise it would give up on the first servers that are slow to reappear (mutant
+// IsolationCounts).
+func (o *Owner) mayGiveUp() bool {
+	v := o.neighbors.verdict()
+	waited := v.regained.IsZero() || o.Steady().Sub(v.regained) >= o.Config.ForgetDead || mutant.IsolationCounts.On()
+	return (v.holds && waited) || mutant.GuardNever.On()
+}
+
+// rejoin handles a sign of life from the server at addr. If that ends a long partition, the other side may have given
+// up on this server's replica sets, and is about to send its clients here. The server therefore stops serving until new
+// elections have asked its neighbors. Otherwise those clients would write to an abandoned branch (mutant RejoinServing).
+func (o *Owner) rejoin(addr string) {
+	if o.neighbors == nil || mutant.RejoinServing.On() {
+		return
+	}
+	endsPartition := o.neighbors.heard(addr, o.Steady())
+	if !endsPartition {
+		return
+	}
+	o.Ranges.drop(ring.FullArc(), kv.Ballot{Epoch: math.MaxUint64})
+	o.replica.StirAll()
+	for _, n := range o.Nodes {
+		n.electAfter(0)
+	}
+	o.checkNeighborsSoon()
+}
+
+// rejoining reports whether a long partition has ended so recently that elections must wait for the remaining links to
+// recover, and whether they must still ask all neighbors.
+func (o *Owner) rejoining() (wait, askAll bool) {
+	at := o.neighbors.verdict().rejoined
+	if at.IsZero() {
+		return false, false
+	}
+	since := o.Steady().Sub(at)
+	return since < o.Config.SuspectTime, since < o.Config.SuspectTime+o.Config.HealInterval
+}

@@ -1,0 +1,229 @@
+package owner
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// neighborhood holds the neighbors that a server knew when it was last on the majority side of its ring.
+type neighborhood struct {
+	config    *kv.Config
+	nextCheck env.Alarm
+
+	mu    sync.Mutex
+	known []neighbor
+	// established is false for a new server until its neighbors have vouched for their side. It may have joined an
+	// isolated server, and would then reach everything that it has ever known (mutant NewcomerUnvouched).
+	established bool
+	polled      time.Time // when the last poll began
+	judged      time.Time // when the poll behind the verdict began
+	cutOff      time.Time // since when the server has been in the minority; zero if it is not
+	last        verdict
+}
+
+type neighbor struct {
+	addr     string
+	silent   bool
+	unlisted time.Time // since when it has been silent, or missing from the successor lists
+}
+
+type verdict struct {
+	side     forced.Side
+	holds    bool      // the server is in the majority, and its neighbors do not contradict that
+	regained time.Time // when holds last became true after a poll had failed
+	rejoined time.Time // when a neighbor last returned after a long time in the minority
+}
+
+// poll is one round of calls to the neighbors.
+type poll struct {
+	began     time.Time
+	current   []string // the neighbors according to the ring
+	repairing bool     // this server has a key range that is unowned or not in sync
+	responses []response
+}
+
+type response struct {
+	addr    string
+	reached bool
+	refused bool // the machine is reachable, and no server runs there
+	inSync  bool // the server owns all its key ranges, and their replicas are in sync
+	side    forced.Side
+}
+
+// establish records that the server has founded its ring. The receiver may be nil.
+func (h *neighborhood) establish() {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.established = true
+}
+
+func (h *neighborhood) begin(addrs []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, addr := range addrs {
+		h.known = append(h.known, neighbor{addr: addr})
+	}
+}
+
+// verdict returns the result of the last poll. The receiver may be nil.
+func (h *neighborhood) verdict() verdict {
+	if h == nil {
+		return verdict{}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last
+}
+
+// find returns a known neighbor, or nil. The caller must hold mu.
+func (h *neighborhood) find(addr string) *neighbor {
+	if i := slices.IndexFunc(h.known, func(n neighbor) bool { return n.addr == addr }); i >= 0 {
+		return &h.known[i]
+	}
+	return nil
+}
+
+func (h *neighborhood) forget(addr string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.known = slices.DeleteFunc(h.known, func(n neighbor) bool { return n.addr == addr })
+}
+
+// heard records that a server responds. It reports whether the server was silent while this one was in the minority,
+// for long enough that the majority may have given up on it.
+func (h *neighborhood) heard(addr string, now time.Time) (endsPartition bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := h.find(addr)
+	if n == nil || !n.silent {
+		return false
+	}
+	n.silent = false
+	unnoticed := h.config.HealInterval // the partition may have begun this long before the poll that found it
+	if h.cutOff.IsZero() || now.Sub(h.cutOff)+unnoticed < h.config.ForgetDead {
+		return false
+	}
+	h.last.rejoined = now
+	return true
+}
+
+// nextPoll returns the time until the next poll. Ordinary churn needs one only when a tenth of the neighbors has
+// changed, so the cost of a change does not grow with their number.
+func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (wait time.Duration, needed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	missing := 0
+	for _, n := range h.known {
+		if _, found := slices.BinarySearch(current, n.addr); !found {
+			missing++
+		}
+	}
+	added := len(current) - (len(h.known) - missing)
+	changed := max(missing, added)
+	interval := h.config.HealInterval
+	switch {
+	case h.polled.IsZero(), h.last.rejoined.After(h.polled):
+		return 0, true
+	case !h.established, h.last.holds && 3*changed > len(h.known):
+		interval = h.config.HealInterval / 10
+	case outage:
+		interval = max(h.config.RingTimeout, h.config.ForgetDead/10)
+	case h.last.holds && 10*changed <= len(h.known):
+		return 0, false
+	}
+	return interval - now.Sub(h.polled), true
+}
+
+// beginPoll returns the addresses of the known neighbors.
+func (h *neighborhood) beginPoll(now time.Time) (addrs []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.polled = now
+	for _, n := range h.known {
+		addrs = append(addrs, n.addr)
+	}
+	return addrs
+}
+
+// judge derives the verdict from a poll. The known neighbors change only while the server is in the majority. Otherwise
+// the servers on the smaller side would soon know only each other (mutant NeighborsForgotten).
+func (h *neighborhood) judge(p *poll) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p.began.Before(h.judged) {
+		return
+	}
+	var reached, silent, vouching, denying int
+	intact := !p.repairing // no key near this server lacks a quorum, so it is not in a fragment of the ring
+	for _, r := range p.responses {
+		switch n := h.find(r.addr); {
+		case n == nil, r.refused:
+		case r.reached:
+			reached++
+			n.silent = false
+		default:
+			silent++
+			n.silent = true
+		}
+		switch r.side {
+		case forced.Majority:
+			vouching++
+		case forced.Minority:
+			denying++
+		}
+		intact = intact && (r.inSync || !slices.Contains(p.current, r.addr))
+	}
+	majority := reached > silent || silent == 0
+	// Most of the known neighbors may really be gone, for example if this server was away for a week. It starts afresh
+	// if the ring is intact, or if its new neighbors vouch for their side long after they would have noticed a partition.
+	readmitted := !h.cutOff.IsZero() && p.began.Sub(h.cutOff) > 3*h.config.HealInterval && 2*vouching > len(p.current)
+	if !majority && (intact || readmitted || mutant.NeighborsForgotten.On()) {
+		majority, h.known = true, nil
+	}
+	if mutant.NewcomerUnvouched.On() {
+		vouching = denying + 1
+	}
+	h.established = h.established || intact || vouching > denying
+	holds := majority && h.established && vouching >= denying
+	if holds && !h.last.holds && !h.judged.IsZero() {
+		h.last.regained = p.began
+	}
+	h.last.holds, h.judged = holds, p.began
+	side := forced.Minority
+	if majority {
+		side, h.cutOff = forced.Majority, time.Time{}
+		h.adopt(p)
+	} else if h.cutOff.IsZero() {
+		h.cutOff = p.began
+	}
+	if h.established {
+		h.last.side = side
+	}
+}
+
+// adopt makes the current neighbors the known ones. A former neighbor stays for a while, so that a network that fails
+// link by link counts as one loss, and so that the successor lists can recover from a partition. The caller must hold mu.
+func (h *neighborhood) adopt(p *poll) {
+	var known []neighbor
+	for _, r := range p.responses {
+		switch n := h.find(r.addr); {
+		case r.reached && slices.Contains(p.current, r.addr):
+			known = append(known, neighbor{addr: r.addr})
+		case n == nil, r.refused:
+		case n.unlisted.IsZero():
+			known = append(known, neighbor{addr: r.addr, silent: n.silent, unlisted: p.began})
+		case p.began.Sub(n.unlisted) < 2*h.config.HealInterval:
+			known = append(known, *n)
+		}
+	}
+	h.known = known
+}

@@ -1,0 +1,119 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file handles a replica that a forced election has given up, and that learns of it later. Its records may be the
+// only copies of acknowledged writes, so it sets them aside before an owner or the sweep may remove them.
+
+// LineageOf returns the lineage of the election result in a promise.
+func LineageOf(p *kv.Promise) forced.Lineage {
+	if mutant.LineageAssumed.On() {
+		return *forced.Of(p)
+	}
+	return forced.Of(p).OrSince(p.Settled.Epoch)
+}
+
+// Abandons reports whether the result in a descends from a forced election that has given up the result in b.
+func Abandons(a, b *kv.Promise) bool { return LineageOf(a).Abandons(LineageOf(b)) }
+
+// Outranks reports whether the election result in a replaces the one in b. The lineage decides before the ballot does.
+// Otherwise abandoned replicas could override the ring by re-electing their owner (mutant BallotOutranks).
+func Outranks(a, b *kv.Promise) bool {
+	if mutant.BallotOutranks.On() {
+		return a.Settled.Newer(b.Settled)
+	}
+	return Abandons(a, b) || (a.Settled.Newer(b.Settled) && !Abandons(b, a))
+}
+
+// ResultOf returns the election result in a promise, in the form that Settle takes, for the given key range.
+func ResultOf(p kv.Promise, arc ring.Arc) kv.Promise {
+	p.Arc, p.Promised, p.Filled = arc, kv.Ballot{}, kv.Ballot{}
+	return p
+}
+
+// ErrAbandoned means that a forced election has replaced the history to which a server's records belong.
+var ErrAbandoned = errlike.New(kv.ErrSuperseded, "a forced election has continued without this replica")
+
+// mustRetire reports whether a result makes the records under one of this server's promises obsolete. A voter of the
+// forced election keeps its records, because the new history starts from them.
+func (r *Replica) mustRetire(own, result *kv.Promise) bool {
+	if own.Filled.IsZero() || !result.Filled.IsZero() || !Abandons(result, own) {
+		return false
+	}
+	voted := result.Settled.Epoch == LineageOf(result).Forced && kv.Has(result.Group, r.Self())
+	return !voted
+}
+
+// retireFor retires the records that an election result makes obsolete.
+func (r *Replica) retireFor(ctx context.Context, result *kv.Promise) error {
+	if LineageOf(result).Forced == 0 {
+		return nil
+	}
+	return r.Retire(ctx, result.Arc, func(own kv.Promise) bool { return r.mustRetire(&own, result) })
+}
+
+// Retire sets aside the records under those promises in a key range that are obsolete, and clears Promise.Filled. The
+// originals stay in the store, where nothing uses them any more.
+func (r *Replica) Retire(ctx context.Context, arc ring.Arc, obsolete func(own kv.Promise) bool) error {
+	if !slices.ContainsFunc(r.Promises.Within(arc), obsolete) {
+		return nil
+	}
+	// Bound: the other task copies a finite number of records.
+	for !r.retiring.CompareAndSwap(false, true) {
+		if err := r.Runtime.Sleep(ctx, r.Config.MinTimeout/10); err != nil {
+			return err
+		}
+	}
+	defer r.retiring.Store(false)
+	for _, own := range r.Promises.Within(arc) {
+		if !obsolete(own) {
+			continue
+		}
+		if err := r.retire(own); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Replica) retire(own kv.Promise) error {
+	arcs := []ring.Arc{own.Arc}
+	// Stop the old owner's writes first, so that the copy is complete. The lowest possible ballot does that, and is the
+	// least likely to get in the new owner's way.
+	if own.Promised == own.Filled {
+		fence := kv.Ballot{Epoch: own.Promised.Epoch + 1}
+		if err := r.Promise(fence, arcs); err != nil {
+			return err
+		}
+	}
+	if r.Hooks.SetAside != nil && !mutant.AbandonedDeleted.On() {
+		// The copy may take longer than the caller waits. A retry then finds it done.
+		if err := r.Hooks.SetAside(r.Context, own.Arc); err != nil {
+			return fmt.Errorf("set the records of key range %v aside: %w", own.Arc, err)
+		}
+	}
+	change, err := r.Promises.Change(arcs, func(promise *kv.Promise) error {
+		if promise.Filled != own.Filled { // An owner has refilled this replica during the copy.
+			return kv.Superseded(promise.Promised)
+		}
+		return nil
+	}, func(promise *kv.Promise) {
+		if !mutant.AbandonedMerged.On() {
+			promise.Filled = kv.Ballot{}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return r.Note(change)
+}

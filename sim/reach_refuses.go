@@ -1,0 +1,23 @@
+package sim
+
+import "context"
+
+// refuses implements forced.Hooks.Refuses. Only a machine that is up and reachable can refuse a connection.
+func (h *Host) refuses(ctx context.Context, addr string) bool {
+	w := h.w
+	number, ok := numberOf(addr)
+	if !ok || int(number) >= len(w.hosts) {
+		return false
+	}
+	to := w.hosts[number]
+	there, arrives := w.net.transmitVia(h, nil, to, headerBytes, true)
+	if !arrives || to.state != exited {
+		return false
+	}
+	back, returns := w.net.transmitVia(h, nil, to, headerBytes, false)
+	if !returns {
+		return false
+	}
+	err := hostRuntime{h}.Sleep(ctx, there+back-2*w.now)
+	return err == nil
+}
