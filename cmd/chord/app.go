@@ -65,6 +65,7 @@ type operatorClient interface {
 	chordv1.AdminServiceClient
 	chordv1.AccessServiceClient
 	chordv1.FormatServiceClient
+	chordv1.SetAsideServiceClient
 }
 
 // globals are the flags that every command has.

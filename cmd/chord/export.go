@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,9 @@ type exportFlags struct {
 	force      bool
 	checkpoint string
 
+	skipUnavailable bool
+	setAside        bool
+
 	// Only for the RDB format.
 	singleShard     bool
 	databasesChosen bool // with --db or --single-shard
@@ -49,6 +53,10 @@ export is not atomic: it may or may not reflect writes made while it runs.
 
 The format is tsv if FILE ends in .tsv, rdb if it ends in .rdb, and json otherwise; --format overrides
 this. "chord import" reads all three.
+
+The export fails at a key range that has no quorum. With --skip-unavailable, it continues, lists the
+skipped ranges at the end, and exits with code 1. With --set-aside, it exports the records that one
+server has set aside (see "chord recover") instead of the ring's keys.
 
 An rdb file is for Redis 7 or later, and Valkey. It holds all types and TTLs, but no memcached flags.
 It covers databases 0 to 15. With --single-shard, it covers the single-shard databases instead, under
@@ -103,6 +111,8 @@ device, chord writes to it directly.`,
 	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted export from its checkpoint file")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
+	fl.BoolVar(&f.skipUnavailable, "skip-unavailable", false, "skip the key ranges that have no quorum, and list them")
+	fl.BoolVar(&f.setAside, "set-aside", false, "export the records that the server at --server has set aside")
 	fl.BoolVar(&f.singleShard, "single-shard", false, "for rdb: export the single-shard databases 16 to 31, as databases 0 to 15")
 	fl.StringVar(&f.listpacks, "listpacks", "portable", "for rdb: the `variant` of the stream encoding: portable, old (Redis 7.0) or new (Redis 8.8, Valkey 9.1)")
 	cli.CompleteWith(cmd, "format", "auto", "json", "tsv", "rdb")
@@ -134,19 +144,48 @@ func (f *exportFlags) check(path string) error {
 	if f.resume && f.force {
 		return cli.Usagef("--resume and --force cannot be used together")
 	}
+	if f.setAside && f.skipUnavailable {
+		return cli.Usagef("--set-aside and --skip-unavailable cannot be used together")
+	}
 	if f.checkpoint == "" {
 		f.checkpoint = path + ".checkpoint"
 	}
 	return nil
 }
 
-func (a *app) export(ctx context.Context, path string, f exportFlags) error {
+// openSource returns the client from which an export reads. The client adds the key ranges that it skips to skipped.
+func (a *app) openSource(ctx context.Context, f exportFlags, skipped *[]ring.Arc) (client, rpc.Hello, error) {
+	if f.setAside {
+		if err := a.checkNamed(); err != nil {
+			return nil, rpc.Hello{}, err
+		}
+	}
 	c, hello, err := a.openWithLimits(ctx)
+	switch {
+	case err != nil:
+	case f.skipUnavailable:
+		c = skippingClient{client: c, placement: hello.Placement, timeout: a.globals.timeout, skipped: skipped}
+	case f.setAside:
+		server, err := a.findAdmin(ctx)
+		if err != nil {
+			c.Close()
+			return nil, hello, err
+		}
+		c = setAsideClient{client: c, server: server, timeout: a.globals.timeout}
+	}
+	return c, hello, err
+}
+
+func (a *app) export(ctx context.Context, path string, f exportFlags) error {
+	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format)}}
+	c, hello, err := a.openSource(ctx, f, &x.state.Skipped.Unavailable)
 	if err != nil {
 		return err // before a file is made for nothing
 	}
 	defer c.Close()
-	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format)}}
+	if aside, ok := c.(setAsideClient); ok {
+		x.state.SetAside = aside.server.status.GetAddr()
+	}
 	if a.globals.dbNamed {
 		x.state.Database = &a.globals.db
 	}
@@ -160,6 +199,10 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 		defer x.file.Close()
 		summary = a.Stdout
 	}
+	// A resumed export visits the key ranges after its last key again.
+	x.state.Skipped.Unavailable = slices.DeleteFunc(x.state.Skipped.Unavailable, func(arc ring.Arc) bool {
+		return x.state.LastKey == nil || !scanOffset(arc.Through).Less(scanOffset(hello.Placement.Of(x.state.LastKey)))
+	})
 	bar := a.startProgress("export", "keys", x.gauge)
 	start := time.Now()
 	err = x.run(ctx, c)
@@ -173,6 +216,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	}
 	if err != nil {
 		x.stopped(a)
+		a.suggestSkipping(err, f)
 		return err
 	}
 	a.noteExpiring(x.state.Format, x.expiring)
@@ -210,11 +254,14 @@ func (x *exporter) incomplete() error {
 		parts = append(parts, string(list))
 		hints = append(hints, "All other keys were exported. See "+doctor.Docs+"operations.md#damaged-collections")
 	}
-	return incompleteExport(parts, hints)
+	return incompleteExport(parts, hints, s.Unavailable)
 }
 
 // incompleteExport returns the error for an export that has skipped parts, or nil if there are none.
-func incompleteExport(parts, hints []string) error {
+func incompleteExport(parts, hints []string, unavailable []ring.Arc) error {
+	if len(unavailable) > 0 {
+		parts, hints = append(parts, describeUnavailable(unavailable)), append(hints, hintSkippedRanges)
+	}
 	if parts == nil {
 		return nil
 	}

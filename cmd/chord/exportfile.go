@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -27,17 +28,19 @@ type exportCheckpoint struct {
 	Force   bool        `json:"force"`             // a FILE that is there may be replaced
 	Cluster string      `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
 
-	Database *int `json:"db,omitempty"` // the only one to export; nil for all
+	Database *int   `json:"db,omitempty"`        // the only one to export; nil for all
+	SetAside string `json:"set_aside,omitempty"` // the server whose set-aside records are exported
 
 	Skipped exportSkipped `json:"skipped,omitzero"` // up to LastKey, so that a resumed export still reports them
 }
 
 // exportSkipped is what an export could not write.
 type exportSkipped struct {
-	Chunked     int64    `json:"chunked,omitempty"`     // values that TSV cannot represent
-	Collections int64    `json:"collections,omitempty"` // that TSV cannot represent
-	Oversized   int64    `json:"oversized,omitempty"`   // collections larger than format.MaxCollection
-	Corrupt     [][]byte `json:"corrupt,omitempty"`     // keys of collections that cannot be read
+	Chunked     int64      `json:"chunked,omitempty"`     // values that TSV cannot represent
+	Collections int64      `json:"collections,omitempty"` // that TSV cannot represent
+	Oversized   int64      `json:"oversized,omitempty"`   // collections larger than format.MaxCollection
+	Corrupt     [][]byte   `json:"corrupt,omitempty"`     // keys of collections that cannot be read
+	Unavailable []ring.Arc `json:"unavailable,omitempty"` // key ranges without a quorum
 }
 
 // openFile opens or makes what becomes FILE when it is whole, cut to where the checkpoint says that it is complete.
@@ -83,13 +86,16 @@ func (x *exporter) begin(file *outfile.File) error {
 func (x *exporter) check(f exportFlags, hello rpc.Hello) error {
 	part := x.to + outfile.PartSuffix
 	if f.resume {
-		db := x.state.Database
-		x.state.Database = nil
+		db, setAside := x.state.Database, x.state.SetAside
+		x.state.Database, x.state.SetAside = nil, ""
 		if err := loadCheckpoint(x.path, &x.state); err != nil {
 			return err
 		}
 		if was := x.state.Database; db != nil && (was == nil || *was != *db) {
 			return cli.Usagef("export: cannot resume, because --db differs from the interrupted export (according to the checkpoint file %s)", x.path).WithHint("Use the same flags, or start over with --force.")
+		}
+		if x.state.SetAside != setAside {
+			return cli.Usagef("export: cannot resume, because --set-aside or its server differs from the interrupted export (according to the checkpoint file %s)", x.path).WithHint("Use the same flags, or start over with --force.")
 		}
 		if err := checkCluster(x.path, x.state.Cluster, hello); err != nil {
 			return err

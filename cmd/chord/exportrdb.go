@@ -59,12 +59,12 @@ func (a *app) exportRDB(ctx context.Context, path string, f exportFlags) error {
 	if err := checkAbsent(path, f.force); err != nil {
 		return err
 	}
-	c, hello, err := a.openWithLimits(ctx)
+	x := &rdbExport{level: a.globals.level, databases: keyspace.Databases, reportOthers: !f.databasesChosen}
+	c, hello, err := a.openSource(ctx, f, &x.unavailable)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	x := &rdbExport{level: a.globals.level, databases: keyspace.Databases, reportOthers: !f.databasesChosen}
 	x.values = rdbexport.Exporter{Ring: c, MaxValue: hello.MaxValueBytes, Listpacks: listpackVariants[f.listpacks]}
 	defer x.values.Close()
 	if a.globals.dbNamed {
@@ -81,6 +81,7 @@ func (a *app) exportRDB(ctx context.Context, path string, f exportFlags) error {
 	}
 	bar.Stop()
 	if err != nil {
+		a.suggestSkipping(err, f)
 		return err
 	}
 	x.noteLosses(a)
@@ -110,6 +111,8 @@ type rdbExport struct {
 	skipped int64    // keys that cannot be exported
 	reasons []string // for the first of those
 	hints   []string
+
+	unavailable []ring.Arc // the key ranges that were skipped
 
 	keys atomic.Int64  // that have been exported
 	part atomic.Uint64 // the bits of the fraction of the ring that has been scanned
@@ -213,5 +216,5 @@ func (x *rdbExport) incomplete() error {
 		parts = append(parts, cli.Plural(x.skipped, "value")+":"+strings.Join(x.reasons, ""))
 		hints = append(append(hints, x.hints...), "All other keys were exported. See "+doctor.Docs+"import-export.md#exporting-to-redis")
 	}
-	return incompleteExport(parts, hints)
+	return incompleteExport(parts, hints, x.unavailable)
 }

@@ -256,6 +256,8 @@ func (f *fakeRing) Close() error { return nil }
 
 // fakeAdmin answers as a process would.
 type fakeAdmin struct {
+	chordv1.SetAsideServiceClient
+
 	chordv1.AccessServiceClient // of an encrypted ring, which this is not
 	status                      chordv1.StatusResponse
 	trace                       chordv1.TraceResponse

@@ -50,7 +50,8 @@ func dialAdmin(addr string, pass *access.Pass) (operatorClient, io.Closer, error
 		chordv1.AdminServiceClient
 		chordv1.AccessServiceClient
 		chordv1.FormatServiceClient
-	}{chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn), chordv1.NewFormatServiceClient(conn)}, conn, nil
+		chordv1.SetAsideServiceClient
+	}{chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn), chordv1.NewFormatServiceClient(conn), chordv1.NewSetAsideServiceClient(conn)}, conn, nil
 }
 
 // run executes one command line and returns the exit code.

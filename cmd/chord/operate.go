@@ -147,7 +147,7 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 		return nil
 	}
 	if !a.stdinTTY {
-		return cli.Usagef("this command requires confirmation, but standard input is not a terminal").WithHint("Add --yes to confirm.")
+		return unconfirmable()
 	}
 	share := 0.0
 	for _, n := range s.GetNodes() {
@@ -155,6 +155,11 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 	}
 	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nContinue? [y/N] ", s.GetAddr(), cli.Plural(int64(len(s.GetNodes())), "virtual node"), 100*share,
 		storeText(s), pluralReplicas(int64(s.GetReplicas()))+" per key", consequence)
+	return a.readConfirmation()
+}
+
+// readConfirmation reads the response to a prompt, and returns an error unless it is yes.
+func (a *app) readConfirmation() error {
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -164,6 +169,10 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 		return nil
 	}
 	return &cli.Failure{Exit: cli.ExitOther, Code: "NOT_CONFIRMED", Message: "the operation was not confirmed, so nothing was done"}
+}
+
+func unconfirmable() error {
+	return cli.Usagef("this command requires confirmation, but standard input is not a terminal").WithHint("Add --yes to confirm.")
 }
 
 // done reports what a process was made to do.

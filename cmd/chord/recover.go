@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -13,28 +14,32 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/forced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
 )
 
 func newRecover(a *app) *cobra.Command {
 	var (
-		arc  string
-		yes  bool
-		wait time.Duration
+		arc          string
+		yes, discard bool
+		wait         time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Make keys available after a permanent loss of quorum",
-		Long: `Keys are unavailable while a majority of their replicas is down. To see which servers are missing,
-find the owner of an unavailable key with "chord lookup KEY", and run "chord status" against that
-server. When enough of the missing servers return, the keys become available automatically and no
-data is lost.
+		Long: `Keys are unavailable while a majority of their replicas is down. "chord doctor" shows which servers
+are missing. When enough of them return, the keys become available automatically and no data is lost.
 
-If the missing servers are permanently lost, this command makes the server at --server continue with
-the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. Any write that reached
-only the missing servers is lost. If the missing servers are in fact still running on the other side
-of a network partition, any writes that they acknowledge during the partition are lost too.
+If the missing servers are permanently lost, this command makes the whole ring continue with the
+newest data on the surviving replicas. Keys without any surviving replica start empty. THIS CAN LOSE
+ACKNOWLEDGED WRITES. Any write that reached only the missing servers is lost. If the missing servers
+are in fact still running on the other side of a network partition, any writes that they acknowledge
+during the partition are lost too.
+
+A missing server that returns later sets its records of those keys aside. "chord export --set-aside"
+exports them, and --discard-set-aside deletes them.
 
 A large Redis collection (a hash, list, set, sorted set or stream) is stored in pieces, called pages. The
 surviving server may lack some pages if it had fallen behind and was still catching up when the
@@ -43,7 +48,7 @@ the server fell behind. If that version is no longer stored, the collection rema
 command lists both the rolled-back and the corrupt collections.
 
 The command does nothing, and exits with code 4, if it finds that a missing server is running but
-cannot be reached from --server. Otherwise it shows the affected keys and asks for confirmation.`,
+cannot be reached by the others. Otherwise it shows the affected keys and asks for confirmation.`,
 		Example: `  chord recover --server 10.0.0.3:7400
   chord recover --server 10.0.0.3:7400 --arc 00..80 --yes`,
 		Args: cli.NoArgs,
@@ -58,61 +63,133 @@ cannot be reached from --server. Otherwise it shows the affected keys and asks f
 			if wait <= 0 {
 				return cli.Usagef("--wait must be positive, but is %v", wait)
 			}
+			if discard && arc != "" {
+				return cli.Usagef("--discard-set-aside and --arc cannot be used together")
+			}
+			if discard {
+				return a.discardSetAside(cmd.Context(), yes, wait)
+			}
 			return a.recover(cmd.Context(), within, yes, wait)
 		},
 	}
 	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`, which excludes the ring position AFTER and includes THROUGH. Positions are hexadecimal, and trailing zeros can be omitted, as in 00..80")
+	cmd.Flags().BoolVar(&discard, "discard-set-aside", false, "recover nothing, and delete the records that the server at --server has set aside")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for copying records to the surviving servers")
 	return cmd
 }
 
 func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.Duration) error {
-	return a.withAdmin(ctx, func(pinned context.Context, c adminConn) error {
-		s := c.status
-		closed := slices.DeleteFunc(slices.Clone(s.GetClosed()), func(c *chordv1.ClosedArc) bool { return len(arcOfWire(c.GetArc()).Overlap(within)) == 0 })
-		if len(closed) == 0 {
-			return &cli.Failure{
-				Exit: cli.ExitPrecondition, Code: "NOTHING_CLOSED", Message: fmt.Sprintf("recover: %s has no unavailable keys to recover; nothing was done", s.GetAddr()),
-				Hint: `Find the key's owner with "chord lookup KEY", then run "chord status" against that server.`,
-			}
+	entry, err := a.findAdmin(ctx)
+	if err != nil {
+		return err
+	}
+	defer entry.Close()
+	view := a.examineRing(ctx, entry)
+	servers := []adminConn{entry}
+	for _, p := range view.Processes {
+		if len(p.Closed) == 0 || p.Addr == entry.status.GetAddr() {
+			continue
 		}
-		if err := a.refuseIfRunning(ctx, c, missedIn(closed)); err != nil {
-			return err
-		}
-		if !yes {
-			a.showClosed(s.GetAddr(), closed)
-		}
-		if err := a.confirm(s, yes, "This server will continue without the missing servers, even if they are still running."); err != nil {
-			return err
-		}
-		request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
-		response, err := call(pinned, c, "recover", wait, c.Recover, request)
+		c, err := a.openAdmin(ctx, p.Addr)
 		if err != nil {
 			return err
 		}
-		a.warnOfKeys(response.GetRolledBack(), "These collections were incomplete, and were rolled back to an earlier state:")
-		a.warnOfKeys(response.GetCorrupt(), "These collections are corrupt. Delete them, then re-create or import them:")
-		return a.done(s, "recovered", s.GetAddr()+" is serving its keys again")
-	})
+		defer c.Close()
+		servers = append(servers, c)
+	}
+	servers = slices.DeleteFunc(servers, func(c adminConn) bool { return len(closedWithin(c, within)) == 0 })
+	var closed []*chordv1.ClosedArc
+	for _, c := range servers {
+		own := closedWithin(c, within)
+		if err := refuseIfRunning(view, c, own); err != nil {
+			return err
+		}
+		closed = append(closed, own...)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case len(closed) == 0:
+		return &cli.Failure{
+			Exit: cli.ExitPrecondition, Code: "NOTHING_CLOSED", Message: "recover: found no unavailable keys to recover; nothing was done",
+			Hint: `Servers report a lost quorum after a few seconds. Check the ring with "chord doctor".`,
+		}
+	case !yes:
+		if err := a.confirmRecovery(closed, within); err != nil {
+			return err
+		}
+	}
+	empty, err := a.recoverOn(ctx, servers, within, wait)
+	if err != nil {
+		return err
+	}
+	share := shareWithin(closed, within)
+	if a.JSON() {
+		return a.PrintJSON(map[string]any{"addr": entry.status.GetAddr(), "state": "recovered", "share": share, "empty_share": empty})
+	}
+	a.Printf("Recovered %s; %s started empty\n", shareOfKeys(share), shareOfKeys(empty))
+	return nil
 }
 
-// refuseIfRunning returns an error if one of the missing servers is running behind a network fault. If the servers
-// cannot be examined from here, for example through a tunnel to the admin port, the decision remains with the operator.
-func (a *app) refuseIfRunning(ctx context.Context, server adminConn, missed []string) error {
+// recoverOn recovers the keys of each server, even if another one fails. It returns the share that has started empty.
+func (a *app) recoverOn(ctx context.Context, servers []adminConn, within ring.Arc, wait time.Duration) (empty float64, failed error) {
+	request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
+	var done []string
+	for _, c := range servers {
+		response, err := call(rpc.ForProcess(ctx, c.status.GetProcess()), c, "recover", wait, c.Recover, request)
+		if err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		done, empty = append(done, c.status.GetAddr()), empty+response.GetEmptyShare()
+		a.warnOfKeys(response.GetRolledBack(), "These collections were incomplete, and were rolled back to an earlier state:")
+		a.warnOfKeys(response.GetCorrupt(), "These collections are corrupt. Delete them, then re-create or import them:")
+	}
+	if failed != nil && len(done) > 0 {
+		a.Note("Recovered the keys of %s; %s started empty. Run the command again for the rest.", strings.Join(done, ", "), shareOfKeys(empty))
+	}
+	return empty, failed
+}
+
+// examineRing asks all servers for their state. The result is empty if they cannot be reached from here, for example
+// through a tunnel to the admin port.
+func (a *app) examineRing(ctx context.Context, server adminConn) (view doctor.View) {
 	entry := server.addr
 	if a.globals.admin != "" {
 		entry = server.status.GetAddr()
 	}
 	c, err := a.dialServers(entry)
-	if err != nil {
-		return nil
+	if err == nil {
+		defer c.Close()
+		view, err = dash.Collect(ctx, []string{entry}, c)
 	}
-	defer c.Close()
-	view, _ := dash.Collect(ctx, []string{entry}, c) // empty after an error
+	if err != nil && ctx.Err() == nil {
+		a.Note("The other servers cannot be examined from here, so this command covers only the keys of %s.", server.status.GetAddr())
+	}
+	return view
+}
+
+// closedWithin returns a server's unavailable key ranges that overlap the given one.
+func closedWithin(server adminConn, within ring.Arc) []*chordv1.ClosedArc {
+	return slices.DeleteFunc(slices.Clone(server.status.GetClosed()), func(c *chordv1.ClosedArc) bool {
+		return len(arcOfWire(c.GetArc()).Overlap(within)) == 0
+	})
+}
+
+// refuseIfRunning returns an error if one of the missing replicas is running behind a network fault.
+func refuseIfRunning(view doctor.View, server adminConn, closed []*chordv1.ClosedArc) error {
+	missed := missedIn(closed)
+	if slices.ContainsFunc(closed, func(c *chordv1.ClosedArc) bool { return len(c.GetKeep()) == 0 }) { // Any server may be a replica.
+		for _, p := range view.Processes {
+			if !slices.Contains(missed, p.Addr) {
+				missed = append(missed, p.Addr)
+			}
+		}
+	}
 	running := doctor.Unreached(view, hex.EncodeToString(server.status.GetProcess()), missed)
 	if len(running) == 0 {
-		return context.Cause(ctx)
+		return nil
 	}
 	return &cli.Failure{
 		Exit: cli.ExitPrecondition, Code: "STILL_RUNNING",
@@ -131,19 +208,36 @@ func missedIn(closed []*chordv1.ClosedArc) (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// showClosed prints the share of unavailable keys, and the missing servers.
-func (a *app) showClosed(addr string, closed []*chordv1.ClosedArc) {
-	share, records := 0.0, int64(0)
+// confirmRecovery shows what a recovery gives up, and asks whether to proceed.
+func (a *app) confirmRecovery(closed []*chordv1.ClosedArc, within ring.Arc) error {
+	lost := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetMissed()) < len(c.GetKeep()) })
+	a.Note("Unavailable: %s. Missing servers: %s.\nData that exists only on the missing servers will be lost, and %s will start empty.",
+		shareOfKeys(shareWithin(closed, within)), cmp.Or(strings.Join(missedIn(closed), ", "), "unknown"), shareOfKeys(shareWithin(lost, within)))
+	if !a.stdinTTY {
+		return unconfirmable()
+	}
+	fmt.Fprint(a.ErrPage(), "The ring will continue without the missing servers, even if they are still running.\nContinue? [y/N] ")
+	return a.readConfirmation()
+}
+
+func shareWithin(closed []*chordv1.ClosedArc, within ring.Arc) (share float64) {
 	for _, c := range closed {
-		share += arcOfWire(c.GetArc()).Share()
-		records += c.GetRecords()
+		share += forced.Share(arcOfWire(c.GetArc()).Overlap(within))
 	}
-	keys := "All keys"
-	if share < 0.9999 {
-		keys = fmt.Sprintf("%.1f%% of all keys", 100*share)
+	return min(share, 1)
+}
+
+// shareOfKeys describes a fraction of the ring.
+func shareOfKeys(share float64) string {
+	switch {
+	case share == 0:
+		return "no keys"
+	case share < 0.001:
+		return "less than 0.1% of all keys"
+	case share > 0.9999:
+		return "all keys"
 	}
-	a.Note("%s are unavailable. Missing servers: %s.\n%s holds %s for these keys. Data that exists only on the missing servers will be lost.",
-		keys, strings.Join(missedIn(closed), ", "), addr, cli.Plural(records, "record"))
+	return fmt.Sprintf("%.1f%% of all keys", 100*share)
 }
 
 // warnOfKeys prints a heading and a list of keys, unless the list is empty.

@@ -76,6 +76,10 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 		p.Zone = inventory.GetZone()
 	}
 	p.Check = checkOf(s.GetCheck())
+	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
+	for _, e := range m.GetForced().GetElections() {
+		p.Forced = append(p.Forced, doctor.ForcedElection{At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed()})
+	}
 	p.Closed = []doctor.Closed{}
 	for _, c := range s.GetClosed() {
 		arc := arcFromProto(c.GetArc())

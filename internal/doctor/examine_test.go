@@ -103,7 +103,7 @@ func TestExamine(t *testing.T) {
 				v.Processes[0].Closed = []Closed{{Share: 0.1, Keep: []string{"a", "b", "c"}, Missed: []string{"10.0.0.5:7400", "10.0.0.4:7400"}}, {After: "40", Share: 0.02, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
 				v.Processes[2].Closed = []Closed{{After: "80", Share: 0.005, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
 			}, "Quorum lost: 12.5% of keys are unavailable.",
-			"closed now : cd / && chordd --data /data4; cd / && chordd --data /data5; for p in 10.0.0.1:7400 10.0.0.3:7400; do chord recover --server \"$p\"; done", "no response from 10.0.0.4:7400, 10.0.0.5:7400",
+			"closed now : cd / && chordd --data /data4; cd / && chordd --data /data5; chord recover --server 10.0.0.1:7400", "no response from 10.0.0.4:7400, 10.0.0.5:7400",
 		},
 		{"closed by a disk that was lost", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.2:7400", "10.0.0.3:7400"}}}
@@ -177,6 +177,13 @@ func TestExamine(t *testing.T) {
 				v.Processes[0].Counts = Counts{LostStretches: 1}
 				v.Processes[0].Troubles = []Trouble{{Kind: "compared", Addr: "10.0.0.2:7400", Text: "timed out", Count: 3}}
 			}, "Some keys cannot be read.", "lost now id1: ", "10.0.0.2:7400 failed: timed out",
+		},
+		{"forced", func(v *View) {
+			v.Processes[0].Forced = []ForcedElection{{At: v.At, Share: 0.1}, {At: v.At, Share: 0.05, EmptyShare: 0.02}}
+		}, "The ring is healthy.", "forced note : ", "less than a minute ago"},
+		{
+			"set aside", func(v *View) { v.Processes[0].SetAside = 12 }, "The ring is healthy.",
+			"set-aside note id1: chord export set-aside.jsonl --set-aside --server 10.0.0.1:7400; chord recover --discard-set-aside --server 10.0.0.1:7400", "does not merge",
 		},
 		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 key ranges"},
 		{

@@ -14,6 +14,7 @@ func closed(x *exam) []Finding {
 	var ranges []Closed
 	var recoverable, at []*Process
 	var unreached []string
+	doubtful := false
 	for _, p := range x.members {
 		own := x.unavailable(p)
 		if len(own) == 0 {
@@ -25,6 +26,8 @@ func closed(x *exam) []Finding {
 		}
 		if x.mayRecover(p) {
 			recoverable = append(recoverable, p)
+		} else {
+			doubtful = true
 		}
 	}
 	if len(ranges) == 0 {
@@ -59,9 +62,9 @@ func closed(x *exam) []Finding {
 	}
 	switch {
 	case len(unreached) > 0: // the network comes first, and may show that nothing is lost
-	case len(recoverable) > 0:
-		f.Do = append(f.Do, forEach("only if the missing servers are permanently lost, continue with the surviving replicas. This loses writes that reached only "+
-			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover", recoverable))
+	case len(recoverable) > 0 && !doubtful: // the command covers the whole ring
+		f.Do = append(f.Do, recoverable[0].chord("only if the missing servers are permanently lost, continue without them. This loses writes that reached only "+
+			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover"))
 	case slices.ContainsFunc(missed, func(addr string) bool { return !x.net.running[addr] && !x.server(addr).Hangs }):
 		f.Do = append(f.Do, Step{Text: "a machine that does not respond may still be serving clients behind a network partition. " +
 			"If you have made sure that the missing servers are permanently lost, follow the documentation"})
@@ -102,6 +105,11 @@ func (x *exam) unavailable(p *Process) []Closed {
 // acknowledged writes.
 func (x *exam) mayRecover(p *Process) bool {
 	missed := missedIn(p.Closed)
+	if slices.ContainsFunc(p.Closed, func(c Closed) bool { return len(c.Keep) == 0 }) { // Any server may be a replica.
+		for _, other := range x.away {
+			missed = append(missed, other.Addr)
+		}
+	}
 	if len(missed) == 0 || len(x.net.groups) > 1 || len(x.unreached(p, missed)) > 0 {
 		return false
 	}

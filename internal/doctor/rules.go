@@ -326,6 +326,18 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "forced", Severity: Note, find: forcedElections,
+			Means:   "The ring has given up on a majority of some keys' replicas, which can lose writes. The finding disappears after a day, or when the keys' new owner stops.",
+			Do:      "Write the affected keys again if you need them.",
+			Section: "operations.md#closed-keys",
+		},
+		{
+			ID: "set-aside", Severity: Note, find: setAside,
+			Means:   "A server has returned after the ring gave up on its replicas, and has set their records aside.",
+			Do:      "Export the records if you need them, and then discard them.",
+			Section: "operations.md#records-that-are-set-aside",
+		},
+		{
 			ID: "draining", Severity: Note, find: draining,
 			Means:   "An operator has drained a server, so it rejects clients.",
 			Do:      "Run `chord drain --undo` on that server to accept clients again.",

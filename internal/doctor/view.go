@@ -88,6 +88,9 @@ type Process struct {
 
 	Replication *replication.Status `json:"replication"` // nil for an earlier version
 
+	Forced   []ForcedElection `json:"forced,omitempty"`           // that it has won in the last day
+	SetAside int64            `json:"set_aside,string,omitempty"` // records
+
 	Group    int       `json:"group"`  // processes known for each of its keys, at least
 	Closed   []Closed  `json:"closed"` // stretches of its nodes' arcs whose keys nobody can serve by quorum
 	Gossip   *Gossip   `json:"gossip"` // nil without
@@ -98,6 +101,14 @@ type Process struct {
 	Troubles []Trouble `json:"troubles"`       // of the last ten minutes, the newest first
 	Links    []Link    `json:"links"`          // to the peers that it does not call directly; nil for an older version
 	Nodes    []Node    `json:"nodes,omitzero"` // in the order of the ring
+}
+
+// ForcedElection is an election that gave up on a majority of the replicas.
+type ForcedElection struct {
+	At         Time     `json:"at"`
+	Share      float64  `json:"share"`       // of the ring
+	EmptyShare float64  `json:"empty_share"` // the part of Share that had no surviving replica
+	Missed     []string `json:"missed"`      // addresses of the replicas that were given up
 }
 
 // Tombstones describes the tombstones that deleted and expired keys have left in a server's store.

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/host/faults"
+	"github.com/chordkv/chord/internal/host/setaside"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -19,6 +21,7 @@ import (
 type data struct {
 	dir     *store.Dir // nil in memory
 	records node.Store
+	aside   *setaside.Archive
 	user    *atomic.Pointer[env] // the server that a fatal error of the store stops
 }
 
@@ -33,6 +36,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 			e.options.capacity = e.cfg.capacity()
 		}
 		d.records = store.NewMemoryIn(e.options.capacity)
+		d.aside = setaside.InMemory(e.options.capacity)
 		return identity, nil
 	}
 	sync, err := store.ParseSyncMode(e.cfg.Sync)
@@ -66,6 +70,9 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 		return node.Identity{}, err
 	}
 	d.records = records
+	if d.aside, err = setaside.OnDisk(filepath.Join(e.cfg.Data, "set-aside")); err != nil {
+		e.log.Error().Err(err).Msg(`cannot open the records that were set aside; "chord recover --discard-set-aside" deletes them`)
+	}
 	return d.dir.Identity(), nil
 }
 
@@ -117,6 +124,9 @@ func (d *data) close(core *node.Process) error {
 	var errs []error
 	if d.records != nil {
 		errs = append(errs, d.records.Close())
+	}
+	if d.aside != nil {
+		errs = append(errs, d.aside.Close())
 	}
 	if d.dir != nil {
 		if core != nil {

@@ -25,9 +25,11 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 	}
 	response := new(chordv1.RecoverResponse)
 	p.fallbacks.with(func(snapshots []*store.Snapshot) {
+		emptied := p.forced.emptiedShare()
 		if err = p.core.Recover(ctx, within); errors.Is(err, node.ErrInvalid) {
 			return
 		}
+		response.EmptyShare = p.forced.emptiedShare() - emptied
 		// Some key ranges may have been recovered in spite of an error.
 		if failed := p.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
 			err = fmt.Errorf(`the keys are available again, but some large Redis collections could not be checked for corruption (run "chord doctor --collections" to check them): %w`, failed)

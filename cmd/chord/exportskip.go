@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// skippingClient implements "chord export --skip-unavailable". It skips only what the ring's owner of a key reports as
+// having no quorum, so a slow server or a failover never costs a key.
+type skippingClient struct {
+	client
+	placement ring.Placement
+	timeout   time.Duration
+	skipped   *[]ring.Arc
+}
+
+// scanOffset returns the distance of a position from the start of a scan of the whole ring.
+func scanOffset(id ring.ID) ring.ID { return ring.Distance(ring.FullArc().After.Next(), id) }
+
+// Scan always covers the whole ring.
+func (c skippingClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(node.Record) error) error {
+	whole, progress := ring.FullArc(), opts.Progress
+	opts.Progress = nil
+	done, retried := whole.After, false
+	// Bound: each iteration passes a key range, or is the only retry for that range.
+	for {
+		if after.Key != nil {
+			done = c.placement.Of(after.Key).Prev()
+		}
+		arc, available, err := c.next(ctx, done)
+		if err != nil {
+			return err
+		}
+		if available {
+			var stopped error
+			err = c.client.Scan(ctx, arc, after, opts, func(r node.Record) error {
+				stopped, after = fn(r), node.Cursor{Key: append([]byte(nil), r.Key...)}
+				return stopped
+			})
+			if errors.Is(err, node.ErrConsistency) && stopped == nil && !retried { // The range may just have lost its quorum.
+				retried = true
+				continue
+			}
+		} else if last := len(*c.skipped) - 1; last >= 0 && (*c.skipped)[last].Through == arc.After {
+			(*c.skipped)[last].Through = arc.Through
+		} else {
+			*c.skipped = append(*c.skipped, arc)
+		}
+		if err != nil || arc.Through == whole.Through {
+			return err
+		}
+		done, after, retried = arc.Through, node.Cursor{}, false
+		progress(ring.Arc{After: whole.After, Through: done}.Share())
+	}
+}
+
+// next returns a key range that starts after a position, and whose keys are either all available or all unavailable.
+func (c skippingClient) next(ctx context.Context, after ring.ID) (arc ring.Arc, available bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	trace, err := c.Lookup(ctx, after.Next(), nil)
+	if err != nil {
+		return arc, false, err
+	}
+	owner := trace.Owner.Self
+	report, err := c.Observe(ctx, owner.Addr, &chordv1.ObserveRequest{After: math.MaxUint64, SamplesAfterMs: math.MaxInt64})
+	if err != nil {
+		return arc, false, err
+	}
+	ends, available := []ring.ID{owner.ID}, true
+	for _, closed := range report.GetStatus().GetClosed() {
+		part := arcOfWire(closed.GetArc())
+		ends, available = append(ends, part.After, part.Through), available && !part.Contains(after.Next())
+	}
+	arc = ring.Arc{After: after, Through: ring.FullArc().Through}
+	for _, end := range ends {
+		if arc.Contains(end) {
+			arc.Through = end
+		}
+	}
+	return arc, available, nil
+}
+
+// Do reports an unavailable page or block as missing. The export then skips the value, and names its key.
+func (c skippingClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	r, err := c.client.Do(ctx, op)
+	if errors.Is(err, node.ErrKeysClosed) && keyspace.DatabaseOf(op.Key) < 0 {
+		return node.Result{}, nil
+	}
+	return r, err
+}
+
+const hintSkippedRanges = `"chord doctor" names the missing servers. A large value with pieces in those ranges is incomplete, and may be reported as corrupt.`
+
+// describeUnavailable lists the skipped key ranges in the syntax of --arc.
+func describeUnavailable(arcs []ring.Arc) string {
+	text := shareOfKeys(forced.Share(arcs)) + ", in these unavailable key ranges:"
+	for _, arc := range arcs {
+		text += fmt.Sprintf("\n    %s..%s", arc.After, arc.Through)
+	}
+	return text
+}
+
+// suggestSkipping follows the error of an export.
+func (a *app) suggestSkipping(err error, f exportFlags) {
+	if errors.Is(err, node.ErrConsistency) && !f.skipUnavailable {
+		a.Note("To export only the keys that have a quorum, add --skip-unavailable.")
+	}
+}

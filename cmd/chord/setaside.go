@@ -1,0 +1,96 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// This file exports and discards the records that a server has set aside after a forced election.
+
+// setAsideClient reads the records that one server has set aside, in place of the ring's.
+type setAsideClient struct {
+	client
+	server  adminConn
+	timeout time.Duration
+}
+
+func (c setAsideClient) Close() error { return errors.Join(c.server.Close(), c.client.Close()) }
+
+func (c setAsideClient) read(ctx context.Context, request *chordv1.ReadSetAsideRequest) (records []node.Record, err error) {
+	response, err := call(rpc.ForProcess(ctx, c.server.status.GetProcess()), c.server, "export", c.timeout, c.server.ReadSetAside, request)
+	for _, r := range response.GetRecords() {
+		records = append(records, node.Record{
+			Key: r.GetKey(), Value: r.GetValue(), Version: node.Version{Time: r.GetVersion().GetTime(), Origin: r.GetVersion().GetOrigin()},
+			Expires: r.GetExpires(), Manifest: r.GetManifest(), Flags: r.GetFlags(), Form: node.Form(r.GetForm()),
+		})
+	}
+	return records, explainSetAside(c.server, err)
+}
+
+// Do serves the gets with which an export assembles collections and chunked values.
+func (c setAsideClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind != node.OpGet {
+		return node.Result{}, fmt.Errorf("%w: records that are set aside can only be read", node.ErrInvalid)
+	}
+	records, err := c.read(ctx, &chordv1.ReadSetAsideRequest{Key: op.Key})
+	if len(records) == 0 {
+		return node.Result{}, err
+	}
+	r := records[0]
+	return node.Result{Found: true, Value: r.Value, Version: r.Version, Expires: r.Expires, Manifest: r.Manifest, Flags: r.Flags, Form: r.Form}, nil
+}
+
+// Scan always covers the whole ring.
+func (c setAsideClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(node.Record) error) error {
+	// Bound: each page advances the cursor.
+	for {
+		records, err := c.read(ctx, &chordv1.ReadSetAsideRequest{After: after.Key})
+		if len(records) == 0 {
+			return err
+		}
+		for _, r := range records {
+			if keyspace.KindOf(r.Key).Hidden() || !opts.Only(r.Key) {
+				continue
+			}
+			if err := fn(r); err != nil {
+				return err
+			}
+		}
+		after.Key = records[len(records)-1].Key
+	}
+}
+
+func (a *app) discardSetAside(ctx context.Context, yes bool, wait time.Duration) error {
+	if err := a.checkNamed(); err != nil {
+		return err
+	}
+	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
+		if err := a.confirm(c.status, yes, "The records that this server has set aside will be deleted. There may be no other copy."); err != nil {
+			return err
+		}
+		response, err := call(ctx, c, "recover", wait, c.DiscardSetAside, &chordv1.DiscardSetAsideRequest{})
+		if err != nil {
+			return explainSetAside(c, err)
+		}
+		return a.done(c.status, "discarded", c.status.GetAddr()+" has discarded "+cli.Plural(response.GetRecords(), "record"))
+	})
+}
+
+func explainSetAside(c adminConn, err error) error {
+	if status.Code(err) != codes.Unimplemented {
+		return err
+	}
+	return &cli.Failure{Exit: cli.ExitPrecondition, Code: codeTooOld, Message: c.addr + " runs an older version, which does not set records aside"}
+}

@@ -1,0 +1,115 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// The limits of chordv1.ForcedStatus.
+const (
+	maxForcedElections = 64
+	forcedElectionAge  = 24 * time.Hour
+)
+
+// forcedElections logs, counts and reports the server's forced elections, and sets its records aside after those of
+// other servers.
+type forcedElections struct {
+	*env
+	data                *data
+	continued, reopened prometheus.Counter
+
+	mu      sync.Mutex
+	latest  []*chordv1.ForcedElection
+	emptied float64 // the sum of all shares that have started empty
+}
+
+func newForcedElections(e *env, d *data, registry *prometheus.Registry) *forcedElections {
+	total := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "chord_forced_elections_total",
+		Help: "Elections in which this server gave up on a majority of the replicas, by outcome: continued (with a surviving replica) or reopened (some keys started empty).",
+	}, []string{"outcome"})
+	registry.MustRegister(total, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chord_set_aside_records",
+		Help: "Records that this server has set aside, because a forced election continued without it.",
+	}, func() float64 { return float64(d.aside.Records()) }))
+	f := &forcedElections{env: e, data: d, continued: total.WithLabelValues("continued"), reopened: total.WithLabelValues("reopened")}
+	forced.Attach(e.core, forced.Hooks{Elected: f.elected, SetAside: f.setAside, Refuses: refusesConnections})
+	return f
+}
+
+func (f *forcedElections) elected(e forced.Election) {
+	empty := forced.Share(e.Reopened)
+	share := empty + forced.Share(e.Continued)
+	line := f.log.Warn().Float64("share", share).Float64("empty_share", empty).Strs("missing", e.Missed)
+	if len(e.Reopened) > 0 {
+		f.reopened.Inc()
+		line.Msg("forced election: some keys have no surviving replica, and start empty")
+	} else {
+		f.continued.Inc()
+		line.Msg("forced election: continuing with the surviving replicas; writes that reached only the missing servers are lost")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.emptied += empty
+	f.latest = append(f.latest, &chordv1.ForcedElection{AtMs: time.Now().UnixMilli(), Share: share, EmptyShare: empty, Missed: e.Missed})
+	f.latest = f.latest[max(0, len(f.latest)-maxForcedElections):]
+}
+
+func (f *forcedElections) emptiedShare() float64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.emptied
+}
+
+func (f *forcedElections) setAside(ctx context.Context, arc ring.Arc) error {
+	added, err := f.data.aside.Add(ctx, f.data.records, arc)
+	switch {
+	case errors.Is(err, node.ErrStoreFull) && f.data.dir == nil:
+		// Nobody can add memory without a restart, which would lose the records anyway.
+		f.log.Error().Stringer("range", arc).Int("records", added).Msg("the ring has continued without this replica; there was memory to set only some of its records aside, and the rest are deleted")
+		return nil
+	case err != nil:
+		f.logThrottle.Do("set aside", func() {
+			f.log.Error().Stringer("range", arc).Err(err).Msg("the ring has continued without this replica, which cannot be refilled until it has set its records aside")
+		})
+	case added > 0:
+		f.log.Warn().Stringer("range", arc).Int("records", added).Msg(`the ring has continued without this replica, so its records were set aside; "chord doctor" shows how to export or discard them`)
+	}
+	return err
+}
+
+// observing extends an observer with the ForcedStatus.
+func (f *forcedElections) observing(observe rpc.Observer) rpc.Observer {
+	return func(request *chordv1.ObserveRequest) *chordv1.ObserveResponse {
+		response := observe(request)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		old := func(e *chordv1.ForcedElection) bool {
+			return time.Since(time.UnixMilli(e.GetAtMs())) > forcedElectionAge
+		}
+		response.Forced = &chordv1.ForcedStatus{Elections: slices.DeleteFunc(slices.Clone(f.latest), old), SetAside: f.data.aside.Records()}
+		return response
+	}
+}
+
+// refusesConnections implements forced.Hooks.Refuses.
+func refusesConnections(ctx context.Context, addr string) bool {
+	conn, err := network.Dial(ctx, "tcp", addr)
+	if err == nil {
+		_ = conn.Close() // nothing was written
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
