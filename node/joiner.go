@@ -41,7 +41,8 @@ type Joiner struct {
 	// but has no state from owner elections, for example after a restore from a backup.
 	Legacy *Legacy
 	// Choose, if positive, lets a server with a provisional ID choose its final ID instead of entering a ring; see
-	// [ChosenError]. The value limits the time for learning the positions of a running ring's nodes.
+	// [ChosenError]. The value limits the time for learning the positions of a running ring's nodes. The server then
+	// waits up to three times as long for the choices of servers that began to join before it.
 	Choose time.Duration
 }
 

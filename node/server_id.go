@@ -59,6 +59,9 @@ func (j *Joiner) chooseAsJoiner(ctx context.Context, members []Hello) error {
 	bounded, cancel := e.Runtime.WithTimeout(ctx, j.Choose)
 	defer cancel()
 	nodes, err := j.walk(bounded, members)
+	if err == nil {
+		nodes, err = j.awaitTurn(ctx, members, nodes)
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

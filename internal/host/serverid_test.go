@@ -182,6 +182,56 @@ func TestGrownRingIsEven(t *testing.T) {
 	}
 }
 
+// Servers that join together spread the keys as evenly as servers that join one by one, even through different seeds.
+func TestRingGrownAtOnceIsEven(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		founders := startLab(t, 2, func(c *Config) { *c = evenConfig(0, 0) }).Ring
+		var joiners []*seeded
+		for i := range 4 {
+			cfg := evenConfig(i, 0)
+			cfg.Join = []string{founders[i%2].Addr()}
+			joiners = append(joiners, runSeeded(t, cfg, uint64(1+i), listenAnywhere(t)))
+		}
+		for _, s := range joiners {
+			s.await(t, s.ready)
+		}
+		wantEven(t, founders[0].Addr(), 6)
+	})
+}
+
+// A joiner that fails or hangs before it has chosen its ID delays the next one only for a limited time.
+func TestJoinerSkipsAnEarlierJoiner(t *testing.T) {
+	for fault, limit := range map[string]time.Duration{"crash": 3 * time.Second, "hang": 16 * time.Second} {
+		memnet.Run(t, fault, func(t *testing.T) {
+			cfg := inMemory()
+			cfg.Join = []string{startLab(t, 1).Ring[0].Addr()}
+			start := func() *process {
+				p, err := startProcess(t.Context(), cfg, Options{id: firstID(cfg)}, false)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { _ = p.release() })
+				return p
+			}
+			earlier := start()
+			if _, err := earlier.member.Hello(t.Context(), cfg.Join[0]); err != nil {
+				t.Fatal(err)
+			}
+			if fault == "crash" {
+				earlier.server.Stop()
+			}
+			began := time.Now()
+			var chosen *node.ChosenError
+			if err := start().member.enter(t.Context()); !errors.As(err, &chosen) {
+				t.Fatalf("got %v, want a chosen ID", err)
+			}
+			if took := time.Since(began); took > limit || (chosen.Err != nil) != (fault == "hang") {
+				t.Errorf("chose after %v with the error %v; want at most %v, and an error only after a hang", took, chosen.Err, limit)
+			}
+		})
+	}
+}
+
 // The IDs are not reproducible here, so the test only checks that they were chosen.
 func TestLabChoosesIDs(t *testing.T) { memnet.Bubble(t, testLabChoosesIDs) }
 

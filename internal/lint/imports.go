@@ -66,7 +66,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/bulk", "internal/census", "internal/forced", "internal/headroom", "internal/hopcount", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

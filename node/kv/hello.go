@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/chordkv/chord/internal/joinqueue"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -89,7 +90,13 @@ type Hello struct {
 	FormatStep uint64
 	// FormatDrained is true if the ring is returning to data format 7, and the sender stores no more records of format 8.
 	FormatDrained bool
+
+	//lint:ignore U1000 package joinqueue reaches the field through its promoted method
+	joinQueueExtension
 }
+
+// The alias makes the embedded field unexported.
+type joinQueueExtension = joinqueue.Extension
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.
 func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero() }

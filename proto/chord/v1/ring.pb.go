@@ -254,8 +254,10 @@ type HelloResponse struct {
 	DataFormat    uint32 `protobuf:"varint,32,opt,name=data_format,json=dataFormat,proto3" json:"data_format,omitempty"`          // the newest data format that the server can read; 0 if that is 7 or older
 	FormatStep    uint64 `protobuf:"varint,33,opt,name=format_step,json=formatStep,proto3" json:"format_step,omitempty"`          // how far the ring has come in switching its data format; it only grows
 	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a return to format 7: the server stores no more records of format 8
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// From a member to a server that has yet to choose its ID: the addresses of the joining servers that came before it.
+	EarlierJoiners []string `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HelloResponse) Reset() {
@@ -510,6 +512,13 @@ func (x *HelloResponse) GetFormatDrained() bool {
 		return x.FormatDrained
 	}
 	return false
+}
+
+func (x *HelloResponse) GetEarlierJoiners() []string {
+	if x != nil {
+		return x.EarlierJoiners
+	}
+	return nil
 }
 
 type NeighborsRequest struct {
@@ -1214,7 +1223,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xf5\a\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x9e\b\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1254,7 +1263,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"dataFormat\x12\x1f\n" +
 	"\vformat_step\x18! \x01(\x04R\n" +
 	"formatStep\x12%\n" +
-	"\x0eformat_drained\x18\" \x01(\bR\rformatDrainedJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\x0eformat_drained\x18\" \x01(\bR\rformatDrained\x12'\n" +
+	"\x0fearlier_joiners\x18( \x03(\tR\x0eearlierJoinersJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

@@ -218,6 +218,17 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EarlierJoiners) > 0 {
+		for iNdEx := len(m.EarlierJoiners) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.EarlierJoiners[iNdEx])
+			copy(dAtA[i:], m.EarlierJoiners[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlierJoiners[iNdEx])))
+			i--
+			dAtA[i] = 0x2
+			i--
+			dAtA[i] = 0xc2
+		}
+	}
 	if m.FormatDrained {
 		i--
 		if m.FormatDrained {
@@ -1347,6 +1358,12 @@ func (m *HelloResponse) SizeVT() (n int) {
 	}
 	if m.FormatDrained {
 		n += 3
+	}
+	if len(m.EarlierJoiners) > 0 {
+		for _, s := range m.EarlierJoiners {
+			l = len(s)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2896,6 +2913,38 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.FormatDrained = bool(v != 0)
+		case 40:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlierJoiners", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlierJoiners = append(m.EarlierJoiners, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -43,6 +44,9 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement
 	}
 	wire.SetPlacement(answer, rule, m.GetNewest())
+	if answer.Member && m.GetSelf() != nil {
+		answer.EarlierJoiners = r.enqueue(m.GetSelf())
+	}
 	answer.Frames = r.s.framed != nil
 	if clock, ok := p.(interface{ RingTime() node.RingTime }); ok && err == nil { // optional, because the released Processor interface cannot grow
 		if t := clock.RingTime().Agreed; !t.IsZero() {
@@ -50,6 +54,15 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		}
 	}
 	return answer, nil
+}
+
+// enqueue adds the caller to the join queue if it has yet to choose its ID, and returns the servers before it.
+func (r ringService) enqueue(caller *chordv1.Process) []string {
+	id, addr, err := wire.IdentityFromProto("self", caller)
+	if err != nil || !ring.ServerID(id.Process).Provisional() {
+		return nil
+	}
+	return r.s.joiners.Enter(id.Process, addr, time.Now())
 }
 
 func (r ringService) Neighbors(_ context.Context, m *chordv1.NeighborsRequest) (*chordv1.NeighborsResponse, error) {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/chordkv/chord/internal/joinqueue"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
@@ -41,6 +42,10 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 	if err := GatheredFromProto(&h, m); err != nil {
 		return node.Hello{}, err
 	}
+	if err := checkAddrs("earlier_joiners", m.GetEarlierJoiners(), joinqueue.Max); err != nil {
+		return node.Hello{}, err
+	}
+	*joinqueue.Earlier(&h) = m.GetEarlierJoiners()
 	if h.Cluster, err = ClusterFromProto("cluster", m.GetCluster()); err != nil {
 		return node.Hello{}, err
 	}
@@ -88,17 +93,22 @@ func GatheredFromProto(h *node.Hello, m interface {
 	if h.Gathered, err = candidatesFromProto("gathered", m.GetGathered()); err != nil {
 		return err
 	}
-	if err := checkCount("wanted", len(m.GetWanted()), MaxRefs); err != nil {
+	if err := checkAddrs("wanted", m.GetWanted(), MaxRefs); err != nil {
 		return err
-	}
-	for _, addr := range m.GetWanted() {
-		if err := checkAddr("wanted", addr); err != nil {
-			return err
-		}
 	}
 	h.Expect, h.Wanted = int(m.GetExpect()), m.GetWanted()
 	h.Was, err = ClusterFromProto("was", m.GetWas())
 	return err
+}
+
+// checkAddrs validates the list of addresses in the named field.
+func checkAddrs(field string, addrs []string, most int) error {
+	for _, addr := range addrs {
+		if err := checkAddr(field, addr); err != nil {
+			return err
+		}
+	}
+	return checkCount(field, len(addrs), most)
 }
 
 // maxTimeMs is the largest time.Duration in milliseconds, about three centuries.
