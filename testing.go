@@ -24,6 +24,7 @@ func Test(t TB, n int) []*Ring {
 		if err != nil {
 			t.Fatal(err)
 		}
+		cfg.StayOnStop = true // closing a server stands for losing it
 		cfgs[i] = cfg
 	}
 	all, end := context.WithCancel(context.Background())

@@ -259,3 +259,27 @@ func TestExplicitTombstoneGraceIsFixed(t *testing.T) {
 		}
 	}
 }
+
+// Only an explicit false keeps an in-memory server from handing off its data, also in the output of "chordd config".
+func TestExplicitLeaveOnStop(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for value, want := range map[string]bool{"": false, "true": false, "false": true} {
+		s, again := newSettings(), newSettings()
+		if err := s.load([]string{"CHORDD_STORE=memory", "CHORDD_LEAVE_ON_STOP=" + value}); err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := s.print(environment{stdout: &text}.page(), "yaml"); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile("chord.yaml", []byte(text.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := again.load([]string{"CHORDD_CONFIG=chord.yaml"}); err != nil {
+			t.Fatal(err)
+		}
+		if s.cfg.StayOnStop != want || again.cfg.StayOnStop != want {
+			t.Errorf("%q: StayOnStop is %v, and %v from the printed file; want %v", value, s.cfg.StayOnStop, again.cfg.StayOnStop, want)
+		}
+	}
+}

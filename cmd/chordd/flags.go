@@ -125,7 +125,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto (if other machines can reach this server) or on (always)")
 	f.Var(cli.NewList(&cfg.TLSNames), "tls-names", "further host `NAMES` or IP addresses for this server's TLS certificate, such as those of a load balancer or a Kubernetes Service. The certificate always contains the machine's name and the hosts in --listen and --advertise")
 	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then creates its own TLS certificate from the first secret, and accepts certificates and tokens that were created from any listed secret")
-	f.BoolVar(&cfg.LeaveOnStop, flagLeave, d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
+	f.BoolVar(&cfg.LeaveOnStop, flagLeave, d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member. Unless this flag is set to false, an in-memory server does so if at least --replicas other servers remain and have room")
 	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
 
 	f.Var(newChoice(&cfg.LogLevel, "debug", "info", "warn", "error"), flagLogLevel, "minimum level of messages to log")

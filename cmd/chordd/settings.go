@@ -57,6 +57,7 @@ func (s *settings) load(environ []string) error {
 	}
 	s.cfg.Tidy()
 	_, s.cfg.FixedTombstoneGrace = s.origins[flagTombstone]
+	s.cfg.StayOnStop = !s.cfg.LeaveOnStop && s.origin(flagLeave) != originDefault
 	s.adjustForPeerToPeer()
 	s.adjustForDev()
 	s.listenAsBefore()

@@ -66,6 +66,9 @@ func (s *settings) print(w cli.Page, format string) error {
 			if err != nil {
 				return err
 			}
+			if name == flagLeave && s.cfg.Store == host.StoreMemory && s.origin(name) == originDefault {
+				text = append([]byte("# "), text...) // an explicit false would disable the handoff
+			}
 			if _, err := fmt.Fprintf(w, "# %s\n%s", s.origin(name), text); err != nil {
 				return err
 			}

@@ -155,7 +155,12 @@ func TestOldDiskFormsNoQuorum(t *testing.T) {
 func TestRollingRestartInMemory(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
-	ring := bootstrapRing(t, 4, "--store", "memory", "--vnodes", "2")
+	t.Run("with a handoff", func(t *testing.T) { rollingRestartInMemory(t) })
+	t.Run("without a handoff", func(t *testing.T) { rollingRestartInMemory(t, "--leave-on-stop=false") })
+}
+
+func rollingRestartInMemory(t *testing.T, args ...string) {
+	ring := bootstrapRing(t, 4, append(args, "--store", "memory", "--vnodes", "2")...)
 	eachKey(t, ring[0], "SET key%d value", "OK")
 	for i, d := range ring {
 		d.terminate(30 * time.Second)

@@ -91,6 +91,7 @@ type Config struct {
 	SecretFile  string   // the secrets of the ring, one a line
 	Token       string   // lets the process into an encrypted ring that it is not part of yet
 	LeaveOnStop bool
+	StayOnStop  bool // --leave-on-stop=false was set explicitly, so not even an in-memory server hands off its data
 	StopTimeout time.Duration
 }
 

@@ -26,6 +26,9 @@ func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.
 		Repaired: counted.CopiedBytes,
 		Static: func(o *chordv1.ObserveResponse) {
 			o.MaxKeyBytes, o.MaxValueBytes = uint32(a.local.Config.MaxKeyBytes), uint32(a.local.Config.MaxValueBytes)
+			if a.member.stopping() { // other stopping servers must not count on this one; see findReceivers
+				o.Status.Ready, o.Status.Draining = false, true
+			}
 			o.Links = linksToProto(a.member.reach.Links())
 			_, panics := m.Failures()
 			o.Panics, o.RefusedByClock = int64(panics), counted.RefusedByClock()

@@ -98,9 +98,14 @@ func (m *member) serves(ctx context.Context, addr string) bool {
 	return h.Err == nil && h.Member
 }
 
-// shuttingDown reports whether the server is stopping and has no data left to hand off. Its peers may be stopping too,
+// shuttingDown reports whether the server is stopping and need not hand off any data. Its peers may be stopping too,
 // so their silence is not worth reporting.
 func (m *member) shuttingDown() bool {
+	return m.stopping() && (!m.cfg.mustLeave() || m.handedOver.Load())
+}
+
+// stopping reports whether the server's shutdown has begun.
+func (m *member) stopping() bool {
 	life := m.life.Load()
-	return life != nil && (*life).Err() != nil && (!m.cfg.LeaveOnStop || m.handedOver.Load())
+	return life != nil && (*life).Err() != nil
 }

@@ -133,24 +133,28 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 func (p *process) kill() { p.killOnce.Do(func() { close(p.killed) }) }
 
 // stop shuts the server down gracefully. It keeps serving while other servers take over its key ranges. Then it rejects
-// new requests, finishes those in flight, hands off its data if LeaveOnStop is set, and closes the store. After
+// new requests, finishes those in flight, hands off its data if it leaves the ring, and closes the store. After
 // StopTimeout, or when now ends, the remaining steps no longer wait.
 func (p *process) stop(now context.Context) error {
 	ctx, cancel := context.WithTimeout(now, p.cfg.StopTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, p.end)() // ends a leave that an operator has begun, for which the server would wait
-	if !p.cfg.LeaveOnStop && p.core.Ready() {
+	receivers := p.member.planHandoff(ctx)
+	if !p.cfg.mustLeave() && receivers == nil && p.core.Ready() {
 		p.member.stepAside(ctx)
 	}
 	p.server.SetDraining(true)
 	p.doors.stop(ctx)
 	var err error
-	if p.cfg.LeaveOnStop {
+	switch {
+	case p.cfg.mustLeave():
 		if err = p.member.leave(ctx, p.core.Leave); errors.As(err, new(*notMemberError)) {
 			p.log.Warn().Msg("--leave-on-stop: stopping without handing off data, because the server has not joined its ring")
 			err = nil
 		}
-	} else {
+	case receivers != nil:
+		p.member.tryHandoff(ctx, receivers)
+	default:
 		p.core.StopSoon()
 	}
 	if ctx.Err() == nil {

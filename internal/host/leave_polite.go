@@ -1,0 +1,146 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+)
+
+// An in-memory server cannot return with its data, and a server of a peer-to-peer ring is not expected to return. Both
+// hand off their data when they stop, but only if other servers can receive it. Unlike a leave that an operator has
+// requested, this one may fail without an error, because stopping a whole ring must stay quick and succeed.
+
+const (
+	// receiverTimeout is how long a stopping server waits for the status of the other servers.
+	receiverTimeout = 2 * time.Second
+	// receiverInterval is the time between two checks that a server is still there to receive the data.
+	receiverInterval = 250 * time.Millisecond
+)
+
+var errNoReceiver = errors.New("all other servers are stopping, full or unreachable")
+
+// mustLeave reports whether a stop has to hand off the data, and fails otherwise.
+func (c Config) mustLeave() bool { return c.LeaveOnStop && !c.PeerToPeer }
+
+// receiversNeeded returns how many servers must remain for a stop to try a handoff, or 0 if it never tries.
+func (c Config) receiversNeeded() int {
+	switch {
+	case c.mustLeave() || c.StayOnStop:
+		return 0
+	case c.LeaveOnStop:
+		return 1 // the replica sets shrink with the ring, and so keep their quorums
+	case c.Store == StoreMemory:
+		return c.Replicas
+	}
+	return 0
+}
+
+// planHandoff returns some servers that can receive the data of this stopping server, or nil if it should keep its data.
+func (m *member) planHandoff(ctx context.Context) []string {
+	need := m.cfg.receiversNeeded()
+	ringStops := m.options.ringStop != nil && m.options.ringStop.Err() != nil
+	if need == 0 || ringStops || !m.core.Ready() {
+		return nil
+	}
+	others, stats := m.otherServers(), m.data.records.Stats()
+	receivers := m.findReceivers(ctx, others, need, max(stats.MemoryBytes, stats.DiskBytes))
+	if receivers == nil && len(others) > 0 {
+		m.log.Info().Int("needed", need).Msg("stopping without handing off data, because too few other servers remain and have room")
+	}
+	return receivers
+}
+
+// tryHandoff leaves the ring. It gives up when ctx ends, or when no server remains that could receive the data.
+func (m *member) tryHandoff(ctx context.Context, receivers []string) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() {
+		// Bound: ctx ends with the handoff.
+		for receivers != nil {
+			if err := m.live.Sleep(ctx, receiverInterval); err != nil {
+				return
+			}
+			receivers = m.findReceivers(ctx, receivers, 1, 0)
+			if receivers == nil {
+				receivers = m.findReceivers(ctx, m.otherServers(), 1, 0)
+			}
+		}
+		cancel(errNoReceiver)
+	})
+	err := m.leave(ctx, m.core.Leave)
+	if err != nil {
+		m.log.Warn().Err(err).AnErr("cause", context.Cause(ctx)).Msg("stopping before all data has been handed off")
+	}
+}
+
+// otherServers returns the addresses of the ring neighbors and of other recently seen servers.
+func (m *member) otherServers() []string {
+	status := m.core.Status()
+	addrs := status.Known
+	for _, n := range status.Nodes {
+		addrs = append(addrs, n.View.Pred.Addr)
+		for _, r := range n.View.Succs {
+			addrs = append(addrs, r.Addr)
+		}
+	}
+	slices.Sort(addrs)
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" || addr == m.local.Addr })
+}
+
+// findReceivers returns at least need of the servers at addrs, or nil. They are members that are not stopping, and each
+// has room for an equal part of the given bytes. findReceivers does not wait for more responses than that takes.
+func (m *member) findReceivers(ctx context.Context, addrs []string, need int, bytes int64) []string {
+	if len(addrs) < need {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, receiverTimeout)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	statuses := make(chan *chordv1.StatusResponse, len(addrs))
+	for _, addr := range addrs {
+		calls.Go(func() {
+			resp, _ := m.peers.Observe(ctx, addr, &chordv1.ObserveRequest{After: math.MaxUint64, SamplesAfterMs: math.MaxInt64})
+			statuses <- resp.GetStatus() // nil after an error, which counts as not ready
+		})
+	}
+	var ready []*chordv1.StatusResponse
+	for range addrs {
+		s := <-statuses
+		if !s.GetReady() || s.GetStoreError() != "" {
+			continue
+		}
+		ready = append(ready, s)
+		// Each of the server's key ranges goes to one receiver, which limits how far the data is spread.
+		part := bytes / int64(min(len(ready), m.cfg.VNodes*m.cfg.Replicas))
+		var receivers []string
+		for _, s := range ready {
+			if room(s) >= part {
+				receivers = append(receivers, s.GetAddr())
+			}
+		}
+		if len(receivers) >= need {
+			return receivers
+		}
+	}
+	return nil
+}
+
+// room returns how many more bytes a server can store.
+func room(s *chordv1.StatusResponse) int64 {
+	switch {
+	case s.GetMemoryLimit() > 0:
+		return s.GetMemoryLimit() - s.GetMemoryBytes()
+	case s.GetFreeBytes() > 0:
+		return s.GetFreeBytes() - store.DefaultPebbleOptions().ReserveBytes
+	}
+	return math.MaxInt64 // the server knows no limit
+}
