@@ -2,7 +2,6 @@ package dash
 
 import (
 	"context"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -27,6 +26,8 @@ const (
 	// walkEvery is between two walks round a ring without gossip, and walkSoon if it has changed.
 	walkEvery = 30 * time.Second
 	walkSoon  = time.Second
+	// namedFor is how long a server that is down stays listed after all other servers have forgotten it.
+	namedFor = 2 * time.Minute
 	// judgeEvery is how often the doctor is asked at most.
 	judgeEvery = 250 * time.Millisecond
 )
@@ -135,7 +136,7 @@ func (c *collector) walk() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for id, s := range c.seen {
-			if s.State != doctor.Alive && c.longAgo(s.Since) {
+			if s.State != doctor.Alive && c.obsolete(s) {
 				c.drop(id)
 			}
 		}
@@ -147,9 +148,14 @@ func (c *collector) walk() {
 
 // meet takes in that there is, or was, a process at an address. The caller holds mu.
 func (c *collector) meet(addr string) {
-	known := func(id string) bool { return c.seen[id].Addr == addr }
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(c.seen)), known) {
-		c.seen[addr] = &seen{Process: doctor.Process{ID: addr, Addr: addr, State: doctor.Unknown, FreeBytesHourAgo: -1, Troubles: []doctor.Trouble{}, Closed: []doctor.Closed{}, Nodes: []doctor.Node{}}}
+	known := false
+	for _, s := range c.seen {
+		if s.Addr == addr {
+			s.named, known = time.Now(), true
+		}
+	}
+	if !known {
+		c.seen[addr] = &seen{named: time.Now(), Process: doctor.Process{ID: addr, Addr: addr, State: doctor.Unknown, FreeBytesHourAgo: -1, Troubles: []doctor.Trouble{}, Closed: []doctor.Closed{}, Nodes: []doctor.Node{}}}
 		c.changed(c.seen[addr])
 	}
 }
@@ -190,6 +196,11 @@ func (c *collector) changed(s *seen) {
 // longAgo reports whether a process that has been gone since then is to be forgotten.
 func (c *collector) longAgo(since doctor.Time) bool {
 	return doctor.TimeOf(time.Now()).Sub(since) > awayFor
+}
+
+// obsolete reports whether a server that is down should no longer be listed and asked.
+func (c *collector) obsolete(s *seen) bool {
+	return c.longAgo(s.Since) || time.Since(s.named) > namedFor
 }
 
 // drop forgets a process. The caller holds mu.

@@ -24,6 +24,7 @@ type seen struct {
 	heard                 *chordv1.Acquaintance // what the State, but for calls, is by
 	changed, nodesChanged uint64                // numbers of the last changes
 	asked                 time.Time
+	named                 time.Time // when a server last mentioned it
 	asking                bool
 	last                  uint64          // event that it has told
 	past                  []journal.Event // from before somebody looked
@@ -87,11 +88,14 @@ func (c *collector) hear(a *chordv1.Acquaintance, own bool) {
 		return
 	}
 	s := c.seen[id]
+	if s != nil {
+		s.named = time.Now()
+	}
 	if s != nil && (!own || s.heard == a) || s == nil && a.GetState() != string(journal.Alive) && c.longAgo(doctor.Time(a.GetSinceMs())) {
 		return
 	}
 	if s == nil {
-		s = &seen{Process: doctor.Process{ID: id, FreeBytesHourAgo: -1, Troubles: []doctor.Trouble{}}}
+		s = &seen{named: time.Now(), Process: doctor.Process{ID: id, FreeBytesHourAgo: -1, Troubles: []doctor.Trouble{}}}
 		c.seen[id] = s
 	}
 	s.heard = a
@@ -128,7 +132,7 @@ func (c *collector) forget(known []*chordv1.Acquaintance) {
 		replaced := slices.ContainsFunc(known, func(a *chordv1.Acquaintance) bool {
 			return a.GetAddr() == s.Addr && a.GetState() == string(journal.Alive)
 		})
-		if replaced || s.State == doctor.Alive || c.longAgo(s.Since) {
+		if replaced || s.State == doctor.Alive || c.obsolete(s) {
 			c.drop(id)
 		}
 	}

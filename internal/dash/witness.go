@@ -26,6 +26,8 @@ const (
 	maxTold = 256
 	// maxAway is how many processes that are gone are remembered.
 	maxAway = 4096
+	// maxReplaced is how many of them are remembered beyond the number by which the ring has shrunk.
+	maxReplaced = 16
 )
 
 // WitnessOptions are what a Witness needs of the process that it is in. All must be set.
@@ -45,6 +47,7 @@ type Witness struct {
 
 	mu       sync.Mutex
 	known    map[string]*chordv1.Acquaintance // other processes, by id
+	peak     int                              // the most servers that were alive at once
 	samples  []*chordv1.Sample                // the oldest first
 	work     *work                            // at the last sample
 	left     int64                            // records to repair then
@@ -128,7 +131,9 @@ func (w *Witness) forget(now time.Time) {
 		}
 	}
 	slices.SortFunc(away, func(a, b *chordv1.Acquaintance) int { return cmp.Compare(b.SinceMs, a.SinceMs) })
-	for _, a := range away[min(len(away), maxAway):] {
+	alive := len(w.known) - len(away)
+	w.peak = min(max(w.peak, alive), len(w.known)) // a loss that has been forgotten no longer counts
+	for _, a := range away[min(len(away), maxAway, w.peak-alive+maxReplaced):] {
 		delete(w.known, idOf(a.Process))
 	}
 }

@@ -23,6 +23,7 @@ type exam struct {
 	View
 	members  []*Process // alive, and have reported their status
 	away     []*Process // not responding, and not replaced
+	departed []*Process // not responding, no longer needed, and too many to report one by one
 	waiting  bool       // the data of the servers in away has not been re-replicated yet
 	net      network
 	replicas replicas
@@ -72,6 +73,7 @@ func newExam(v View) *exam {
 			x.away = append(x.away, p)
 		}
 	}
+	x.separateDeparted()
 	alone := func(p *Process) bool { return p.Alone }
 	x.waiting = x.waiting || len(x.away) > 0 && slices.ContainsFunc(x.members, alone)
 	return x

@@ -139,7 +139,8 @@ func (p *Process) absent() Finding {
 	return f
 }
 
-func gone(x *exam) (all []Finding) {
+func gone(x *exam) []Finding {
+	all := departed(x)
 	for _, p := range x.away {
 		if !x.awaited(p) && !slices.Contains(x.blocking(), p.Addr) {
 			f := p.absent()

@@ -20,7 +20,7 @@ func (x *exam) zones() zones {
 	z := zones{}
 	for i := range x.Processes {
 		p := &x.Processes[i]
-		if x.server(p.Addr) != p || p.State == Left || slices.Contains(x.away, p) {
+		if x.server(p.Addr) != p || p.State == Left || slices.Contains(x.away, p) || slices.Contains(x.departed, p) {
 			continue
 		}
 		if p.Zone == "" && p.Seen == 0 && !x.Gossip { // nobody has reported its zone
@@ -72,7 +72,7 @@ func (z zones) risk(replicas int) string {
 
 // lostZones returns the zones in which no server responds.
 func (x *exam) lostZones(running zones) (names []string) {
-	for _, p := range x.away {
+	for _, p := range slices.Concat(x.away, x.departed) {
 		if p.Zone != "" && len(running[p.Zone]) == 0 {
 			names = append(names, p.Zone)
 		}

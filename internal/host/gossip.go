@@ -16,6 +16,7 @@ import (
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/journal"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring/peertable"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
@@ -229,7 +230,7 @@ func (c *gossiper) events() gossip.Events {
 		},
 		Probed:    func(m gossip.Member, rtt time.Duration, at node.Coordinate) { c.core.HearRoundTrip(m.Addr, rtt, at) },
 		Place:     c.core.Coordinate,
-		Sightings: c.core.Sightings,
+		Sightings: c.sightings,
 		Sighted:   c.core.HearSightings,
 		Foreign: func(addr, cluster string) {
 			own, _ := c.local.Cluster()
@@ -239,6 +240,16 @@ func (c *gossiper) events() gossip.Events {
 			})
 		},
 	}
+}
+
+// sightings returns the network coordinates to gossip. It omits those of servers that are gone, which would otherwise
+// pass from each generation of servers to the next, and fill their caches.
+func (c *gossiper) sightings(newcomer bool) []node.Sighting {
+	alive := map[uint64]bool{}
+	for _, m := range c.alive() {
+		alive[peertable.Hash(m.Addr)] = true
+	}
+	return slices.DeleteFunc(c.core.Sightings(newcomer), func(s node.Sighting) bool { return !alive[s.Hash()] })
 }
 
 // zones counts the processes that are alive, by zone.

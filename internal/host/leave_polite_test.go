@@ -12,9 +12,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-const politeKeys = 100
+const politeKeys = 50
 
-var politeValue = strings.Repeat("v", 10_000)
+var politeValue = strings.Repeat("v", 2000)
 
 // politeRing is a ring with data, whose in-memory servers stop independently of each other.
 type politeRing struct {
@@ -136,7 +136,7 @@ func TestReceiversHaveRoomAndAreNotStopping(t *testing.T) {
 // A handoff that cannot finish ends at --stop-timeout, or as soon as the rest of the ring stops too. Neither is an error.
 func TestPoliteStopGivesUp(t *testing.T) {
 	const timeout = 10 * time.Second
-	slow := func(c *Config) { c.RepairRate, c.StopTimeout = 100, timeout }
+	slow := func(c *Config) { c.RepairRate, c.StopTimeout = 10, timeout }
 	memnet.Run(t, "timeout", func(t *testing.T) {
 		r := startPoliteRing(t, 4, slow)
 		began := time.Now()

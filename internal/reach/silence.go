@@ -51,7 +51,8 @@ type search struct {
 // listen starts to count the silence of p.
 func (t *Table) listen(p *peer) {
 	received, _ := t.net.Traffic(p.addr)
-	p.silence = &silence{received: received, since: t.net.Now()}
+	p.used = t.net.Now()
+	p.silence = &silence{received: received, since: p.used}
 	t.nextStep(p)
 }
 

@@ -12,6 +12,9 @@ import (
 // maxPeers is the size at which a Table forgets the peers that are healthy and idle.
 const maxPeers = 8192
 
+// unusedFor is how long a Table keeps a peer that is neither called nor known to be a member.
+const unusedFor = 2 * time.Minute
+
 // Table holds the routes from one server to its peers. It is safe for concurrent use.
 type Table struct {
 	ring     Ring
@@ -21,6 +24,7 @@ type Table struct {
 	mu         sync.Mutex
 	peers      map[string]*peer
 	congestion congestion
+	swept      time.Duration // when forgetUnused last ran
 }
 
 // peer is the state of the link to one server.
@@ -28,6 +32,7 @@ type peer struct {
 	addr  string
 	route Route
 	since time.Duration // when the route was set
+	used  time.Duration // when the peer was added, or a count of its silence last began
 	epoch uint64        // increases with each route change, which cancels the previous route's timers
 
 	roundTrip    time.Duration // 0: the peer has never answered
@@ -106,9 +111,22 @@ func (t *Table) peer(addr string) *peer {
 	if len(t.peers) >= maxPeers {
 		maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.route.State == Direct && p.silence == nil })
 	}
-	p := &peer{addr: addr}
+	now := t.net.Now()
+	if now-t.swept >= unusedFor {
+		t.forgetUnused(now)
+	}
+	p := &peer{addr: addr, used: now}
 	t.peers[addr] = p
 	return p
+}
+
+// forgetUnused removes the peers that appear to have left the ring.
+func (t *Table) forgetUnused(now time.Duration) {
+	t.swept = now
+	maps.DeleteFunc(t.peers, func(addr string, p *peer) bool {
+		idle := p.route.State == Direct && p.silence == nil && now-max(p.used, p.since) >= unusedFor
+		return idle && !t.ring.Member(addr)
+	})
 }
 
 // member reports whether p is a server of the ring. Other addresses, such as seeds that have never answered, get no

@@ -24,6 +24,9 @@ const (
 	// deafFor is how long a checker takes no notes when lost copies were given up. By then nobody tells any more what was
 	// seen before.
 	deafFor = 2 * maxAge
+	// silentFor is how long the state of a server is kept after the last message to or from it. Forgetting a server too
+	// early can hide a wrong answer, but cannot cause a false alarm.
+	silentFor = 10 * maxAge
 )
 
 // Checker brings together what processes have noted, and judges it.
@@ -37,7 +40,8 @@ type Checker struct {
 	turn      uint64
 	newest    uint64 // version of which somebody has told
 	deafUntil time.Time
-	recovered map[uint64]uint64 // TellRequest.recovered, by process
+	recovered map[uint64]uint64    // TellRequest.recovered, by process
+	heard     map[uint64]time.Time // the last message, by process
 	tellers   map[uint64]*teller
 	told      map[source]span
 	keys      map[uint64]*key
@@ -60,7 +64,10 @@ type source struct {
 
 // span is from which version on, and up to which one, a source has told everything: one between them of which it has
 // told nothing was never given.
-type span struct{ since, until uint64 }
+type span struct {
+	since, until uint64
+	process      uint64 // that has told it
+}
 
 // key is what is known of a key.
 type key struct {
@@ -76,7 +83,7 @@ type key struct {
 // NewChecker returns a Checker that knows nothing. It writes files about wrong answers to a directory. remember is how
 // long at least a delete is remembered in the ring, 0 for ever.
 func NewChecker(dir string, processes func() int, remember time.Duration) *Checker {
-	c := &Checker{files: newFiles(dir), processes: processes, remember: remember, recovered: map[uint64]uint64{}}
+	c := &Checker{files: newFiles(dir), processes: processes, remember: remember, recovered: map[uint64]uint64{}, heard: map[uint64]time.Time{}}
 	c.forget()
 	return c
 }
@@ -92,6 +99,7 @@ func (c *Checker) Tell(m *chordv1.TellRequest) *chordv1.TellResponse {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.heard[m.GetProcess()] = now
 	if m.GetRecovered() > c.recovered[m.GetProcess()] {
 		c.recovered[m.GetProcess()] = m.GetRecovered()
 		c.forget()
@@ -124,7 +132,7 @@ func (c *Checker) Tell(m *chordv1.TellRequest) *chordv1.TellResponse {
 		}
 		delete(c.told, from)
 		if known && lot.GetSince() != 0 {
-			c.told[from] = span{lot.GetSince(), lot.GetUntil()}
+			c.told[from] = span{lot.GetSince(), lot.GetUntil(), m.GetProcess()}
 		}
 		newest = max(newest, lot.GetUntil())
 	}
@@ -229,7 +237,20 @@ func (c *Checker) judge(now time.Time) map[uint64]*proof.History {
 	if len(c.tellers) > maxKeys { // of processes that have started again and again
 		clear(c.tellers)
 	}
+	c.forgetSilent(now)
 	return found
+}
+
+// forgetSilent frees the state of the servers that have left or restarted. The caller holds mu.
+func (c *Checker) forgetSilent(now time.Time) {
+	for process, last := range c.heard {
+		if now.Sub(last) > silentFor {
+			delete(c.heard, process)
+			delete(c.recovered, process)
+			delete(c.tellers, process)
+			maps.DeleteFunc(c.told, func(_ source, s span) bool { return s.process == process })
+		}
+	}
 }
 
 // addrsOf returns the addresses of all processes that histories are about.

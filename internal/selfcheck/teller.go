@@ -268,6 +268,9 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 			t.lots[i].since = 0
 		}
 	}
+	maps.DeleteFunc(t.checkers, func(_ string, c *listener) bool {
+		return !c.telling && t.ticks-c.told > uint64(silentFor/tellEvery)
+	})
 	t.drill.step(t)
 	all := map[string]*chordv1.TellRequest{}
 	for number := range t.lots {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"encoding/hex"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -20,6 +21,8 @@ const (
 	// maxDepartures limits the remembered leave notices. At the limit all are dropped, because they matter only until
 	// every member has received them.
 	maxDepartures = 4096
+	// departureFor is how long a leave notice is remembered. By then, the probes have found the server dead as well.
+	departureFor = 10 * time.Minute
 )
 
 // leaveNotice is the broadcast that announces a shutdown.
@@ -108,6 +111,7 @@ func (w *watch) departs(m Member) bool {
 	if name == w.self {
 		return false
 	}
+	maps.DeleteFunc(w.departures, func(_ string, d departure) bool { return time.Since(d.at) > departureFor })
 	if len(w.departures) >= maxDepartures {
 		clear(w.departures)
 	}

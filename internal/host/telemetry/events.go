@@ -184,14 +184,20 @@ type Throttle struct {
 	interval time.Duration // instead of repeatInterval; 0: that
 
 	mu    sync.Mutex
-	kinds map[string]*rate.Sometimes
+	kinds map[string]*throttled
+}
+
+// throttled is the state of one kind of message.
+type throttled struct {
+	rate.Sometimes
+	used time.Time
 }
 
 // forget has complaints come through again whose kinds have a word in them.
 func (t *Throttle) forget(word string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.kinds, func(kind string, _ *rate.Sometimes) bool { return strings.Contains(kind, word) })
+	maps.DeleteFunc(t.kinds, func(kind string, _ *throttled) bool { return strings.Contains(kind, word) })
 }
 
 // maxKinds bounds what is remembered; beyond it, the throttle starts anew and a complaint may come early.
@@ -201,13 +207,15 @@ const maxKinds = 1024
 func (t *Throttle) Do(kind string, emit func()) {
 	t.mu.Lock()
 	if t.kinds == nil || len(t.kinds) > maxKinds {
-		t.kinds = map[string]*rate.Sometimes{}
+		t.kinds = map[string]*throttled{}
 	}
 	s := t.kinds[kind]
 	if s == nil {
-		s = &rate.Sometimes{First: 1, Interval: cmp.Or(t.interval, repeatInterval)}
+		maps.DeleteFunc(t.kinds, func(_ string, old *throttled) bool { return time.Since(old.used) > old.Interval })
+		s = &throttled{Sometimes: rate.Sometimes{First: 1, Interval: cmp.Or(t.interval, repeatInterval)}}
 		t.kinds[kind] = s
 	}
+	s.used = time.Now()
 	t.mu.Unlock()
 	s.Do(emit)
 }

@@ -8,7 +8,7 @@ import (
 
 var (
 	descGossipMembers   = desc("gossip_members", "Servers that gossip reports as alive, including this one.")
-	descGossipDead      = desc("gossip_dead", "Servers that gossip reported as dead or stopped within the last hour and that have not returned.")
+	descGossipDead      = desc("gossip_dead", "Servers that gossip reported as dead or stopped within the last hour and that have not returned. Of those that new servers have replaced, at most 16 are counted.")
 	descGossipHealth    = desc("gossip_health_score", "0 while gossip probes are answered on time; 1 while this server itself seems too slow to detect other servers' failures reliably.")
 	descGossipEvents    = desc("gossip_events_total", "Membership events received through gossip, by type.", "event")
 	descGossipRefused   = desc("gossip_refused_total", "Gossip packets and streams rejected as malformed or from another cluster.")

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -95,6 +96,16 @@ const forgetAfter = time.Hour
 
 // gone reports whether the server has been down for too long to count.
 func (p *peer) gone() bool { return !p.silent.IsZero() && time.Since(p.silent) >= forgetAfter }
+
+// unknownFor is how long an upgraded ring tracks a server whose address the ring protocol does not remember. If such a
+// server returns, it becomes some server's neighbor, which causes a hint.
+const unknownFor = 2 * time.Minute
+
+// obsolete reports whether an upgraded ring can forget the server. known is true if Ring.Known lists its address.
+func (p *peer) obsolete(known bool) bool {
+	stale := !known && !p.olderMember && time.Since(cmp.Or(p.silent, p.asked)) >= unknownFor
+	return !p.hinted && (stale || p.gone())
+}
 
 // New returns a Tracker that starts from the given State and step.
 func New(ring Ring, from State, step dataformat.Step) *Tracker {
@@ -228,6 +239,7 @@ func (t *Tracker) record(g *node.Greeting, began time.Time) {
 // or confirmed is true.
 func (t *Tracker) publish(confirmed bool) {
 	was, now := t.state.Load(), new(State)
+	known := t.ring.Known()
 	t.mu.Lock()
 	for addr, p := range t.peers {
 		if p.release == old && !p.gone() {
@@ -237,7 +249,7 @@ func (t *Tracker) publish(confirmed bool) {
 	slices.SortFunc(now.Old, func(a, b Server) int { return strings.Compare(a.Addr, b.Addr) })
 	now.Complete = len(now.Old) == 0 && (was.Complete || confirmed)
 	if now.Complete && t.Step().Stable() {
-		maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.gone() && !p.hinted })
+		maps.DeleteFunc(t.peers, func(addr string, p *peer) bool { return p.obsolete(slices.Contains(known, addr)) })
 	}
 	t.state.Store(now)
 	t.mu.Unlock()

@@ -25,6 +25,9 @@ func (l *Lapsing) Add(addr string, now, until time.Time) bool {
 		l.until = make(map[string]time.Time)
 	}
 	old, ok := l.until[addr]
+	if !ok { // Has empties the set only when all addresses have expired, which under churn may never happen.
+		maps.DeleteFunc(l.until, func(_ string, expiry time.Time) bool { return !now.Before(expiry) })
+	}
 	l.until[addr] = until
 	if until.After(l.last) {
 		l.last = until

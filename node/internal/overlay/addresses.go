@@ -9,6 +9,10 @@ import (
 // maxKnown is the number of other servers' addresses that a server remembers. Healing needs only a few.
 const maxKnown = 64
 
+// keepFailed is the number of failed servers whose addresses are kept even after other servers have replaced them. Some
+// of them may be running on the other side of a partition.
+const keepFailed = 16
+
 // withAddrs returns the list known with the addresses of refs moved or added to its end. It skips this server's own
 // address. If the list is full, the oldest address is dropped.
 //

@@ -18,6 +18,7 @@ func (o *Overlay) Suspect(ref ring.Ref, err error) {
 	if !added {
 		return
 	}
+	o.Contacts.setFailed(ref.Addr, true)
 	if o.Events.PeerFailed != nil {
 		o.Events.PeerFailed(ref, err)
 	}

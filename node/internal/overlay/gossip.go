@@ -21,6 +21,7 @@ func (o *Overlay) HearDead(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 {
 		return
 	}
+	o.Contacts.setFailed(nodes[0].Addr, true)
 	held, ok := o.firstInUse(nodes)
 	if !ok || held.Addr == o.Address || !o.Ready() {
 		o.Contacts.removeFromRoster(nodes)
@@ -85,6 +86,7 @@ func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 		return
 	}
 	o.Contacts.rememberAddr(nodes[0].Addr, o.Address)
+	o.Contacts.setFailed(nodes[0].Addr, false)
 	o.Contacts.addToRoster(nodes, o.rosterCapacity())
 	if !o.Ready() {
 		return // the local nodes have no neighbors to compare with yet

@@ -19,6 +19,8 @@ type contacts struct {
 	mu       sync.Mutex
 	known    []string                    // server addresses, the most recently seen last; copy-on-write
 	pending  [2][]ring.Ref               // lists not yet merged into known; see Remember
+	failed   []string                    // the addresses in known that do not respond, the earliest failure first
+	trimmed  int                         // len(known) after the last call of forgetReplaced
 	awaited  map[uint64]func(kv.Arrival) // response callbacks of recursive queries, by query number
 	roster   Roster
 	position vivaldi.Position // zero until the first round trip to a server with a coordinate
@@ -79,6 +81,32 @@ func (c *contacts) rememberAddr(addr, own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known = withAddrs(c.known, []ring.Ref{{Addr: addr}}, own)
+}
+
+// setFailed records whether the server at addr has stopped responding.
+func (c *contacts) setFailed(addr string, failed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch i := slices.Index(c.failed, addr); {
+	case !failed && i >= 0:
+		c.failed = slices.Delete(c.failed, i, i+1)
+	case failed && i < 0 && len(c.failed) < maxKnown && slices.Contains(c.known, addr):
+		c.failed = append(c.failed, addr)
+	}
+}
+
+// forgetReplaced drops the address of one failed server for each address that is new since the last call. Otherwise
+// churn would fill the list with dead servers, and most checks would call those. An isolated server learns no new
+// address, so it forgets none. The function listed reports the servers that are back in the ring, and must not block.
+func (c *contacts) forgetReplaced(listed func(addr string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.failed = slices.DeleteFunc(c.failed, func(addr string) bool { return listed(addr) || !slices.Contains(c.known, addr) })
+	if n := min(len(c.known)-c.trimmed, len(c.failed)-keepFailed); n > 0 && c.trimmed > 0 {
+		c.known = slices.DeleteFunc(slices.Clone(c.known), func(addr string) bool { return slices.Contains(c.failed[:n], addr) })
+		c.failed = slices.Delete(c.failed, 0, n)
+	}
+	c.trimmed = len(c.known)
 }
 
 // addToRoster adds the nodes of a server that gossip reports as alive to the routing table.

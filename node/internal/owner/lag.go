@@ -167,6 +167,11 @@ func (n *Node) forgetFormerReplicas() {
 		members = append(members, rng.Group...)
 	}
 	n.lags.retain(members)
+	// The replicas of a range that still awaits its election keep their absence, or their grace period would restart.
+	for _, promise := range n.owner.replica.Promises.Within(n.Snap.Load().Arc) {
+		members = slices.Concat(members, promise.Group, promise.Before)
+	}
+	n.forgetAbsent(members, n.owner.Steady().Add(-n.owner.Config.Grace))
 }
 
 // covers reports whether parts together contain all of arc.

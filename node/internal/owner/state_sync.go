@@ -90,6 +90,15 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	}
 }
 
+// forgetAbsent forgets the servers that went down before the given time, except for the given ones.
+func (n *Node) forgetAbsent(except []kv.Member, before time.Time) {
+	n.syncStatus.mu.Lock()
+	defer n.syncStatus.mu.Unlock()
+	n.syncStatus.away = slices.DeleteFunc(n.syncStatus.away, func(a absent) bool {
+		return a.since.Before(before) && !kv.Has(except, a.Member)
+	})
+}
+
 // absent returns how long a replica has been down, or 0 if it is not known to be down.
 func (n *Node) absent(m kv.Member, now time.Time) time.Duration {
 	n.lockSyncStatus()

@@ -37,7 +37,10 @@ func (m *memorySpan) joined(arc ring.Arc, now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.interrupted.Store(true)
-	m.joins = slices.DeleteFunc(m.joins, func(j setJoin) bool { return j.arc == arc && j.at <= now })
+	m.joins = slices.DeleteFunc(m.joins, func(j setJoin) bool {
+		covered := j.arc == arc || slices.Equal(j.arc.Overlap(arc), []ring.Arc{j.arc})
+		return covered && j.at <= now
+	})
 	m.joins = append(m.joins, setJoin{arc, now})
 	if len(m.joins) > maxJoins {
 		m.everywhere = max(m.everywhere, m.joins[0].at)

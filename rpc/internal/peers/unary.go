@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 
@@ -259,6 +260,13 @@ func (c *viewCache) put(of ring.Ref, view ring.View, hash uint64) {
 		}
 	}
 	c.views[of] = cachedView{view, hash}
+}
+
+// retain removes the views of all servers for which keep returns false.
+func (c *viewCache) retain(keep func(addr string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.views, func(of ring.Ref, _ cachedView) bool { return !keep(of.Addr) })
 }
 
 // Observe returns the status and recent events of the server at addr.
