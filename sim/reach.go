@@ -27,8 +27,8 @@ type routes struct {
 
 // traffic is the state of the connections to one peer.
 type traffic struct {
-	received int64 // responses
-	measured bool  // the table has been told the round trip
+	received  int64         // responses
+	roundTrip time.Duration // 0 until it is measured
 }
 
 var _ reach.Network = (*routes)(nil)
@@ -54,14 +54,15 @@ func (h *Host) routesTo(peer *Host) *routes {
 	return t
 }
 
-// measure tells the table the round trip to a peer, unless it has done so before.
+// measure tells the table the round trip to a peer. It draws the time once, but repeats it, because the table
+// forgets unused peers.
 func (t *routes) measure(peer *Host) {
-	if t.peers[peer.number].measured {
-		return
+	link := t.peers[peer.number]
+	if link.roundTrip == 0 {
+		n, a, b := &t.h.w.net, int(t.h.number), int(peer.number)
+		link.roundTrip = n.latency.OneWay(a, b, &n.probes) + n.latency.OneWay(b, a, &n.probes)
 	}
-	t.peers[peer.number].measured = true
-	n, a, b := &t.h.w.net, int(t.h.number), int(peer.number)
-	t.table.Answered(peer.addr, n.latency.OneWay(a, b, &n.probes)+n.latency.OneWay(b, a, &n.probes))
+	t.table.Answered(peer.addr, link.roundTrip)
 }
 
 // knows reports whether the host's server knows a peer as a member, or has called it recently.
