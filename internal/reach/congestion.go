@@ -24,6 +24,7 @@ type congestion struct {
 	longest, second time.Duration
 	of              *peer         // the peer with the longest silence
 	at              time.Duration // the time up to which decay has been applied
+	ended           time.Duration // when the latest silence ended
 }
 
 // decay shortens the silences for the time that has passed.
@@ -39,12 +40,28 @@ func (c *congestion) decay(now time.Duration) {
 }
 
 // wasAlive records a silence of p after which p turned out to be alive.
+//
+// Congestion begins only if the silences of two peers overlap. Servers that pause one after the other are not
+// overloaded, and must not delay the next failover. Once the steps are long, few silences are measured at all, so each
+// of them counts.
 func (t *Table) wasAlive(p *peer, silence time.Duration) {
+	c := &t.congestion
+	began := t.net.Now() - silence - probeRoundTrips*p.roundTrip
+	unrelated := silence >= minCongestedSilence && began > c.ended
+	if unrelated && !t.congested() {
+		c.longest, c.of = c.second, p
+	}
+	t.noteSilence(p, silence)
+}
+
+// noteSilence adds a silence of p to the recent ones.
+func (t *Table) noteSilence(p *peer, silence time.Duration) {
 	if silence < minCongestedSilence {
 		return
 	}
 	c := &t.congestion
 	c.decay(t.net.Now())
+	c.ended = t.net.Now()
 	switch {
 	case p == c.of:
 		c.longest = max(c.longest, silence)
@@ -61,7 +78,7 @@ func (t *Table) wasAlive(p *peer, silence time.Duration) {
 func (t *Table) ranLate(p *peer, late time.Duration) {
 	const passes, maxLateness = 4, time.Second
 	if late < maxLateness {
-		t.wasAlive(p, passes*late)
+		t.noteSilence(p, passes*late)
 	}
 }
 

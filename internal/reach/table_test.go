@@ -94,6 +94,21 @@ func TestCongestionDelaysVerdicts(t *testing.T) {
 	}
 }
 
+// Two peers that pause at different times do not indicate an overload, so a crash after that is detected at full speed.
+func TestSeparatePausesAreNoCongestion(t *testing.T) {
+	n := newNetwork(t, ms)
+	for _, peer := range []string{"b", "c"} {
+		n.roundTrip = 2 * time.Second
+		n.call(peer)
+		n.run(2 * time.Second)
+		n.roundTrip = ms
+		n.run(time.Second)
+	}
+	if got := lose(n); got != 400*ms {
+		t.Errorf("the verdict took %v, want 400ms", got)
+	}
+}
+
 // A server whose own timers are late is overloaded. It must not add to its load by probing the peers that it cannot
 // connect to in time.
 func TestOverloadedServerDoesNotSearch(t *testing.T) {
