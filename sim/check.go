@@ -167,6 +167,7 @@ type Checker struct {
 	running int // of hosts, as w.running
 	scratch []ring.View
 
+	healing   bool // Heal has been called
 	armed     bool
 	calm      time.Duration // nobody took a live peer for dead since
 	stable    bool

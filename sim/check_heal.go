@@ -17,14 +17,16 @@ import (
 //
 // The ring has recovered when it has converged, all replicas are in sync, no server stores keys that belong elsewhere,
 // and old tombstones are gone. Heal also reports a violation if a key range stays unavailable for more than 10 seconds.
-// If Checks.Data is set, Heal reads every key back after recovery.
+// If servers give up on dead replicas, they get the whole timeout for that. If Checks.Data is set,
+// Heal reads every key back after recovery.
 func (c *Checker) Heal(timeout time.Duration) time.Duration {
 	began := c.w.Now()
+	c.healing = true
 	c.scan()
 	over := func() bool { return c.found != nil || c.healed() == nil }
 	healed := c.w.WaitFor(over, time.Second, min(timeout, opensWithin))
 	if !healed && timeout > opensWithin {
-		if err := c.closed(); err != nil {
+		if err := c.closed(); err != nil && c.cfg.ForgetDead == 0 {
 			c.report(CheckHeal, fmt.Sprintf("the ring had not recovered %v after the faults ended: %v", opensWithin, err), c.someRunning()...)
 		}
 		healed = c.w.WaitFor(over, time.Second, timeout-opensWithin)

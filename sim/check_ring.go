@@ -16,6 +16,10 @@ func (c *Checker) afterStep(s Step) {
 		c.scan()
 		return
 	}
+	onlyHeal := c.checks == Checks{Answers: c.checks.Answers}
+	if onlyHeal && !c.healing {
+		return // no check needs every change of a view, and looking for them takes a quarter of a run's time
+	}
 	if c.look(s.To) {
 		c.viewsChanged()
 	}
@@ -158,7 +162,8 @@ func (c *Checker) checkSuccession(host int, was, is ring.View) {
 }
 
 func sameView(a, b ring.View) bool {
-	return a.Self == b.Self && a.Pred == b.Pred && slices.Equal(a.Succs, b.Succs)
+	shared := len(a.Succs) > 0 && len(a.Succs) == len(b.Succs) && &a.Succs[0] == &b.Succs[0] // the usual case, and much cheaper
+	return a.Self == b.Self && a.Pred == b.Pred && (shared || slices.Equal(a.Succs, b.Succs))
 }
 
 // members returns the views of all members, until it is called again.

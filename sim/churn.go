@@ -137,11 +137,11 @@ func (d *driver) startPoisson() {
 	}{
 		{d.c.Joins, func(*Rand) { d.r.join(d.r.newcomer(), "join") }},
 		{d.c.Leaves, func(r *Rand) {
-			d.take(r, func(h *Host, done func()) { d.r.leave(h, d.c.Off != (Distribution{}), done) })
+			d.take(r, func(h *Host, done func()) { d.r.leave(h, d.restarts(), done) })
 		}},
 		{d.c.Crashes, func(r *Rand) {
 			d.take(r, func(h *Host, done func()) {
-				d.r.crash(h, d.c.Off != (Distribution{}))
+				d.r.crash(h, d.restarts())
 				done()
 			})
 		}},
@@ -178,6 +178,9 @@ func (d *driver) take(r *Rand, end func(h *Host, done func())) {
 	}
 	d.takeDown(r, victims[0], end)
 }
+
+// restarts reports whether a server that takeDown stops comes back with its disk.
+func (d *driver) restarts() bool { return d.c.Off != (Distribution{}) && d.c.Return != ReturnNew }
 
 func (d *driver) floor() int {
 	if d.c.Floor > 0 {
@@ -230,14 +233,19 @@ func (d *driver) startTrace() {
 	for i := range d.r.s.Nodes {
 		hosts[strconv.Itoa(i)] = d.r.w.Host(i)
 	}
-	for _, e := range t.Events {
+	last := map[string]int{} // the index of each server's last event
+	for i, e := range t.Events {
+		last[e.Node] = i
+	}
+	for i, e := range t.Events {
+		returns := i < last[e.Node]
 		d.at(d.c.From+e.At, func() {
 			h, known := hosts[e.Node]
 			switch {
 			case e.Kind == TraceLeave:
-				d.r.leave(h, true, nil)
+				d.r.leave(h, returns, nil)
 			case e.Kind == TraceCrash:
-				d.r.crash(h, true)
+				d.r.crash(h, returns)
 			case known:
 				d.r.comeBack(h, ReturnSame)
 			default:
@@ -262,7 +270,7 @@ func (d *driver) startGroups() {
 				continue
 			}
 			d.takeDown(r, d.r.w.Host(i), func(h *Host, done func()) {
-				d.r.crash(h, d.c.Off != (Distribution{}))
+				d.r.crash(h, d.restarts())
 				done()
 			})
 		}

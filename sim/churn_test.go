@@ -177,7 +177,7 @@ func TestGroupChurn(t *testing.T) {
 	}
 }
 
-// Who is gone for good stays away, but for those without whom keys would be closed for ever: the ring can heal.
+// With revive, a server that has crashed for good is restarted only if keys have no quorum without it.
 func TestChurnLeavesEnough(t *testing.T) {
 	skipUnderQuickRace(t)
 	s := parse(t, `
@@ -185,6 +185,7 @@ nodes: 24
 groups: 3
 duration: 40s
 heal: 1m
+revive: true
 node: {successors: 12}
 churn: [{kind: groups, interval: 15s, share: 0.5}]
 checks: {data: true}
@@ -198,7 +199,7 @@ checks: {data: true}
 	}
 }
 
-// A trace happens as it is written. Who is away at the end is back for the healing: bob.
+// A trace happens as it is written. The server bob crashes for good, and stays down during the recovery.
 func TestTraceChurn(t *testing.T) {
 	s, err := sim.ReadScenario("shipped:trace.yaml")
 	if err != nil {
@@ -209,7 +210,7 @@ func TestTraceChurn(t *testing.T) {
 	for _, e := range events {
 		got[e.Kind]++
 	}
-	for kind, want := range map[string]int{"crash": 6, "leave": 2, "join": 3, "restart": 8} {
+	for kind, want := range map[string]int{"crash": 6, "leave": 2, "join": 3, "restart": 7} {
 		if got[kind] != want {
 			t.Errorf("%s: got %d, want %d", kind, got[kind], want)
 		}

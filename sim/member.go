@@ -21,6 +21,9 @@ func (a surroundings) Hello(ctx context.Context, addr string) (node.Hello, error
 
 // Look implements node.Surroundings: by the seeds, and the peers that the disk remembers.
 func (a surroundings) Look(context.Context) node.Lookout {
+	if looking := a.h.w.options.looking; looking != nil {
+		looking(a.h)
+	}
 	t := a.h.trait()
 	if t.named == nil {
 		t.named = slices.Concat(t.seeds, t.known)

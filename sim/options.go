@@ -84,6 +84,7 @@ type Options struct {
 	AfterStep func(Step)
 
 	started func(h *Host) // if not nil, called when a server has been created
+	looking func(h *Host) // if not nil, called before a server reads its seeds
 	spare   *spare        // nil: the world makes what it needs, and leaves nothing
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -104,6 +105,7 @@ func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 				runs = append(runs, c.ran(h, reply))
 			}
 		}
+		written := s.proposed(batch.Writes)
 		done := batch.Done
 		batch.Done = func(err error) {
 			if !h.Running() { // a deferred call while the task is unwound, which a real crash would not make
@@ -112,10 +114,39 @@ func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 			for _, run := range runs {
 				run.ended(err)
 			}
+			if err == nil {
+				s.committed(h, written)
+			}
 			if done != nil {
 				done(err)
 			}
 		}
 		return batch, nil
+	}
+}
+
+// proposed returns the keys of objects that a batch of programs is about to put. It leaves out the pages of collections,
+// which are deleted without a program.
+func (s *commands) proposed(writes []node.Op) (keys [][]byte) {
+	for i := range writes {
+		key := writes[i].Key
+		tag, _, tagged := strings.Cut(string(key), ":")
+		ofObject := s.objects[string(key)] != nil || tagged && s.objects[tag+":"+OpBank] != nil
+		switch {
+		case writes[i].Kind != node.OpPut:
+			s.r.ackedWrites.mayBeGone(key)
+		case ofObject:
+			keys = append(keys, slices.Clone(key))
+		}
+	}
+	return keys
+}
+
+// committed records the versions that the owner on h has given to keys, because the reply to a program has none.
+func (s *commands) committed(h *Host, keys [][]byte) {
+	for _, key := range keys {
+		at := s.r.w.options.Placement.Of(key)
+		stored, _, _ := h.Store().GetAt(at, key) // a store in memory never fails
+		s.r.ackedWrites.record(key, at, ackedWrite{stored.Version, stored.Tombstone, stored.Expires})
 	}
 }

@@ -21,6 +21,8 @@ type Result struct {
 	Checksum uint64        // hash of all steps; equal for two runs of the same scenario
 	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
 	Ring     RingState     // the ring at the end of Scenario.Duration; empty if the run ended earlier
+	Keys     KeyState      // the keys when the run ended
+	Revived  int           // servers that had crashed for good, and were restarted because of Scenario.Revive
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }

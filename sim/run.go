@@ -25,7 +25,7 @@ func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 	if err == nil && r.answers != nil {
 		err = r.answers.end()
 	}
-	r.over = true
+	r.over, r.keys = true, r.keyState()
 	if closed := r.w.Close(); err == nil {
 		err = closed
 	}
@@ -61,6 +61,8 @@ type runner struct {
 	checked     []Coverage // by the end of Duration
 	ring        RingState  // at the same time
 	ackedWrites ackedWrites
+	keys        KeyState // at the end of the run
+	revived     int      // see Result.Revived
 
 	meter meter
 	slice time.Duration // of virtual time, after which the end of the context is looked for
@@ -74,7 +76,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	r := &runner{
 		s: s, observer: observer, oracle: NewOracle(time.Minute+s.longestTimeout(), s.Node.Successors), seeds: NewRand(s.Seed, "seeds", 0),
-		frontends: make(map[int]*frontend), slice: time.Millisecond, ackedWrites: ackedWrites{make(map[string]ackedWrite), s.Node.MaxClockAhead},
+		frontends: make(map[int]*frontend), slice: time.Millisecond, ackedWrites: ackedWrites{keys: make(map[string]ackedWrite), ahead: s.Node.MaxClockAhead},
 	}
 	if s.Checks != (Checks{Answers: s.Checks.Answers}) || s.Heal > 0 {
 		r.checker = NewChecker(&r.s)
@@ -86,6 +88,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Latency, o.Loss, o.Duplicate, o.Bandwidth = latency, s.Network.Loss, s.Network.Duplicate, s.Network.Bandwidth
 	o.SyncInterval, o.SyncLatency, o.recordLatency = s.Disk.SyncInterval, s.Disk.SyncLatency, s.Disk.RecordLatency
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()
+	o.looking = r.renewSeeds
 	if s.Zones {
 		o.Zones = s.Groups
 	}
@@ -223,7 +226,7 @@ func (r *runner) advance(ctx context.Context, until time.Duration) error {
 		if err := r.w.Run(next); err != nil {
 			return err
 		}
-		r.meter.pass(r.w, r.observer.Row)
+		r.meter.pass(r.w, r.keyState, r.observer.Row)
 		r.adapt(time.Since(began))
 	}
 	return nil
@@ -243,7 +246,7 @@ func (r *runner) adapt(took time.Duration) {
 }
 
 // settle ends churn, faults and workload. If the ring is to heal, those processes come back that would have come back
-// later.
+// later. A server that is gone for good returns only with Scenario.Revive.
 func (r *runner) settle() {
 	r.calm = true
 	if r.checker != nil {
@@ -253,15 +256,15 @@ func (r *runner) settle() {
 	if r.s.Heal == 0 {
 		return
 	}
-	for _, number := range r.needed() {
-		r.hosts[number].returns = true
+	if r.s.Revive {
+		for _, number := range r.needed() {
+			r.hosts[number].returns = true
+			r.revived++
+		}
 	}
 	for i := range r.hosts {
-		switch st := &r.hosts[i]; {
-		case st.phase == phaseAway && st.returns:
+		if st := &r.hosts[i]; st.phase == phaseAway && st.returns {
 			r.join(r.w.Host(i), "restart")
-		case st.phase == phaseJoining:
-			r.redirect(r.w.Host(i))
 		}
 	}
 }
@@ -276,6 +279,7 @@ func (r *runner) heal(ctx context.Context) error {
 	done := false
 	r.w.Go(func() {
 		r.checker.Heal(r.s.Heal)
+		r.checkAvailable()
 		if r.commands != nil && r.checker.found == nil {
 			r.commands.readBack()
 		}
@@ -297,7 +301,7 @@ func (r *runner) result() *Result {
 	}
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
-		Ring: r.ring,
+		Ring: r.ring, Keys: r.keys, Revived: r.revived,
 	}
 	if r.checker != nil {
 		if !r.calm {

@@ -115,16 +115,22 @@ func (r *runner) pickSeeds(h *Host) []*Host {
 	return seeds
 }
 
-// redirect names the members to a process that looks for the ring, if all that it was told of have gone, or leave.
-func (r *runner) redirect(h *Host) {
+// renewSeeds gives a joining server some of the current members as seeds, if its own seeds can no longer lead it to a
+// ring. A real server gets the same effect by resolving a DNS name before each attempt.
+func (r *runner) renewSeeds(h *Host) {
+	if h.Number() >= len(r.hosts) || r.hosts[h.Number()].phase != phaseJoining || len(r.members) == 0 {
+		return
+	}
 	t := h.trait()
-	for i, st := range r.hosts {
-		if (st.phase == phaseMember || st.phase == phaseJoining || st.returns) && slices.Contains(t.seeds, r.w.Host(i).addr) {
+	for _, addr := range t.seeds {
+		number, _ := numberOf(addr)
+		// A seed that has never been in the ring does not count, because such servers may know only each other.
+		if st := &r.hosts[number]; st.phase == phaseMember || (st.phase == phaseJoining || st.returns) && r.w.hosts[number].trait().wasPart {
 			return
 		}
 	}
-	for _, n := range r.members {
-		t.seeds, t.named = append(t.seeds, r.w.Host(n).addr), nil
+	for _, seed := range r.pickSeeds(h) {
+		t.seeds, t.named = append(t.seeds, seed.addr), nil
 	}
 }
 

@@ -71,7 +71,7 @@ func (m *meter) warmsUp() bool { return !m.measures && m.totals.Measured == 0 }
 
 // pass notes that time has passed, at most up to next. How often it is called in between makes no difference, not even
 // of rounding.
-func (m *meter) pass(w *World, observe func(Row)) {
+func (m *meter) pass(w *World, keys func() KeyState, observe func(Row)) {
 	now := w.Now()
 	if now < m.next() {
 		return
@@ -86,6 +86,7 @@ func (m *meter) pass(w *World, observe func(Row)) {
 		return
 	}
 	row := m.finishRow(w)
+	row.Keys = keys()
 	m.rows = append(m.rows, row)
 	if observe != nil {
 		observe(row)

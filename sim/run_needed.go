@@ -13,13 +13,10 @@ import (
 // The result depends on the disks of all servers, and can grow after a crash: a server may have been made a replica
 // without knowing it, and the other replicas may crash later.
 func (r *runner) needed() (numbers []int) {
-	if r.s.Heal == 0 && r.replicas == nil || r.w.options.Bare {
+	if !r.s.Revive && r.replicas == nil || r.w.options.Bare {
 		return nil
 	}
-	promises := make([][]node.Promise, len(r.hosts))
-	for i := range r.hosts {
-		promises[i], _ = r.w.Host(i).Store().Deeds() // a store in memory never fails
-	}
+	promises := r.allPromises()
 	present := func(m node.Member) bool { return m.Is(memberOf(r.w.Host(hostOf(m)))) }
 	gone := func(m node.Member) bool {
 		return r.goneForGood(hostOf(m)) && !slices.Contains(numbers, hostOf(m)) || !present(m)
@@ -51,8 +48,7 @@ func (r *runner) outdated(d node.Promise, promises [][]node.Promise) bool {
 	var newer []node.Promise
 	for number, list := range promises {
 		for _, e := range list {
-			later := e.Settled.Newer(d.Settled) || e.Settled == d.Settled && len(e.Before) < len(d.Before)
-			if later && !r.goneForGood(number) {
+			if supersedes(&e, &d) && !r.goneForGood(number) {
 				newer = append(newer, e)
 			}
 		}

@@ -49,6 +49,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
 	"paper":             func(s *sim.Scenario) { s.Nodes, s.Duration = 60, 7*time.Minute },
+	"peer-to-peer":      func(s *sim.Scenario) { s.Nodes, s.Duration = 12, 3*time.Minute },
 	"commands":          func(*sim.Scenario) {},
 	"partial-faults":    func(*sim.Scenario) {},
 	"catching-up":       func(*sim.Scenario) {},

@@ -45,6 +45,10 @@ type Scenario struct {
 	Workload []Workload
 	Faults   []Fault
 	Checks   Checks
+
+	// Revive restarts servers that have crashed for good when the recovery phase (Heal) begins, if keys have no quorum
+	// without them. It lets a search for bugs check those keys too. Result.Revived counts the servers.
+	Revive bool
 }
 
 // The values of Scenario.Start and Scenario.Crash.

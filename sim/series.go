@@ -33,6 +33,8 @@ type Row struct {
 	Steps   float64 // steps executed per second of virtual time
 	Pending int     // events in the queue
 	Tasks   int     // suspended tasks
+
+	Keys KeyState
 }
 
 // Column describes one column of a run's time series. The field named "Of" is a function that extracts the column's
@@ -73,10 +75,12 @@ func Columns() []Column {
 		{"op_p90", "s", "90th percentile of the latency of successful operations", seconds(func(r Row) time.Duration { return r.OpP90 })},
 		{"op_p99", "s", "99th percentile of the latency of successful operations", seconds(func(r Row) time.Duration { return r.OpP99 })},
 		{"messages", "1/s", "messages sent per live server", func(r Row) float64 { return r.Messages }},
-		{"bytes", "B/s", "estimated bytes sent per live server: 20 per message, 4 per node that a message names, plus keys and values", func(r Row) float64 { return r.Bytes }},
-		{"wire_bytes", "B/s", "bytes sent per live server, as protobuf", func(r Row) float64 { return r.WireBytes }},
+		{"bytes", "B/s", "estimated bytes sent per live server: 20 per message, 4 per node that a message names, plus keys and values; excludes gossip, clients, and real encodings and headers", func(r Row) float64 { return r.Bytes }},
+		{"wire_bytes", "B/s", "bytes sent per live server, as protobuf; excludes gossip, clients, and gRPC, TLS and TCP/IP overhead", func(r Row) float64 { return r.WireBytes }},
 		{"steps", "1/s", "events executed per virtual second", func(r Row) float64 { return r.Steps }},
 		{"pending", "", "events in the queue", count(func(r Row) int { return r.Pending })},
 		{"tasks", "", "suspended tasks", count(func(r Row) int { return r.Tasks })},
+		{"keys_unavailable", "", "share of the written keys that have no quorum", func(r Row) float64 { return r.Keys.share(r.Keys.Unavailable) }},
+		{"keys_lost", "", "share of the written keys whose last acknowledged value is gone", func(r Row) float64 { return r.Keys.share(r.Keys.Lost) }},
 	}
 }

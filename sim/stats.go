@@ -23,7 +23,8 @@ type Stats struct {
 type Count struct {
 	Messages uint64
 	// Bytes is the estimated size of the messages. As in the p2psim simulator, a message counts as 20 bytes, plus 4 bytes
-	// for each node that it names. The sizes of keys and values are added.
+	// for each node that it names. The sizes of keys and values are added. Gossip, the traffic of clients, and real
+	// encodings and headers are not counted.
 	Bytes     uint64
 	Wired     uint64 // messages that passed through Options.Wire
 	WireBytes uint64 // encoded size of those messages

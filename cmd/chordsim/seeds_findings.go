@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/chordkv/chord/internal/cli"
@@ -22,6 +24,8 @@ type seedResult struct {
 	err     error // the violation
 	checked []sim.Coverage
 	answers experiment.Answers
+	keys    sim.KeyState
+	revived int
 }
 
 // errEnough ends a search that has found what it was for.
@@ -37,6 +41,27 @@ type findings struct {
 
 	checked []sim.Coverage // sums of all
 	answers experiment.Answers
+	keys    keyTotals
+}
+
+// keyTotals sums up what became of the keys of all seeds.
+type keyTotals struct {
+	Keys        int `json:"keys,omitempty"`
+	Unavailable int `json:"keys_unavailable,omitempty"`
+	Lost        int `json:"keys_lost,omitempty"`
+	Revived     int `json:"revived,omitempty"` // servers
+}
+
+func (k keyTotals) text() string {
+	var parts []string
+	if k.Keys > 0 {
+		parts = append(parts, fmt.Sprintf("Of %s, %s were unavailable at the end, and %s lost an acknowledged value.",
+			cli.Plural(int64(k.Keys), "key"), cli.GroupDigits(int64(k.Unavailable)), cli.GroupDigits(int64(k.Lost))))
+	}
+	if k.Revived > 0 {
+		parts = append(parts, fmt.Sprintf("The simulator revived %s that had crashed for good, because the scenario sets revive.", cli.Plural(int64(k.Revived), "server")))
+	}
+	return strings.Join(parts, " ")
 }
 
 // add returns errEnough when so many seeds have failed that the search is over.
@@ -46,6 +71,10 @@ func (f *findings) add(r seedResult) error {
 	f.done++
 	f.events += r.Events
 	f.answers.Add(r.answers)
+	f.keys.Keys += r.keys.Written
+	f.keys.Unavailable += r.keys.Unavailable
+	f.keys.Lost += r.keys.EverLost
+	f.keys.Revived += r.revived
 	for i, c := range r.checked {
 		if i == len(f.checked) {
 			f.checked = append(f.checked, sim.Coverage{Check: c.Check})
@@ -81,6 +110,7 @@ type seedsJSON struct {
 	Failed   []seedResult  `json:"failed"`
 	Checked  []checkedJSON `json:"checked"`
 	experiment.Answers
+	keyTotals
 }
 
 // checkedJSON says for how long a check was active, in seconds of virtual time over all seeds.
@@ -96,7 +126,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 		for _, c := range found.checked {
 			checked = append(checked, checkedJSON{c.Check, c.Active.Seconds(), c.Of.Seconds()})
 		}
-		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers})
+		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers, found.keys})
 	}
 	for _, r := range found.failed {
 		a.Printf("%s\n  %s\n  %s\n", r.Header, firstLine(r.Violation), replayLine(f.again(r.Scenario)))
@@ -106,7 +136,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 	}
 	a.Printf("%s: %s starting at %d, %d failed, %s events\n", s.Name, cli.Plural(int64(found.done), "seed"), f.first, len(found.failed),
 		cli.GroupDigits(int64(found.events)))
-	for _, text := range []string{experiment.CoverageText(found.checked), found.answers.String()} {
+	for _, text := range []string{experiment.CoverageText(found.checked), found.answers.String(), found.keys.text()} {
 		if text != "" {
 			a.Printf("%s\n", text)
 		}

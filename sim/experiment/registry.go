@@ -17,6 +17,7 @@ func All() []*Experiment {
 		falseSuspicion(),
 		churnBamboo(),
 		sessions(),
+		churnKeys(),
 		partitionHeal(),
 		cutLinks(),
 		convergence(),

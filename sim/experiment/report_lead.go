@@ -27,12 +27,11 @@ func runHeadline(res *sim.Result) string {
 			parts = append(parts, "During a partition, the correct owner is the one among the reachable nodes.")
 		}
 	}
-	done, all := 0, 0
-	for _, op := range []*sim.OpTotals{&t.Puts, &t.Gets, &t.Deletes, &t.Changes, &t.Commands} {
-		done, all = done+op.Done, all+op.Done+op.Failed+op.Unknown
-	}
-	if all > 0 {
+	if done, all := operations(t); all > 0 {
 		parts = append(parts, fmt.Sprintf("%s of %s operations on keys succeeded.", percent(float64(done)/float64(all)), groupDigits(int64(all))))
+	}
+	if res.Keys.Written > 0 {
+		parts = append(parts, keysText(res))
 	}
 	if len(parts) == 0 {
 		return fmt.Sprintf("No operation finished. Each server sent %.3g messages per second.", t.MessagesPerNode())

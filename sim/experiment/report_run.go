@@ -49,11 +49,12 @@ type Metric struct {
 var plotted = []string{
 	"lookup_failures", "lookups_rerouted", "maintenance", "hops", "lookup_p50", "lookup_p99", "timeouts",
 	"commands_done", "puts_done", "gets_done", "get_p50", "put_p50", "puts_failed", "puts_unknown", "gets_failed", "gets_stale",
+	"keys_unavailable", "keys_lost",
 	"bytes", "healed", "lookups_right", "lookups_wrong", "lookups_failed",
 }
 
 // failures are the metrics of what went wrong, which a sweep lists even if they are 0.
-var failures = []string{"lookup_failures", "lookups_rerouted", "lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
+var failures = []string{"lookup_failures", "lookups_rerouted", "lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale", "keys_unavailable", "keys_lost"}
 
 // MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric excludes the run's
 // warm-up and final recovery period, unless the metric's Doc field says otherwise. Proportions are given as fractions
@@ -88,7 +89,7 @@ func MetricsOf(res *sim.Result) []Metric {
 	}
 	m = append(m,
 		Metric{"messages", "1/s", "messages sent per live server", 3, t.MessagesPerNode()},
-		Metric{"bytes", "B/s", "estimated bytes sent per live server", 2, t.BytesPerNode()},
+		Metric{"bytes", "B/s", "estimated bytes sent per live server, excluding gossip, clients, and real encodings and headers", 2, t.BytesPerNode()},
 		Metric{"live", "", "mean number of live servers", 1, t.NodeSeconds / t.Measured.Seconds()},
 		Metric{"joins", "", "servers that joined or restarted", 0, float64(t.Joins)},
 		Metric{"leaves", "", "servers that left gracefully", 0, float64(t.Leaves)},
@@ -96,11 +97,12 @@ func MetricsOf(res *sim.Result) []Metric {
 		Metric{"healed", "s", "time to recover after the faults ended", 1, healedSeconds(res)},
 		Metric{"steps", "", "events executed in the whole run", 0, float64(res.Stats.Steps)},
 	)
-	return append(append(m, coverageMetrics(res.Checked)...),
+	m = append(append(m, coverageMetrics(res.Checked)...),
 		Metric{"lookup_failures", "", "share of lookups that returned a wrong node or no owner", 5, float64(t.Lookups.Wrong+t.Lookups.Failed) / lookups},
 		Metric{"lookups_rerouted", "", "share of answered lookups with at least one unanswered RPC", 5, rerouted(t.Lookups.Timeouts)},
 		Metric{"maintenance", "1/s", "messages sent per live server, excluding the workload's lookups", 3, maintenance(res)},
 	)
+	return append(m, keyMetrics(res)...)
 }
 
 func rerouted(timeouts sim.Tally) float64 {
@@ -190,7 +192,7 @@ func addMessages(r *Report, res *sim.Result) {
 		{Name: "requests", Doc: "sent in the whole run"},
 		{Name: "answers", Head: "responses", Doc: "sent in the whole run"},
 		{Name: "timeouts", Doc: "RPCs that timed out"},
-		{Name: "bytes", Unit: "B", Doc: "estimated size of requests and responses: 20 bytes per message, 4 per node that a message names, plus keys and values"},
+		{Name: "bytes", Unit: "B", Doc: "estimated size of requests and responses: 20 bytes per message, 4 per node that a message names, plus keys and values; excludes real encodings and headers"},
 	}
 	if wired {
 		columns = append(columns,
@@ -226,6 +228,7 @@ func addRows(r *Report, res *sim.Result) {
 		}
 		s.Add(values...)
 	}
+	addKeys(r, s, res)
 	for _, f := range []struct {
 		name, title, label string
 		columns            []string
@@ -237,7 +240,7 @@ func addRows(r *Report, res *sim.Result) {
 		{"lookup-latency", "Lookup latency", "ms", []string{"lookup_p50", "lookup_p90", "lookup_p99"}, 1000},
 		{"operations", "Puts, gets and deletes", "per interval", []string{"ops_done", "ops_unknown", "ops_failed"}, 1},
 		{"operation-latency", "Latency of key operations", "ms", []string{"op_p50", "op_p90", "op_p99"}, 1000},
-		{"traffic", "Traffic per live server", "B/s", []string{"bytes", "wire_bytes"}, 1},
+		{"traffic", "RPC traffic per live server, without gossip and headers", "B/s", []string{"bytes", "wire_bytes"}, 1},
 	} {
 		addTimeline(r, s, f.name, f.title, f.label, f.columns, f.scale)
 	}
@@ -297,7 +300,7 @@ func runSummary(res *sim.Result, failed error) string {
 	case failed != nil:
 		parts = append(parts, "A check failed: "+failed.Error()+".")
 	case res.Scenario.Heal > 0:
-		parts = append(parts, fmt.Sprintf("All checks passed. The ring recovered %s after the faults ended.", res.Healed.Round(time.Millisecond)))
+		parts = append(parts, recoveryText(res))
 	}
 	for _, text := range []string{CoverageText(res.Checked), AnswersOf(&res.Totals).String()} {
 		if text != "" {

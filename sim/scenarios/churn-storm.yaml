@@ -1,11 +1,15 @@
-# A ring of 5,000 servers runs without churn for a minute. For the next minute, 30 servers crash and 30 new ones join
+# A ring of 1,000 servers runs without churn for a minute. For the next minute, six servers crash and six new ones join
 # every second, which replaces about a third of the ring. The plot of lookup latency shows the storm and the recovery.
+# To see what the storm does to the keys with three replicas and no giving up, remove the section "node".
 name: churn-storm
 description: A third of a large ring is replaced within one minute.
-nodes: 5000
+nodes: 1000
 duration: 4m
 series: 5s
+node: {peer-to-peer: true}
 churn:
-  - {kind: poisson, from: 1m, until: 2m, joins: 30, crashes: 30}
+  - {kind: poisson, from: 1m, until: 2m, joins: 6, crashes: 6}
 workload:
   - {op: lookup, rate: 200}
+  - {op: put, rate: 10, keys: 2000, preload: 20s, retries: 5}
+  - {op: get, rate: 40, keys: 2000, from: 30s, retries: 5}

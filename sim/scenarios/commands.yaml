@@ -9,6 +9,7 @@ disk: {sync-latency: 2ms}
 gossip: {on: true}
 duration: 1m
 heal: 5m
+revive: true # so that keys whose quorum has crashed for good are checked too
 
 churn:
   - {kind: poisson, joins: 0.03, leaves: 0.02, crashes: 0.01, floor: 6}

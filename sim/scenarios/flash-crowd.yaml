@@ -3,6 +3,7 @@ name: flash-crowd
 nodes: 100
 duration: 15m
 heal: 5m
+revive: true # so that keys whose quorum has crashed for good are checked too
 churn:
   - kind: flash-crowd
     from: 2m

@@ -9,6 +9,7 @@ disk: {sync-latency: 5ms}
 gossip: {on: true}
 duration: 1m
 heal: 5m
+revive: true # so that keys whose quorum has crashed for good are checked too
 
 churn:
   - {kind: poisson, joins: 0.1, leaves: 0.05, crashes: 0.02, floor: 6}

@@ -9,6 +9,7 @@ placement: slot
 node: {grace: 1m}
 duration: 30m
 heal: 5m
+revive: true # so that keys whose quorum has crashed for good are checked too
 series: 1m
 
 churn:

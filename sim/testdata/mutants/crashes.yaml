@@ -3,6 +3,7 @@ name: crashes
 nodes: 16
 duration: 1m
 heal: 1m
+revive: true # so that keys whose quorum has crashed for good are checked too
 node: {successors: 8}
 churn:
   - {kind: poisson, from: 10s, crashes: 0.05, floor: 12}
