@@ -89,7 +89,8 @@ type Config struct {
 	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
 	// servers. If the store is empty, the server waits four times SweepInterval.
 	SweepInterval time.Duration
-	// RepairArcs is the number of key ranges that a server repairs concurrently.
+	// RepairArcs is the number of key ranges that a server repairs concurrently. With PeerToPeer, it limits only bulk
+	// copies.
 	RepairArcs int
 	// RepairRate limits the bandwidth of bulk transfers, in bytes per second. It applies when a server repairs replicas,
 	// moves records that belong on other servers, or leaves the ring. 0 disables the limit.

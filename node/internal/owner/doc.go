@@ -104,6 +104,7 @@
 //
 //	repair.go            the repair loop of a virtual node
 //	repair_replica.go    synchronizing one replica
+//	repair_concurrent.go synchronizing all replicas at once in a peer-to-peer ring
 //	repair_behind.go     replicas that have missed many writes
 //	feed.go              forwarding new writes to a server that is being filled
 //	grace.go             how long to wait for a replica that is down

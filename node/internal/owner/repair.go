@@ -19,7 +19,7 @@ import (
 // that has missed writes, or has failed for good, would leave keys with too few copies (mutant RepairNever).
 //
 // A server repairs at most Config.RepairArcs virtual nodes at a time, and pauses after each batch of records if it
-// delays clients (Env.Rest).
+// delays clients (Env.Rest). Peer-to-peer rings have no such limit; see repair_concurrent.go.
 
 // repairAfter schedules a repair to run after d, unless one is already scheduled to run earlier.
 func (n *Node) repairAfter(d time.Duration) { n.owner.After(&n.nextRepair, d, n.repair) }
@@ -30,7 +30,7 @@ func (n *Node) repair(ctx context.Context) {
 		n.repairAfter(n.owner.Config.SettleDelay)
 		return
 	}
-	admitted := n.owner.repairs.begin(n, n.owner.Config.RepairArcs)
+	admitted := n.owner.repairs.begin(n, n.owner.repairLimit())
 	if admitted {
 		n.repairNow(ctx)
 	}
@@ -57,7 +57,7 @@ func (n *Node) repairNow(ctx context.Context) {
 	doubts := n.syncStatus.doubts.Load()
 	wasSettled, wasHeld := n.Settled()
 	n.repairOutgoing(ctx, snap.Arc)
-	left, err := n.maintainGroup(ctx, snap, then, nil)
+	left, err := n.maintainGroup(ctx, snap, then)
 	renewed = errors.Is(err, errRenewed)
 	if renewed {
 		return
@@ -116,7 +116,7 @@ func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus
 // unfinished change of a replica set, and then starts the next change if the ring wants a different set. If a replica
 // is down, left is how much longer it may stay in its set. The argument of type state describes the conditions under
 // which the repair began.
-func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then state, report func(kv.Repaired)) (left time.Duration, err error) {
+func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then state) (left time.Duration, err error) {
 	o := n.owner
 	if mutant.RepairNever.On() {
 		return 0, nil
@@ -134,38 +134,35 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	// full is the error of a replica that is leaving and has no space for the records that it lacks. That error must
 	// not block the change that removes the replica.
 	var full error
-	for _, rng := range owned {
-		for _, m := range rng.Group[1:] {
-			err := n.syncReplica(ctx, rng, m, progress, report)
-			if errors.Is(err, kv.ErrStoreFull) {
-				leaving := o.isLeaving(ctx, m)
-				if leaving {
-					full = err
-					continue
-				}
-			}
-			if errors.Is(err, errOutdated) { // The replica does not count toward a quorum. Retry the repair.
-				n.noteAbsent(m, true, o.Steady())
-				errs = append(errs, err)
-				continue
-			}
-			gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
-			since := o.Steady()
-			if errors.Is(err, kv.ErrAnother) {
-				neverReturns := rng.replaced(ctx, m)
-				if neverReturns {
-					since = time.Time{} // Skip the grace period.
-				}
-			}
-			n.noteAbsent(m, gone, since)
-			if gone {
-				o.watchTombstones()
-				awaited = max(awaited, grace-n.absent(m, o.Steady()))
-			} else {
-				errs = append(errs, err)
+	n.syncReplicas(ctx, owned, progress, func(rng *Range, m kv.Member, err error) {
+		if errors.Is(err, kv.ErrStoreFull) {
+			leaving := o.isLeaving(ctx, m)
+			if leaving {
+				full = err
+				return
 			}
 		}
-	}
+		if errors.Is(err, errOutdated) { // The replica does not count toward a quorum. Retry the repair.
+			n.noteAbsent(m, true, o.Steady())
+			errs = append(errs, err)
+			return
+		}
+		gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
+		since := o.Steady()
+		if errors.Is(err, kv.ErrAnother) {
+			neverReturns := rng.replaced(ctx, m)
+			if neverReturns {
+				since = time.Time{} // Skip the grace period.
+			}
+		}
+		n.noteAbsent(m, gone, since)
+		if gone {
+			o.watchTombstones()
+			awaited = max(awaited, grace-n.absent(m, o.Steady()))
+		} else {
+			errs = append(errs, err)
+		}
+	})
 	quorumLost := n.markNoQuorum(owned)
 	if quorumLost {
 		return 0, ErrElecting
@@ -210,7 +207,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 		return 0, ErrElecting
 	}
 	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) (*feed, error) {
-		return n.fillLearner(ctx, rng, m, progress, report)
+		return n.fillLearner(ctx, rng, m, progress, nil)
 	})
 	return left, cmp.Or(err, full)
 }
