@@ -29,7 +29,8 @@ type Client struct {
 }
 
 // Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,
-// because the client discovers the other servers. The client connects on first use.
+// because the client discovers the other servers. The client connects on first use, and keeps working after the
+// given servers have left the ring.
 //
 // Dial does not use encryption. For an encrypted ring, use [DialAs].
 func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClientConfig(addrs...)) }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ var _ node.Surroundings = (*member)(nil)
 func (m *member) Hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	h, err := m.peers.Hello(ctx, addr)
 	if err != nil {
-		err = m.encryption.explainHello(ctx, addr, err)
+		err = m.encryption.explainHello(ctx, addr, excuseStaleAddress(addr, err))
 	}
 	return h, err
 }
@@ -90,7 +91,7 @@ func (m *member) SetPeers(addrs []string) {
 	if m.data.dir == nil {
 		return
 	}
-	if err := m.writePeers(addrs); err != nil {
+	if err := errors.Join(m.writePeers(addrs), m.saveAddresses(addrs)); err != nil {
 		m.logThrottle.Do("peers", func() { m.log.Warn().Err(err).Msg("cannot save the peer addresses") })
 	}
 }

@@ -195,9 +195,20 @@ type seeds struct {
 	*env
 	data     *data
 	resolver *net.Resolver // nil: the machine's
+	slow     sync.Map      // a *slowSource for each source that uses DNS
 }
 
-// look resolves all of --join, anew each time: names and files change. What cannot be resolved is left out this time.
+// resolve returns the addresses that a source lists.
+func (s *seeds) resolve(ctx context.Context, from source) ([]string, error) {
+	switch from.(type) {
+	case dnsSource, srvSource:
+		slow, _ := s.slow.LoadOrStore(from, new(slowSource))
+		return slow.(*slowSource).resolve(ctx, from, s.resolver)
+	}
+	return from.resolve(ctx, s.resolver)
+}
+
+// look resolves all of --join, anew each time: names and files change.
 func (s *seeds) look(ctx context.Context) node.Lookout {
 	bounded, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -207,7 +218,7 @@ func (s *seeds) look(ctx context.Context) node.Lookout {
 		lookups.Go(func() {
 			var from source
 			if from, errs[i] = parseSource(text); errs[i] == nil {
-				found[i], errs[i] = from.resolve(bounded, s.resolver)
+				found[i], errs[i] = s.resolve(bounded, from)
 			}
 		})
 	}

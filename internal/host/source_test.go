@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 	"golang.org/x/net/dns/dnsmessage"
@@ -218,26 +218,45 @@ func TestLook(t *testing.T) {
 // It runs in real time, because Go's resolver has global channels, which cannot be shared with a bubble.
 func TestResolverHangs(t *testing.T) {
 	t.Parallel()
-	t.Run("addresses", func(t *testing.T) {
-		t.Parallel()
-		released := make(chan struct{})
-		t.Cleanup(func() { close(released) })
-		wantOnlySeed(t, "dns://chord.test", &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-			<-released // whatever its context says
+	for name, source := range map[string]string{"addresses": "dns://chord.test", "services": "dnssrv://_chord._tcp.chord.test"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			released := make(chan struct{})
+			t.Cleanup(func() { close(released) })
+			wantOnlySeed(t, source, &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+				<-released // whatever its context says
+				return nil, net.ErrClosed
+			}})
+		})
+	}
+}
+
+// An answer that arrives after its round has ended serves the next round.
+func TestLateAnswerOfASource(t *testing.T) {
+	resolver := startDNS(t, dnstest.Records{"_chord._tcp.chord.test.": {dnstest.SRV("a.test.", 7400)}})
+	round, end := context.WithCancel(t.Context())
+	defer end()
+	dial, released := resolver.Dial, make(chan struct{})
+	var queries atomic.Int32
+	resolver.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if queries.Add(1) > 1 {
 			return nil, net.ErrClosed
-		}})
-	})
-	t.Run("services", func(t *testing.T) {
-		t.Parallel()
-		_, resolver := resolverAt(t) // nobody reads there
-		dial := resolver.Dial
-		resolver.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > sourceTimeout {
-				t.Errorf("a lookup may take until %v, want %v at most", deadline, sourceTimeout)
-			}
-			return dial(ctx, network, addr)
 		}
-		wantOnlySeed(t, "dnssrv://_chord._tcp.chord.test", resolver)
+		end()
+		select {
+		case <-released:
+		case <-ctx.Done():
+		}
+		return dial(ctx, network, addr)
+	}
+	s, _ := searcher(resolver, "dnssrv://_chord._tcp.chord.test.")
+	s.look(round)
+	close(released)
+	eventually(t, func() error {
+		if l := s.look(t.Context()); !slices.Equal(l.Addrs, []string{"a.test:7400"}) || l.Gaps {
+			return errors.New("the late answer was not used")
+		}
+		return nil
 	})
 }
 

@@ -1,5 +1,6 @@
 // Package network opens the sockets of servers and clients, so that tests can substitute an in-memory network (see
 // package memnet). It returns the operating system's connections unwrapped, so reads and writes cost nothing extra.
+// It also remembers the last known addresses of host names; see [Resolve].
 //
 // The choice applies to the whole program. Passing it as an argument would add it to the public API, and would not let
 // tests run in parallel either, because synctest bubbles cannot share the program's pools.
@@ -44,8 +45,11 @@ func Current() Stack { return *cmp.Or(replaced.Load(), &system) }
 
 // Replace opens all new sockets with s until restore is called. It is for tests that do not run in parallel.
 func Replace(s Stack) (restore func()) {
-	previous := replaced.Swap(&s)
-	return func() { replaced.Store(previous) }
+	previous, previousNames := replaced.Swap(&s), replacedNames.Swap(new(nameTable))
+	return func() {
+		replaced.Store(previous)
+		replacedNames.Store(previousNames)
+	}
 }
 
 // Listen is like net.Listen.

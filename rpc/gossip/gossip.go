@@ -5,9 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -164,17 +163,21 @@ type Gossip struct {
 	self      Member
 	listener  *Listener
 	transport memberlist.NodeAwareTransport // the listener, but in a test that cuts the network
-	list      *memberlist.Memberlist
+	list      atomic.Pointer[instance]
 	watch     *watch
 	cancel    context.CancelFunc
 	stopped   sync.Once
+
+	following sync.WaitGroup // followName
+	unfollow  context.CancelFunc
 }
 
 // streamTimeout bounds what others can make an exchange last.
 const streamTimeout = 2 * time.Second
 
 // Start begins gossiping on the Listener l, which must not be in use by another Gossip. Call [Gossip.Join] afterward to
-// make the server known to other members. The context applies only to resolving Config.Advertise.
+// make the server known to other members. The context applies only to resolving Config.Advertise. If that
+// is a name, the Gossip follows it to a new IP address.
 func Start(ctx context.Context, l *Listener, cfg Config, events Events, log zerolog.Logger) (*Gossip, error) {
 	return start(ctx, l, l, cfg, events, log)
 }
@@ -188,7 +191,7 @@ func start(ctx context.Context, l *Listener, t memberlist.NodeAwareTransport, cf
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	advertise, err := resolve(ctx, cfg.Advertise)
+	advertise, err := resolve(ctx, cfg.Advertise, lookupOwn)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: advertise %s: %w", cfg.Advertise, err)
 	}
@@ -199,11 +202,16 @@ func start(ctx context.Context, l *Listener, t memberlist.NodeAwareTransport, cf
 	dispatching, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	g.watch = newWatch(dispatching, cfg.Self, meta, cfg.Retransmit, events)
-	l.member.Store(&membership{label: cfg.Cluster, secure: secureBy(cfg.Certificates), advertise: advertise, foreign: events.Foreign})
-	if g.list, err = memberlist.Create(g.settings(cfg, log)); err != nil {
+	l.member.Store(&membership{label: cfg.Cluster, secure: secureBy(cfg.Certificates), advertise: advertise[0], foreign: events.Foreign})
+	if err := g.create(cfg, log); err != nil {
 		l.member.Store(nil)
 		cancel()
 		return nil, fmt.Errorf("gossip: %w", err)
+	}
+	following, unfollow := context.WithCancel(dispatching)
+	g.unfollow = unfollow
+	if network.NameOf(cfg.Advertise) != "" {
+		g.following.Go(func() { g.followName(following, cfg, log) })
 	}
 	return g, nil
 }
@@ -211,9 +219,9 @@ func start(ctx context.Context, l *Listener, t memberlist.NodeAwareTransport, cf
 // settings translates a Config into memberlist's words.
 func (g *Gossip) settings(cfg Config, log zerolog.Logger) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label, c.Transport = cfg.Self.name(), cfg.Cluster, g.transport
+	c.Name, c.Label = cfg.Self.name(), cfg.Cluster
 	c.SkipInboundLabelCheck = true // the Listener has checked it, and taken it off
-	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = g.watch, g.watch, g.watch, g.watch, g.watch
+	c.Delegate, c.Alive, c.Conflict, c.Ping = g.watch, g.watch, g.watch, g.watch
 	if cfg.Certificates != nil {
 		c.UDPBufferSize -= access.PacketOverhead
 	}
@@ -235,9 +243,9 @@ func (g *Gossip) Join(ctx context.Context, addrs []string) error {
 	var errs []error
 	joined := false
 	for _, addr := range addrs {
-		at, err := resolve(ctx, addr)
+		at, err := resolve(ctx, addr, network.Resolve)
 		if err == nil {
-			_, err = g.list.Join([]string{at.String()})
+			_, err = g.list.Load().Join([]string{at[0].String()})
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("gossip with %s: %w", addr, err))
@@ -250,24 +258,6 @@ func (g *Gossip) Join(ctx context.Context, addrs []string) error {
 	return errors.Join(errs...)
 }
 
-// resolve returns an address whose host is no name any more. memberlist would look names up in a way of its own.
-func resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
-	host, portText, err := net.SplitHostPort(addr)
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	port, err := net.DefaultResolver.LookupPort(ctx, "udp", portText)
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	ips, err := network.Lookup(ctx, host)
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	ip, _ := netip.AddrFromSlice(ips[0].IP) // a resolver returns only valid addresses
-	return netip.AddrPortFrom(ip.Unmap().WithZone(ips[0].Zone), uint16(port)), nil
-}
-
 // Members returns the members believed to be alive, including this server, sorted by server ID.
 func (g *Gossip) Members() []Member { return g.watch.members() }
 
@@ -277,7 +267,7 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // HealthScore returns this server's estimate of its own health. The score is 0 if the server's probes of other members
 // succeed in time, and 1 if the server itself appears to be slow. As long as the score is 1, the server doubles its
 // probe timeout.
-func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
+func (g *Gossip) HealthScore() int { return g.list.Load().GetHealthScore() }
 
 // AdvertiseListeners publishes or withdraws the Door and Standalone addresses of Config.Self. It does not wait for the
 // change to spread. It must not be called during or after [Gossip.Leave].
@@ -291,7 +281,7 @@ func (g *Gossip) AdvertiseListeners(open bool) {
 		return
 	}
 	g.watch.setMeta(meta)
-	_ = g.list.UpdateNode(time.Nanosecond) // it times out, but the update stays queued
+	_ = g.list.Load().UpdateNode(time.Nanosecond) // it times out, but the update stays queued
 }
 
 // Leave announces that the server is shutting down, so that other members do not report it as failed. Pass true as the
@@ -304,6 +294,8 @@ func (g *Gossip) AdvertiseListeners(open bool) {
 // release and do not understand the direct notice. The announcement also lets other members find this server if it
 // quickly restarts at a new address.
 func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
+	g.unfollow()
+	g.following.Wait()
 	self := g.self
 	self.Stops, self.Left = true, permanent
 	notice, err := leaveNoticeOf(self)
@@ -313,7 +305,7 @@ func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 	others := g.watch.others()
 	g.watch.setMeta(notice.text[len(self.Identity.Process):])
 	err = g.send(others, notice)
-	for _, spread := range []func(time.Duration) error{g.list.UpdateNode, g.list.Leave} {
+	for _, spread := range []func(time.Duration) error{g.list.Load().UpdateNode, g.list.Load().Leave} {
 		_ = spread(timeout / 2) // it fails when the time is over
 		err = errors.Join(err, g.send(others, notice))
 	}
@@ -326,7 +318,7 @@ func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 // send sends a leave notice to the given members.
 func (g *Gossip) send(others []memberlist.Address, notice leaveNotice) (err error) {
 	for _, to := range others {
-		err = errors.Join(err, g.list.SendToAddress(to, notice.text))
+		err = errors.Join(err, g.list.Load().SendToAddress(to, notice.text))
 	}
 	return err
 }
@@ -335,7 +327,9 @@ func (g *Gossip) send(others []memberlist.Address, notice leaveNotice) (err erro
 // failed. No callback runs after Close returns.
 func (g *Gossip) Close() {
 	g.stopped.Do(func() {
-		_ = g.list.Shutdown() // the Listener's never fails, and there is no other error
+		g.unfollow()
+		g.following.Wait()
+		_ = g.list.Load().Shutdown() // the Listener's never fails, and there is no other error
 		g.cancel()
 		g.watch.close()
 	})

@@ -486,7 +486,7 @@ func TestInventedMembers(t *testing.T) {
 			}
 			return nil
 		})
-		if got := victim.list.NumMembers(); got > before+5 {
+		if got := victim.list.Load().NumMembers(); got > before+5 {
 			t.Errorf("memberlist has %d members, want at most %d", got, before+5)
 		}
 		eventually(t, func() error { // the invented do not answer

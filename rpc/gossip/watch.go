@@ -45,7 +45,8 @@ type watch struct {
 // presence is a member that is alive, and where it gossips.
 type presence struct {
 	Member
-	at memberlist.Address
+	at        memberlist.Address
+	inherited bool // only a replaced memberlist has reported it
 }
 
 // Counts holds counters of membership events.
@@ -167,8 +168,30 @@ func (w *watch) appear(n *memberlist.Node, count *atomic.Uint64) {
 
 // enter notes that a member is alive; the caller holds mu.
 func (w *watch) enter(n *memberlist.Node, m Member, count *atomic.Uint64) {
-	w.alive[n.Name] = presence{m, n.FullAddress()}
+	w.alive[n.Name] = presence{Member: m, at: n.FullAddress()}
 	w.changed(change{m, alive}, count)
+}
+
+// inherit marks all members as unknown to the memberlist that is about to start.
+func (w *watch) inherit() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, m := range w.alive {
+		m.inherited = true
+		w.alive[name] = m
+	}
+}
+
+// dropInherited reports the members as dead that the current memberlist has not found, and therefore does not probe.
+func (w *watch) dropInherited() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, m := range w.alive {
+		if m.inherited {
+			delete(w.alive, name)
+			w.changed(change{m.Member, dead}, &w.counts.Dead)
+		}
+	}
 }
 
 // changed counts a change and has Events told; the caller holds mu.

@@ -8,11 +8,15 @@ import (
 	"math"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -40,6 +44,7 @@ func (c *Client) withServer(ctx context.Context, addr string, call func(ctx cont
 // recordHealth updates the health of a server from the outcome of an RPC. A failure is ignored if the caller's ctx has
 // ended, because it then says nothing about the server.
 func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
+	s.conn.Failed(err)
 	switch {
 	case err == nil:
 		s.answered()
@@ -180,6 +185,7 @@ func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []
 // keyPage is a replica's response to a List request.
 type keyPage struct {
 	node.Listing
+	server  string // the ID of the server that responded; empty for an earlier release
 	omitted uint64 // identifies the set of tombstones that the replica has left out
 	more    bool   // the key range may continue after the last entry
 }
@@ -191,9 +197,16 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
 		filter := census.FilterOf(ctx)
 		request.Databases, request.Prefix = uint32(filter.Databases), filter.Prefix
-		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
+		var header metadata.MD
+		list := func(ctx context.Context, m *chordv1.ListRequest, opts ...grpc.CallOption) (*chordv1.ListResponse, error) {
+			return chordv1.NewReplicaServiceClient(s.conn).List(ctx, m, append(opts, grpc.Header(&header))...)
+		}
+		m, err := link.Invoke(ctx, addr, list, request)
 		if err != nil {
 			return err
+		}
+		if ids := header[self.ResponderKey]; len(ids) > 0 {
+			l.server = ids[0]
 		}
 		l.Entries, err = wire.EntriesFromProto(m.GetEntries())
 		if err == nil && len(l.Entries) > limit {

@@ -302,7 +302,10 @@ func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 	for i, s := range servers {
 		e.attempt(s.addr)
 		tasks.Go(func() {
-			hellos[i], errs[i] = c.askHello(ctx, s.addr)
+			errs[i] = c.awaitName(ctx, s.addr)
+			if errs[i] == nil {
+				hellos[i], errs[i] = c.askHello(ctx, s.addr)
+			}
 			answers <- i
 		})
 	}
@@ -324,7 +327,7 @@ func (c *Client) discover(ctx context.Context, h node.Hello) {
 			return
 		}
 		for _, r := range view.Succs {
-			c.servers.learn(r.Addr)
+			c.learnSpare(r.Addr)
 		}
 	}
 }

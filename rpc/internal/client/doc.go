@@ -22,7 +22,7 @@
 //   - calls.go makes single RPCs. servers.go tracks the known servers and their health, and owners.go caches the owners
 //     of key ranges. here.go connects to a server in the same program.
 //   - refresh.go keeps the known servers up to date, and replacement.go follows a ring that has been replaced. hedge.go
-//     finds a server that responds.
+//     finds a server that responds, and names.go deals with slow or stale DNS.
 //   - many.go executes many operations at once, and largevalue.go labels the operations on parts of a large value.
 //   - lookup.go is Chord's iterative lookup. ring.go lists the virtual nodes, features.go asks all servers about a
 //     feature, and count.go counts records.

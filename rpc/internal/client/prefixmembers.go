@@ -86,6 +86,9 @@ func (m *members) follow(ctx context.Context, addr string, spawn func(func())) {
 // receive opens a server's stream and publishes its messages until it breaks. It blocks while the watch has a backlog,
 // and flow control then blocks the server too.
 func (m *members) receive(ctx context.Context, addr string, conn *grpc.ClientConn) error {
+	if err := checkName(ctx, addr, conn); err != nil {
+		return err
+	}
 	var to peer.Peer
 	failed := func(err error) error { return wire.ErrorFromStatus(ctx, addr, err, to.Addr != nil) }
 	stream, err := chordv1.NewKVServiceClient(conn).WatchPrefix(ctx, &chordv1.WatchPrefixRequest{Prefix: m.prefix}, grpc.Peer(&to))

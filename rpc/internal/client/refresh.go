@@ -147,7 +147,7 @@ func (c *Client) refresh() (changed bool) {
 	c.forget(func(s *server) bool { return s.departed })
 	for _, addr := range named {
 		if healthy < min(enoughServers, c.cfg.MaxServers+1) && c.servers.get(addr) == nil {
-			c.servers.learn(addr)
+			c.learnSpare(addr)
 			healthy++
 			changed = true
 		}

@@ -52,6 +52,10 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
+		if a.err == nil && a.server != "" && slices.ContainsFunc(responses, func(l keyPage) bool { return l.server == a.server }) {
+			a.err = fmt.Errorf("two addresses lead to the server %s", a.server) // it must not count twice toward the quorum
+			s.c.recheck(asked)
+		}
 		if a.err != nil {
 			errs = append(errs, a.err)
 			continue

@@ -14,6 +14,7 @@ import (
 
 // NewConn returns a gRPC connection to addr, which may be any host:port. It connects on first use. Every connection
 // attempt resolves the host name again and tries all its addresses, so the connection follows a server that has moved.
+// While DNS is slow or down, the last known addresses serve.
 // Unless opts say otherwise, it uses plaintext and ignores proxy settings.
 func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	// gRPC parses a target as a URL. Without a scheme, it would resolve the name itself, at most once every 30 seconds.
@@ -34,7 +35,7 @@ type dialer struct {
 
 // connect opens every outgoing connection of this package.
 func connect(ctx context.Context, addr string) (net.Conn, error) {
-	return dialer{lookup: network.Lookup, dial: network.Dial}.connect(ctx, addr)
+	return dialer{lookup: network.Resolve, dial: network.Dial}.connect(ctx, addr)
 }
 
 // ReplaceNetwork opens all new connections with dial until restore is called, so that tests can delay or break them.

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/network"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -16,9 +17,11 @@ import (
 type Link struct {
 	*grpc.ClientConn
 	addr     string
+	name     string // the host in addr, or "" if that is an IP address
 	liveness *liveness
 	frames   *Frames // nil if all traffic uses gRPC
 
+	rechecking    atomic.Bool
 	takesParts    atomic.Bool
 	maxValueBytes atomic.Uint32
 
@@ -29,7 +32,7 @@ type Link struct {
 // ask is nil. A server that sends nothing within the given time is considered stalled. If frames is nil, all traffic
 // uses the gRPC connection that opts configure.
 func Dial(addr string, within time.Duration, ask func(ctx context.Context) error, frames *Frames, opts ...grpc.DialOption) (*Link, error) {
-	l := &Link{addr: addr, liveness: &liveness{within: within, ask: ask}, frames: frames}
+	l := &Link{addr: addr, name: network.NameOf(addr), liveness: &liveness{within: within, ask: ask}, frames: frames}
 	l.programs, l.replies = make(transfers, maxTransfers), make(transfers, maxTransfers)
 	var err error
 	if l.ClientConn, err = NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(l.liveness.connect)}, opts...)...); err != nil {

@@ -89,7 +89,11 @@ func (rs *routes) checkDestination(ctx context.Context, addr string) error {
 		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
 	}
 	rs.table.Suspect(addr)
-	if _, err := rs.peers.Hello(ctx, addr); err != nil {
+	hello, err := rs.peers.Hello(ctx, addr)
+	if err == nil {
+		err = rs.peers.checkResponder(addr, hello.Addr)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // not wrapped, or the error would seem to describe this server
 	}
 	return nil

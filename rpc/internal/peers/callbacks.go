@@ -247,6 +247,7 @@ func (f *forwarded) replied(n int, reply *wire.OpReply, err error) {
 		return
 	}
 	result, err := wire.ResultOf(f.remote.addr, &f.calls[n].Op, reply)
+	f.remote.conn.Failed(err)
 	if err == nil && reply.Ticket != 0 {
 		go f.claim(n, result, reply.Ticket)
 		return

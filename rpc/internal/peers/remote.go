@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -92,13 +93,18 @@ func (r *remote) close() {
 // timeout.
 var errRerouted = fmt.Errorf("the connection was replaced: %w", context.DeadlineExceeded)
 
-// explain returns the error to report for a call to r that ended with err. It handles two cases: the peer refused the
-// call because it cannot connect back to this server, or a change of the route ended the call.
+// explain returns the error to report for a call to r that ended with err. It handles three cases: another server has
+// the peer's address, the peer cannot connect back to this server, or a change of the route ended the call.
 func (p *Peers) explain(r *remote, err error) error {
 	if err == nil {
 		return nil
 	}
-	if err = self.ExplainFence(r.addr, err); p.routes == nil {
+	r.conn.Failed(err)
+	err = self.ExplainFence(r.addr, err)
+	if _, member := p.local.Cluster(); member && errors.Is(err, wire.ErrWrongCluster) {
+		err = errlike.New(node.ErrNoNode, "%w", err) // so that the caller treats the intended server as failed
+	}
+	if p.routes == nil {
 		return err
 	}
 	sent := !errors.Is(err, wire.ErrNotSent)

@@ -28,7 +28,9 @@ func (p *Peers) replyError(r *remote, reply *wire.ReplicaReply, err error) error
 	case err != nil:
 		return p.explain(r, err)
 	case reply.Error != nil:
-		return wire.ItemErrorFromProto(r.addr, reply.Error)
+		err = wire.ItemErrorFromProto(r.addr, reply.Error)
+		r.conn.Failed(err)
+		return err
 	case reply.Err != nil:
 		return wire.Malformed(r.addr, reply.Err)
 	}
@@ -41,6 +43,9 @@ func (p *Peers) Grant(ctx context.Context, to node.Member, ballot node.Ballot, a
 	defer cancel()
 	m, err := ask(ctx, p, refOf(to), chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.Grant, wire.GrantRequestToProto(to, ballot, arcs))
 	if err != nil {
+		return node.Granted{}, err
+	}
+	if err := p.checkResponder(to.Addr, m.GetMember().GetAddr()); err != nil {
 		return node.Granted{}, err
 	}
 	granted, err := wire.GrantedFromProto(to.Addr, m)

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -63,12 +65,26 @@ func askOnce[S, Q, A any](
 	return answer, p.explain(r, err)
 }
 
+// checkResponder returns an error, and has the name resolved again, if a host name has led to a server that advertises
+// another address. Otherwise that server would enter successor lists and replica sets under a name that is not its own.
+// An empty advertised address is unknown.
+func (p *Peers) checkResponder(addr, advertised string) error {
+	if advertised == addr || advertised == "" || network.NameOf(addr) == "" {
+		return nil
+	}
+	if r := p.find(addr); r != nil {
+		r.conn.Recheck()
+	}
+	return errlike.New(node.ErrNoNode, "%s leads to the server %s, perhaps because DNS is stale", addr, advertised)
+}
+
 // Hello exchanges server descriptions with the server at addr.
 func (p *Peers) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	m, err := ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewRingServiceClient, chordv1.RingServiceClient.Hello, self.HelloRequest(p.local))
 	if err != nil {
 		return node.Hello{}, err
 	}
+	_ = p.checkResponder(addr, m.GetSelf().GetAddr()) // a mismatch is not an error, because a seed may be an alias
 	h, err := wire.HelloFromProto(addr, m)
 	if err == nil {
 		err = wire.CheckMember(h)
@@ -90,6 +106,9 @@ func (p *Peers) Neighbors(ctx context.Context, to ring.Ref) (ring.View, error) {
 	}
 	if m.GetUnchanged() && hash != 0 {
 		return known, nil
+	}
+	if err := p.checkResponder(to.Addr, m.GetAddr()); err != nil {
+		return ring.View{}, err
 	}
 	view, err := wire.ViewFromProto(to.ID, m)
 	if err != nil {

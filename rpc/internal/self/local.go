@@ -11,6 +11,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
+// ResponderKey is the header in which a server adds its ID to a client's listing of keys.
+const ResponderKey = "chord-responder"
+
 // ParseClusterID parses the output of ClusterID.String.
 func ParseClusterID(s string) (node.ClusterID, error) {
 	var c node.ClusterID

@@ -3,12 +3,16 @@ package server
 import (
 	"context"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
 	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -35,6 +39,9 @@ func (r replicaService) Grant(ctx context.Context, m *chordv1.GrantRequest) (*ch
 		return nil, err
 	}
 	resp := wire.GrantedToProto(granted)
+	if to.IsZero() {
+		resp.Member.Addr = r.s.local.Addr // so that the caller notices if a name has led it to the wrong server
+	}
 	if m.GetCandidate() == nil {
 		return resp, nil
 	}
@@ -131,6 +138,9 @@ var _ entryLister = (*node.Process)(nil)
 func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chordv1.ListResponse, error) {
 	if err := r.s.gate.Caller(ctx).AllowRead(nil); err != nil { // a key range has keys of every prefix, so the caller needs access to all keys
 		return nil, err
+	}
+	if !r.s.fromServer(ctx) {
+		_ = grpc.SetHeader(ctx, metadata.Pairs(self.ResponderKey, r.s.local.Identity.String())) // it fails only if the RPC has ended
 	}
 	p, err := r.s.process()
 	if err != nil {

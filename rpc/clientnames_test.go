@@ -1,0 +1,121 @@
+package rpc_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/dnstest"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// serveNamed starts the servers a.test and b.test. DNS is stale: both names lead to a.test until correct is called.
+func serveNamed(t *testing.T, a, b rpc.Processor) (dns *dnstest.Hosts, correct func()) {
+	dns = new(dnstest.Hosts)
+	dns.Install(t)
+	serveAs(t, listen(t, "127.0.0.1:7400"), newLocal(1, "a.test:7400"), a, rpc.ServerOptions{})
+	serveAs(t, listen(t, "127.0.0.2:7400"), newLocal(2, "b.test:7400"), b, rpc.ServerOptions{})
+	dns.Set("a.test", "127.0.0.1")
+	dns.Set("b.test", "127.0.0.1")
+	return dns, func() { dns.Set("b.test", "127.0.0.2") }
+}
+
+// pairReplica is a replica of a set that consists of a.test and b.test.
+type pairReplica struct{ *stub }
+
+func (pairReplica) ListKept(_ context.Context, arc ring.Arc, _ node.Cursor, _ int) (node.Listing, error) {
+	ballot := node.Ballot{Epoch: 1, Owner: ring.ID{1}}
+	l := node.Listing{Owned: true, Deed: node.Promise{Arc: arc, Promised: ballot, Settled: ballot, Filled: ballot}}
+	for _, host := range []string{"a.test", "b.test"} {
+		l.Deed.Group = append(l.Deed.Group, node.Member{Process: ring.ID{host[0]}, Birth: 1, Addr: net.JoinHostPort(host, "7400")})
+	}
+	return l, nil
+}
+
+func TestScanCountsAServerOnce(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		replica := pairReplica{new(stub)}
+		replica.alone("a.test:7400")
+		_, correct := serveNamed(t, replica, replica)
+		c := newClient(t, "a.test:7400", nil)
+		scan := func() error {
+			return c.Scan(t.Context(), ring.FullArc(), node.Cursor{}, rpc.ScanOptions{}, func(node.Record) error { return nil })
+		}
+		if err := scan(); !errors.Is(err, node.ErrConsistency) {
+			t.Errorf("with one server under two names: got %v, want no quorum", err)
+		}
+		correct()
+		eventually(t, "a scan with correct DNS", func() bool { return scan() == nil })
+	})
+}
+
+func TestPrefixWatchReachesTheNamedServer(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var streams [2]atomic.Int32
+		listening := func(i int) *stub {
+			return &stub{prefixes: func(ctx context.Context, _ []byte, tell func(node.Stored) error) error {
+				streams[i].Add(1)
+				err := tell(node.Stored{Listed: true, Around: []string{"a.test:7400", "b.test:7400"}})
+				<-ctx.Done()
+				return err
+			}}
+		}
+		_, correct := serveNamed(t, listening(0), listening(1))
+		time.AfterFunc(3*time.Second, correct)
+		err := newClient(t, "a.test:7400", nil).WatchPrefix(within(t, 10*time.Second), nil, rpc.PrefixOptions{}, nil)
+		if a, b := streams[0].Load(), streams[1].Load(); a != 1 || b != 1 {
+			t.Errorf("the servers got %d and %d streams, want one each; error: %v", a, b, err)
+		}
+	})
+}
+
+// A link leaves the wrong server, but stays with the right one if a DNS cache repeats the stale answer.
+func TestLinkChecksWhoAnswers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		rejecting := func(err error) *stub {
+			return &stub{serve: func(context.Context, node.Op) (node.Result, error) { return node.Result{}, err }}
+		}
+		dns, correct := serveNamed(t, rejecting(node.ErrNoNode), rejecting(&node.NotOwnerError{}))
+		peers := newPeers(t)
+		reached := func() bool {
+			time.Sleep(time.Second)
+			_, err := peers.Do(t.Context(), ring.Ref{ID: ring.ID{1}, Addr: "b.test:7400"}, node.Op{Kind: node.OpGet, Key: key(1)})
+			return errors.Is(err, node.ErrNotOwner)
+		}
+		if reached() {
+			t.Fatal("reached b.test although DNS is stale")
+		}
+		correct()
+		eventually(t, "the right server", reached)
+		dns.Set("b.test", "127.0.0.1")
+		for range 5 {
+			if !reached() {
+				t.Fatal("left the right server")
+			}
+		}
+	})
+}
+
+// A server is not accepted as a voter or a neighbor under another server's name. It would be adopted under that name
+// and dropped under its own, without end.
+func TestServerUnderAnotherName(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		a := new(stub)
+		a.alone("a.test:7400")
+		serveNamed(t, a, new(stub))
+		peers := newPeers(t)
+		for addr, want := range map[string]error{"a.test:7400": nil, "b.test:7400": node.ErrNoNode} {
+			if _, err := peers.Grant(t.Context(), node.Member{Addr: addr}, node.Ballot{}, nil); !errors.Is(err, want) {
+				t.Errorf("grant at %s: got %v, want %v", addr, err, want)
+			}
+			if _, err := peers.Neighbors(t.Context(), ring.Ref{ID: ring.ID{1}, Addr: addr}); !errors.Is(err, want) {
+				t.Errorf("neighbors at %s: got %v, want %v", addr, err, want)
+			}
+		}
+	})
+}
