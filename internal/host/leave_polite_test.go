@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -91,6 +92,9 @@ func TestPoliteStop(t *testing.T) {
 		{"peers down to the last", 5, asPeer, []int{2, 1, 1}, 4},
 	} {
 		memnet.Run(t, c.name, func(t *testing.T) {
+			if len(c.waves) > 1 {
+				testtier.FullOnly(t)
+			}
 			r := startPoliteRing(t, c.servers, c.change)
 			stopped, handoffs := 0, 0
 			for _, n := range c.waves {
@@ -135,6 +139,7 @@ func TestReceiversHaveRoomAndAreNotStopping(t *testing.T) {
 
 // A handoff that cannot finish ends at --stop-timeout, or as soon as the rest of the ring stops too. Neither is an error.
 func TestPoliteStopGivesUp(t *testing.T) {
+	testtier.FullOnly(t)
 	const timeout = 10 * time.Second
 	slow := func(c *Config) { c.RepairRate, c.StopTimeout = 10, timeout }
 	memnet.Run(t, "timeout", func(t *testing.T) {

@@ -184,6 +184,7 @@ func TestGrownRingIsEven(t *testing.T) {
 
 // Servers that join together spread the keys as evenly as servers that join one by one, even through different seeds.
 func TestRingGrownAtOnceIsEven(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		founders := startLab(t, 2, func(c *Config) { *c = evenConfig(0, 0) }).Ring
 		var joiners []*seeded
