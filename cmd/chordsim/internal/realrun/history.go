@@ -13,6 +13,7 @@ type history struct {
 	scenario sim.Scenario
 	ops      []*sim.Operation // in the order in which they were due
 	samples  []rpcCounts      // at sampleTimes
+	keys     sim.KeyState     // at the end; in a real run, according to Run.readBack
 }
 
 // sampleTimes divides the measured part of a run into the intervals of its time series.
@@ -99,6 +100,7 @@ func (h *history) measure(first, last int) map[string]float64 {
 			count("slow", !failed(op) && op.Latency() > time.Second)
 		}
 	}
+	m["lost"], m["unavailable"] = float64(h.keys.Lost), float64(h.keys.Unavailable)
 	m["hops"] = hops / (m["lookups"] - m["lookups_failed"])
 
 	seconds := (times[last] - times[first]).Seconds()

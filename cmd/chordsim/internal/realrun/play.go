@@ -18,18 +18,17 @@ type Run struct {
 	Logs []experiment.File // one for each host
 
 	history
-	began             time.Time
-	readBack          []*sim.Operation // a final get of each key that has an acknowledged put
-	lost, unavailable int              // gets of readBack that were stale, or that failed
-	load              load
-	exits             []error
+	began    time.Time
+	readBack []*sim.Operation // a final get of each key that has an acknowledged put
+	load     load
+	exits    []error
 }
 
 // Err returns an error if a server exited unexpectedly, or if keys were lost although the scenario checks its data.
 func (r *Run) Err() error {
 	err := errors.Join(r.exits...)
-	if r.scenario.Checks.Data && r.lost > 0 {
-		err = errors.Join(err, fmt.Errorf("the real ring lost acknowledged writes of %d keys", r.lost))
+	if r.scenario.Checks.Data && r.keys.Lost > 0 {
+		err = errors.Join(err, fmt.Errorf("the real ring lost acknowledged writes of %d keys", r.keys.Lost))
 	}
 	return err
 }
@@ -118,9 +117,9 @@ func (p *player) play(ctx context.Context, r *Recording) error {
 	markStale(slices.Concat(p.ops, p.readBack))
 	for _, get := range p.readBack {
 		if get.Stale {
-			p.lost++
+			p.keys.Lost++
 		} else if failed(get) {
-			p.unavailable++
+			p.keys.Unavailable++
 		}
 	}
 	return context.Cause(ctx)

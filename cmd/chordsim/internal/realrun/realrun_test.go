@@ -149,8 +149,8 @@ func TestRealServers(t *testing.T) {
 		r := record(t, everyStep+"heal: 1m")[0]
 		run := must(Play(t.Context(), r, chordd, true))
 		m := run.measure(0, 3)
-		if run.Err() != nil || len(run.ops) != len(r.ops) || len(run.readBack) != 20 || run.lost+run.unavailable > 0 || m["stale"] > 0 || m["ring_rpcs"] <= 0 {
-			t.Errorf("%v; %d keys, %d lost, %d unavailable; %v", run.Err(), len(run.readBack), run.lost, run.unavailable, m)
+		if run.Err() != nil || len(run.ops) != len(r.ops) || len(run.readBack) != 20 || run.keys.Lost+run.keys.Unavailable > 0 || m["stale"] > 0 || m["ring_rpcs"] <= 0 {
+			t.Errorf("%v; %d keys, %d lost, %d unavailable; %v", run.Err(), len(run.readBack), run.keys.Lost, run.keys.Unavailable, m)
 		}
 		if log := string(run.Logs[5].Data); !strings.Contains(log, "handing off data") {
 			t.Errorf("server 5 was not asked to leave:\n%s", log)
@@ -161,8 +161,8 @@ func TestRealServers(t *testing.T) {
 	t.Run("unavailable keys", func(t *testing.T) {
 		r := record(t, lastReplicaDies+"node: {replicas: 1}")[0]
 		run := must(Play(t.Context(), r, chordd, false))
-		if want := failedKeys(r.ops); len(want) == 0 || run.unavailable == 0 || run.lost > 0 || !slices.Equal(failedKeys(run.readBack), want) {
-			t.Errorf("%d lost and %d unavailable: %q, want %q unavailable", run.lost, run.unavailable, failedKeys(run.readBack), want)
+		if want := failedKeys(r.ops); len(want) == 0 || run.keys.Unavailable == 0 || run.keys.Lost > 0 || !slices.Equal(failedKeys(run.readBack), want) {
+			t.Errorf("%d lost and %d unavailable: %q, want %q unavailable", run.keys.Lost, run.keys.Unavailable, failedKeys(run.readBack), want)
 		}
 	})
 

@@ -45,12 +45,14 @@ func Simulate(ctx context.Context, s sim.Scenario, run func(context.Context, sim
 	var servers []ring.Server
 	for range seeds {
 		r := &recorder{Recording: &Recording{history: history{scenario: s}}, servers: servers, paused: map[int]bool{}}
-		if _, err := run(ctx, s, r.observer()); err != nil {
+		result, err := run(ctx, s, r.observer())
+		if err != nil {
 			return nil, fmt.Errorf("simulation with seed %d: %w", s.Seed, err)
 		}
 		if servers == nil {
 			servers = r.positions()
 		}
+		r.keys = result.Keys
 		markStale(r.ops)
 		recordings = append(recordings, r.Recording)
 		s.Seed++

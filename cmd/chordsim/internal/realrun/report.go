@@ -19,6 +19,8 @@ var metrics = []struct {
 	{name: "failed", doc: "failed operations, including stale reads", count: true, drawn: true},
 	{name: "stale", doc: "gets that missed an acknowledged write", count: true},
 	{name: "slow", doc: "operations that succeeded after more than 1 s", count: true},
+	{name: "lost", doc: "keys without their last acknowledged write, at the end", count: true},
+	{name: "unavailable", doc: "unavailable keys, at the end", count: true},
 	{name: "lookups", doc: "lookups", count: true},
 	{name: "lookups_failed", doc: "lookups that returned no owner", count: true},
 	{name: "hops", doc: "answered RPCs per lookup", drawn: true},
@@ -41,7 +43,7 @@ func Compare(played *Run, simulated []*Recording) *experiment.Report {
 	}
 	if total["operations"] > 0 || len(played.readBack) > 0 {
 		report.Headline = fmt.Sprintf("On real servers, %.0f of %.0f puts and gets failed. At the end, %d of %d keys had lost an acknowledged write, and %d were unavailable.",
-			total["failed"], total["operations"], played.lost, len(played.readBack), played.unavailable)
+			total["failed"], total["operations"], played.keys.Lost, len(played.readBack), played.keys.Unavailable)
 	}
 	if warning := played.load.warning(); warning != "" {
 		report.AddNote(warning)
@@ -50,13 +52,13 @@ func Compare(played *Run, simulated []*Recording) *experiment.Report {
 		report.AddNote("The real run failed: " + err.Error())
 	}
 	report.AddNote("The scenario's network and disk latencies apply only to the simulated runs. The real client retries a put or get until its timeout.")
-	addComparison(report, played, runs, names)
+	addComparison(report, runs, names)
 	addFigures(report, runs)
 	addFailures(report, played)
 	return report
 }
 
-func addComparison(report *experiment.Report, played *Run, runs []*history, names []string) {
+func addComparison(report *experiment.Report, runs []*history, names []string) {
 	columns := []experiment.Column{{Name: "metric", Of: experiment.Given, Doc: "name of the metric"}}
 	var totals []map[string]float64
 	for i, run := range runs {
@@ -84,9 +86,6 @@ func addComparison(report *experiment.Report, played *Run, runs []*history, name
 		}
 		table.Add(append(row, ratio, m.doc)...)
 	}
-	blank := make([]any, len(runs))
-	table.Add(slices.Concat([]any{"lost", played.lost}, blank, []any{"keys whose final read was stale"})...)
-	table.Add(slices.Concat([]any{"unavailable", played.unavailable}, blank, []any{"keys whose final read failed"})...)
 }
 
 // addFigures draws the real run and the simulated run that it repeats.

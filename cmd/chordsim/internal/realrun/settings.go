@@ -44,6 +44,7 @@ func Unplayable(s sim.Scenario) (reasons []string) {
 	}
 	refuse(s.Nodes > maxServers, "nodes: at most %d servers can run at once", maxServers)
 	refuse(s.Zones, "zones: the value must be false")
+	refuse(s.Revive, "revive: the value must be false")
 	mayCrash := len(s.Churn) > 0 || slices.ContainsFunc(s.Faults, func(f sim.Fault) bool { return f.Kind == sim.FaultCrash })
 	refuse(mayCrash && s.Crash != sim.CrashProcess, `crash: the value must be "process", because the machine stays up`)
 	refuse(s.Network != sim.Network{Latency: s.Network.Latency}, "network: loss, duplicate and bandwidth must be 0")
