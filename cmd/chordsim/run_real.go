@@ -38,7 +38,11 @@ func (a *app) runReal(ctx context.Context, s sim.Scenario, m experiment.Meta, f 
 	a.Note("playing the run on real servers, which takes at least %v", s.Duration)
 	played, err := realrun.Play(ctx, simulated[0], chordd, f.tls)
 	if err != nil {
-		return err
+		report := &experiment.Report{Headline: "The real run did not finish, so only the servers' logs were saved.", Summary: err.Error()}
+		if err := d.Write(report, false, played.Logs...); err != nil {
+			return err
+		}
+		return ended(err, d, "Run the same command to start over.")
 	}
 	report := realrun.Compare(played, simulated)
 	if err := d.Write(report, true, append(played.Logs, experiment.File{Name: "scenario.yaml", Data: s.YAML()})...); err != nil {

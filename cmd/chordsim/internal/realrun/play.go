@@ -34,10 +34,11 @@ func (r *Run) Err() error {
 }
 
 // Play repeats a recording in real time, on processes of the program chordd. The scenario must not be [Unplayable].
-// When Play returns, all of those processes have exited and their data has been removed.
+// When Play returns, all of those processes have exited and their data has been removed. With an error, the Run has
+// only its logs.
 func Play(ctx context.Context, r *Recording, chordd string, tls bool) (*Run, error) {
 	if r.peak > maxServers {
-		return nil, fmt.Errorf("the ring grows to %d servers, but at most %d real servers can run at once", r.peak, maxServers)
+		return &Run{}, fmt.Errorf("the ring grows to %d servers, but at most %d real servers can run at once", r.peak, maxServers)
 	}
 	c := &cluster{chordd: chordd, flags: flags(r.scenario), vnodes: r.scenario.VNodes}
 	p := &player{Run: &Run{history: history{scenario: r.scenario}}, cluster: c}
@@ -45,9 +46,7 @@ func Play(ctx context.Context, r *Recording, chordd string, tls bool) (*Run, err
 	if err == nil {
 		err = p.play(ctx, r)
 	}
-	if err = errors.Join(err, ctx.Err(), c.close()); err != nil {
-		return nil, fmt.Errorf("real ring: %w", err)
-	}
+	err = errors.Join(err, ctx.Err(), c.close())
 	for host := range c.ports {
 		p.Logs = append(p.Logs, experiment.File{Name: fmt.Sprintf("server-%d.log", host)})
 	}
@@ -56,6 +55,9 @@ func Play(ctx context.Context, r *Recording, chordd string, tls bool) (*Run, err
 		if err := context.Cause(s.life); errors.Is(err, errExited) {
 			p.exits = append(p.exits, err)
 		}
+	}
+	if err != nil {
+		return &Run{Logs: p.Logs}, fmt.Errorf("real ring: %w", err)
 	}
 	return p.Run, nil
 }

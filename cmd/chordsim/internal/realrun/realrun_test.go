@@ -193,8 +193,9 @@ func TestRealServers(t *testing.T) {
 	})
 
 	t.Run("server exits", func(t *testing.T) {
-		if _, err := Play(t.Context(), record(t, "nodes: 2\nduration: 1s")[0], "false", false); !errors.Is(err, errExited) {
-			t.Errorf("got %v, want %v", err, errExited)
+		run, err := Play(t.Context(), record(t, "nodes: 2\nduration: 1s")[0], "false", false)
+		if !errors.Is(err, errExited) || len(run.Logs) != 2 {
+			t.Errorf("got %v and %d logs, want %v and 2", err, len(run.Logs), errExited)
 		}
 	})
 
