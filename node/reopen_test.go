@@ -265,6 +265,21 @@ func TestWaitRestartsAfterPowerFailure(t *testing.T) {
 	})
 }
 
+// A machine that was suspended sees only a jump of its wall clock. The ring may have given up on it meanwhile.
+func TestSuspendedServerIsElectedAgain(t *testing.T) {
+	inCluster(t, 7, givingUp(1, true), func(c *cluster) {
+		p := c.bootstrap(1, 1)[0]
+		c.converge(time.Minute)
+		p.ahead.Store(int64(time.Hour))
+		time.Sleep(giveUpTime / 7)
+		if p.Owned() > 0 {
+			c.t.Error("the server still serves its ranges")
+		}
+		time.Sleep(giveUpTime)
+		c.put(p, "key", "value")
+	})
+}
+
 // decliningWire is a network on which candidates get no handover, and therefore choose the source of their records.
 type decliningWire struct{ *wire }
 
@@ -320,7 +335,10 @@ func TestReopenedRangeWins(t *testing.T) {
 // An owner of an older release drops the lineage. Its results may well descend from the forced election.
 func TestResultOfOlderReleaseIsNotAbandoned(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
-		p := c.bootstrap(1, 1)[0]
+		p := c.start(1) // Outside a ring, it holds no elections of its own.
+		if err := p.store.SetBirth(1); err != nil {
+			c.t.Fatal(err)
+		}
 		group := []node.Member{{Process: ring.ID{1}, Birth: 2, Addr: "10.0.0.9:7400"}}
 		settle := func(epoch uint64, lineage forced.Lineage) error {
 			result := node.Promise{Arc: ring.FullArc(), Settled: node.Ballot{Epoch: epoch}, Group: group}

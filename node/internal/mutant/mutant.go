@@ -237,6 +237,8 @@ const (
 	ExitCounted
 	// RejoinServing: a server that was cut off keeps serving its ranges when the partition ends.
 	RejoinServing
+	// PauseUnnoticed: a server keeps serving its ranges after a pause that was longer than Config.ForgetDead.
+	PauseUnnoticed
 	// BallotOutranks: a result that a forced election has abandoned wins if its ballot is newer.
 	BallotOutranks
 	// LineageUninherited: an ordinary election does not pass on the lineage.

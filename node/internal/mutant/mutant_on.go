@@ -36,7 +36,7 @@ var names = []string{
 	"near-self-twice",
 	"witnesses-unasked",
 	"reopen-never", "reopen-survived", "reopen-stale", "guard-never", "survivor-unguarded", "neighbors-forgotten",
-	"restart-forgets", "newcomer-unvouched", "isolation-counts", "refused-counted", "exit-counted", "rejoin-serving",
+	"restart-forgets", "newcomer-unvouched", "isolation-counts", "refused-counted", "exit-counted", "rejoin-serving", "pause-unnoticed",
 	"ballot-outranks", "lineage-uninherited", "lineage-assumed", "abandoned-merged", "abandoned-deleted", "fill-unaligned",
 	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "drop-lowers-quorum", "refill-blocks-purge", "learner-unpurged",
 	"purge-restarts-fill",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -38,6 +39,23 @@ func (o *Owner) WatchNeighbors() {
 	}
 	o.neighbors.begin(distinct(known))
 	o.checkNeighborsSoon()
+	o.watchPauses()
+}
+
+// watchPauses treats a long pause of this server like a partition that has just ended (mutant PauseUnnoticed). It also
+// reads the wall clock, because the monotonic clock stops while a machine is suspended.
+func (o *Owner) watchPauses() {
+	interval := max(o.Config.ForgetDead/10, o.Config.RingTimeout)
+	steady, wall := o.Steady(), o.Runtime.Now().Round(0)
+	o.Every(interval, func(context.Context) time.Duration {
+		gap := max(o.Steady().Sub(steady), o.Runtime.Now().Sub(wall))
+		steady, wall = o.Steady(), o.Runtime.Now().Round(0)
+		if gap >= max(o.Config.ForgetDead, 2*interval) && !mutant.PauseUnnoticed.On() {
+			o.neighbors.resumed(steady)
+			o.resign()
+		}
+		return interval
+	})
 }
 
 func distinct(addrs []string) []string {
@@ -138,9 +156,13 @@ func (o *Owner) rejoin(addr string) {
 		return
 	}
 	endsPartition := o.neighbors.heard(addr, o.Steady())
-	if !endsPartition {
-		return
+	if endsPartition {
+		o.resign()
 	}
+}
+
+// resign makes the server win all its ranges again before it serves them.
+func (o *Owner) resign() {
 	o.Ranges.drop(ring.FullArc(), kv.Ballot{Epoch: math.MaxUint64})
 	o.replica.StirAll()
 	for _, n := range o.Nodes {

@@ -37,7 +37,7 @@ type verdict struct {
 	side     forced.Side
 	holds    bool      // the server is in the majority, and its neighbors do not contradict that
 	regained time.Time // when holds last became true after a poll had failed
-	rejoined time.Time // when a neighbor last returned after a long time in the minority
+	rejoined time.Time // when a neighbor last returned after a long time in the minority, or a long pause ended
 }
 
 // poll is one round of calls to the neighbors.
@@ -114,6 +114,13 @@ func (h *neighborhood) heard(addr string, now time.Time) (endsPartition bool) {
 	}
 	h.last.rejoined = now
 	return true
+}
+
+// resumed records the end of a long pause.
+func (h *neighborhood) resumed(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.last.rejoined = now
 }
 
 // nextPoll returns the time until the next poll. Ordinary churn needs one only when a tenth of the neighbors has
