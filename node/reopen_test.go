@@ -186,7 +186,8 @@ func TestGuardFollowsChurn(t *testing.T) {
 		for range 10 {
 			c.kill(procs[1])
 			c.setFault(procs[1].addr, errSilent)
-			c.converge(time.Minute)
+			c.ideal(time.Minute)
+			c.converge(3 * giveUpTime) // A server that has lost track of its neighbors takes longer.
 			procs = append(slices.Delete(procs, 1, 2), c.join(procs[0], 1))
 			time.Sleep(2 * giveUpTime)
 		}

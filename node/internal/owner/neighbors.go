@@ -39,6 +39,11 @@ func (o *Owner) WatchNeighbors() {
 	}
 	o.neighbors.begin(distinct(known))
 	o.checkNeighborsSoon()
+	// RingChanged does not report the changes of a successor list beyond the replica set.
+	o.Every(o.Config.HealInterval/2, func(context.Context) time.Duration {
+		o.checkNeighborsSoon()
+		return o.Config.HealInterval / 2
+	})
 	o.watchPauses()
 }
 
