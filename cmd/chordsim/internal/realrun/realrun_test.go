@@ -166,6 +166,15 @@ func TestRealServers(t *testing.T) {
 		}
 	})
 
+	t.Run("lost keys", func(t *testing.T) {
+		r := record(t, lastReplicaDies+"node: {replicas: 1, forget-dead: 1s}")[0]
+		r.scenario.Heal, r.scenario.Checks.Data = time.Minute, true
+		run := must(Play(t.Context(), r, chordd, false))
+		if run.keys.Lost != r.keys.Lost || run.keys.Unavailable > 0 || run.Err() == nil {
+			t.Errorf("got %+v and the error %v, want an error for %d lost keys", run.keys, run.Err(), r.keys.Lost)
+		}
+	})
+
 	t.Run("hop counts and cancellation", func(t *testing.T) {
 		r := record(t, "nodes: 3\nduration: 1m\nworkload: [{op: lookup, rate: 1, keys: 50}]")[0]
 		c := &cluster{chordd: chordd, flags: flags(r.scenario), vnodes: 1}
