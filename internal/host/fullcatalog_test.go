@@ -13,7 +13,7 @@ import (
 // denyOOM lists those of our commands that have the flag denyoom in the COMMAND reply of Redis 8.8.
 var denyOOM = strings.Fields(`append bitfield bitop blmove brpoplpush copy decr decrby getset hincrby hincrbyfloat hmset
 	hset hsetnx incr incrby incrbyfloat linsert lmove lpush lpushx lset mset msetnx pfadd pfmerge psetex psubscribe
-	rpoplpush rpush rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore ssubscribe subscribe sunionstore
+	restore rpoplpush rpush rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore ssubscribe subscribe sunionstore
 	xadd xgroup|create xgroup|createconsumer xsetid zadd zdiffstore zincrby zinterstore zrangestore zunionstore`)
 
 // servedAnyway lists the commands of denyOOM that add no data to our store.
@@ -30,6 +30,7 @@ const keyCases = `append @str x; bitcount @str; bitfield @str set u8 0 7; bitfie
 	expireat @str 9999999999; expiretime @str; memory usage @list; persist @str; pexpire @str 1000000
 	pexpireat @str 9999999999999; pexpiretime @str; pttl @str; touch @str; ttl @str; type @str; unlink @hash
 	rename @str @new; rename @list @new; rename @stream @str; renamenx @zset @new; rename @str @far; rename @hash @far
+	dump @str; dump @stream; restore @new 0 PAYLOAD
 	hdel @hash m1; hexists @hash m1; hget @hash m1; hgetall @hash; hincrby @hash n 1; hincrbyfloat @hash n 1; hkeys @hash
 	hlen @hash; hmget @hash m1; hmset @hash n 1; hrandfield @hash; hscan @hash 0; hset @hash n 1; hsetnx @hash n 1
 	hstrlen @hash m1; hvals @hash
@@ -86,6 +87,9 @@ func anys(words []string) (args []any) {
 func fixture(c *redisClient, words []string, tag int, padding []string) []string {
 	words = slices.Clone(words)
 	for i, word := range words {
+		if word == "PAYLOAD" {
+			words[i] = "\x00\xc0\n\n\x00n\x9fWE\x0e\xaec\xbb" // the string 10
+		}
 		kind, isKey := strings.CutPrefix(word, "@")
 		if !isKey {
 			continue

@@ -27,12 +27,21 @@ type decoder struct {
 	offset int64
 	sum    uint64
 	err    error
+	meter  func(bytes int) error // may be nil
 }
 
 func (d *decoder) fail(err error) {
 	if d.err == nil {
 		d.err = err
 	}
+}
+
+// charge reports whether the meter admits so many more bytes. After any error it reports false.
+func (d *decoder) charge(bytes int) bool {
+	if d.meter != nil && d.err == nil {
+		d.err = d.meter(bytes)
+	}
+	return d.err == nil
 }
 
 func (d *decoder) corrupt(format string, args ...any) {
@@ -82,7 +91,11 @@ func (d *decoder) bytes(n uint64) []byte {
 		left := n - uint64(len(b))
 		part := d.some(left)
 		if len(part) > cap(b)-len(b) {
-			b = slices.Grow(b, int(min(left, uint64(len(b)+len(part)))))
+			more := int(min(left, uint64(len(b)+len(part))))
+			if admitted := d.charge(more); !admitted {
+				break
+			}
+			b = slices.Grow(b, more)
 		}
 		b = append(b, part...)
 	}
@@ -170,7 +183,11 @@ func (d *decoder) string(limit int) []byte {
 	if packed > 2*size { // even literals of one byte each take only twice their size
 		d.corrupt("invalid length of a compressed string")
 	}
-	b, ok := decompress(d.bytes(packed), int(size))
+	in := d.bytes(packed)
+	if admitted := d.charge(int(size)); !admitted {
+		return nil
+	}
+	b, ok := decompress(in, int(size))
 	if !ok {
 		d.corrupt("invalid compressed string")
 	}

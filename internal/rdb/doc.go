@@ -7,5 +7,6 @@
 // No length in a file is trusted: memory is allocated only for bytes that have been read, or that they decompress to.
 // The limit of a [Reader] also bounds how much of that is held at once.
 //
-// A [Writer] writes one key at a time, after an [Encoder] has encoded the key's value.
+// A [Writer] writes one key at a time, after an [Encoder] has encoded the key's value. [OpenPayload] and
+// [EncodePayload] handle the single values of RESTORE and DUMP.
 package rdb

@@ -55,10 +55,11 @@ const (
 
 // Format versions.
 const (
-	firstChecksummed = 5
-	newestRedis      = 14 // Redis 8.8
-	firstValkey      = 80
-	newestValkey     = 80 // Valkey 9.0 and 9.1
+	firstChecksummed   = 5
+	firstWithFieldTTLs = 12 // Redis 7.4
+	newestRedis        = 14 // Redis 8.8
+	firstValkey        = 80
+	newestValkey       = 80 // Valkey 9.0 and 9.1
 )
 
 // header matches the first bytes of a snapshot: a magic word and the format version.
@@ -107,6 +108,15 @@ func NewReader(in *bufio.Reader, limit int) (*Reader, error) {
 	r.version, _ = strconv.Atoi(string(bytes.TrimLeft(head, "REDISVALKY"))) // the header ends with digits
 	return r, nil
 }
+
+// SetMeter makes the Reader pass the size of what it is about to allocate to meter. An error of meter stops the Reader.
+func (r *Reader) SetMeter(meter func(bytes int) error) { r.meter = meter }
+
+// Charge passes an allocation of a [Visitor] to the meter. It reports false if the Reader has stopped.
+func (r *Reader) Charge(bytes int) bool { return r.charge(bytes) }
+
+// Stop lets a [Visitor] end the reading with an error. It does nothing if err is nil, or after an earlier error.
+func (r *Reader) Stop(err error) { r.fail(err) }
 
 // Checksummed reports whether the snapshot had a checksum, once Next has returned [io.EOF]. A server omits the checksum
 // if it is configured with "rdbchecksum no".

@@ -59,6 +59,12 @@ const (
 	streamWithReleased   // Redis 8.8
 )
 
+// What the meter is charged for the parts of a stream, besides their strings. It includes the spare room of their lists.
+const (
+	stringBytes = 48  // a field name or value
+	stateBytes  = 192 // a group, a consumer or a pending entry
+)
+
 func (r *Reader) stream(revision int) {
 	var entries uint64
 	var top ID
@@ -155,6 +161,7 @@ type streamStrings struct {
 func (r *Reader) streamStrings(count int64, next func(i int64) []byte) streamStrings {
 	s := streamStrings{count: count, all: make([][]byte, 0, min(max(count, 0), 32))}
 	for i, size := int64(0), 0; i < count && r.err == nil; i++ {
+		r.charge(stringBytes)
 		text := next(i)
 		if size += len(text) + 1; s.tooLong || size > r.limit {
 			s.all, s.tooLong = nil, true
@@ -182,11 +189,13 @@ func (r *Reader) name(room *int) []byte {
 }
 
 func (r *Reader) group(revision int, room *int) Group {
+	r.charge(stateBytes)
 	g := Group{Name: r.name(room), Last: r.id(), Read: -1}
 	if revision >= streamWithCounters {
 		g.Read = int64(r.length())
 	}
 	r.repeat(func() {
+		r.charge(stateBytes)
 		p := Pending{ID: r.rawID(), Consumer: unassigned, Delivered: r.integer(8), Deliveries: r.length()}
 		if n := len(g.Pending); n > 0 && p.ID.compare(g.Pending[n-1].ID) <= 0 {
 			r.corrupt("the pending entries of a consumer group are out of order")
@@ -194,6 +203,7 @@ func (r *Reader) group(revision int, room *int) Group {
 		g.Pending = append(g.Pending, p)
 	})
 	r.repeat(func() {
+		r.charge(stateBytes)
 		c := Consumer{Name: r.name(room), Seen: r.integer(8)}
 		if c.Active = c.Seen; revision >= streamWithActiveTime {
 			c.Active = r.integer(8)

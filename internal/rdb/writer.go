@@ -2,14 +2,15 @@ package rdb
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc64"
 	"io"
 	"math"
 )
 
-// writtenHeader has the version of Redis 7.0. It is the oldest that holds all counters of a stream, and later versions
+// writtenVersion is the version of Redis 7.0. It is the oldest that holds all counters of a stream, and later versions
 // of both Redis and Valkey load it.
-const writtenHeader = "REDIS0010"
+const writtenVersion = 10
 
 // writtenEncodings are the encodings that a [Writer] uses, by type. Except for streams they are the plain ones, which a
 // server converts to its compact ones while it loads them.
@@ -25,7 +26,7 @@ type Writer struct {
 // NewWriter starts a snapshot. It makes small writes, so out should be buffered.
 func NewWriter(out io.Writer) (*Writer, error) {
 	w := &Writer{out: summingWriter{out: out}, database: -1}
-	_, err := w.out.Write([]byte(writtenHeader))
+	_, err := fmt.Fprintf(&w.out, "REDIS%04d", writtenVersion)
 	return w, err
 }
 

@@ -72,7 +72,7 @@ type Command struct {
 func Commands() []Command {
 	return exemptCommands(slices.Concat(
 		stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands,
-		moveCommands, storeCommands, streamCommands, hyperLogLogCommands,
+		moveCommands, storeCommands, streamCommands, hyperLogLogCommands, dumpCommands,
 	))
 }
 

@@ -33,7 +33,7 @@ var onCollections = []string{
 	"zunion 2 z s", "zinter 2 z z2", "zdiff 2 z s2", "zintercard 2 z z2", "zunionstore z 2 z s", "zinterstore l 2 z z2", "zdiffstore l 2 z s2",
 	"zrangestore z z 0 -11", "zrangestore l z 50 100 byscore",
 
-	"rename l s", "renamenx h new", "copy z l replace",
+	"rename l s", "renamenx h new", "copy z l replace", "dump h", "dump l", "dump s", "dump z",
 }
 
 // withLargeCollections returns a store with the keys that onCollections uses.

@@ -137,7 +137,7 @@ func (d *Door) session(c net.Conn, standalone bool) *session {
 		s.subscriber.audience = channels.StandalonePort
 	}
 	s.client.set(func(c *details) { c.who = s.visitor.Who() }) // a tunneled connection is already logged in
-	s.parser.MaxBulk = d.cfg.MaxValue
+	s.parser.MaxBulk, s.parser.Restores = d.cfg.MaxValue, true
 	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
 	return s
 }

@@ -98,12 +98,12 @@ func TestPFCountCachesOnlyIfAllowed(t *testing.T) {
 	})
 }
 
-// withoutHyperLogLogs is a ring whose owners do not know the HyperLogLog commands. It renames them in programs.
-type withoutHyperLogLogs struct{ door.Ring }
+// withoutNewCommands is a ring whose owners do not know the commands of oldowner.go. It renames them in programs.
+type withoutNewCommands struct{ door.Ring }
 
-func (r withoutHyperLogLogs) Do(ctx context.Context, op node.Op) (node.Result, error) {
+func (r withoutNewCommands) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if op.Kind == node.OpProgram {
-		op.Value = []byte(strings.NewReplacer("pfadd", "xxadd", "pfcount", "xxcount", "pfmerge", "xxmerge").Replace(string(op.Value)))
+		op.Value = []byte(strings.NewReplacer("pfadd", "xxadd", "pfcount", "xxcount", "pfmerge", "xxmerge", "dump", "xxmp", "restore", "xxstore").Replace(string(op.Value)))
 	}
 	return r.Ring.Do(ctx, op)
 }
@@ -111,7 +111,7 @@ func (r withoutHyperLogLogs) Do(ctx context.Context, op node.Op) (node.Result, e
 func TestHyperLogLogsAtOldOwner(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := doortest.New(t)
-		c := newDoor(t, p, Config{Keys: localKeys(withoutHyperLogLogs{p})}).talk(t)
+		c := newDoor(t, p, Config{Keys: localKeys(withoutNewCommands{p})}).talk(t)
 		refused := "-" + string(errOldOwner)
 		for _, command := range []string{"pfadd k a", "pfcount k", "pfmerge {t}a {t}b"} {
 			c.expectPipeline(command, refused)

@@ -17,6 +17,7 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -107,6 +108,7 @@ func expensiveRequests(s sample, sha string) [3]func() string {
 		return strings.NewReplacer(
 			"$n", newKey, "$", "{t}", "BIG", big, "SHA", sha, "MAX", strconv.Itoa(math.MaxInt64), "LASTBYTE", strconv.Itoa(limitedValue-1),
 			"LASTBIT", strconv.Itoa(8*limitedValue-1), "GLOB", "*["+strings.Repeat("a", 1000)+"]b",
+			"PAYLOAD", payloadOf(node.List, make([][]byte, max(len(big), 1000))...),
 		).Replace
 	}
 	repetitions := 300
@@ -117,9 +119,8 @@ func expensiveRequests(s sample, sha string) [3]func() string {
 		func() string { return bulks(s.expand(4000, words(longString, "{t}n"))...) },
 		func() string {
 			var queue []string
-			args := s.expand(2, words(longString[:1000], "{t}n@"))
 			for n := range repetitions {
-				queue = append(queue, strings.ReplaceAll(strings.Join(args, " "), "@", strconv.Itoa(n)+":")+"\r\n")
+				queue = append(queue, bulks(s.expand(2, words(longString[:1000], fmt.Sprintf("{t}n%d:", n)))...))
 			}
 			return inMulti(queue...)
 		},

@@ -10,24 +10,26 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// During a rolling upgrade, the owner of a key may run programs but lack the HyperLogLog commands. Such an owner
-// rejects a whole program that contains PFADD, and replies to PFCOUNT and PFMERGE as to any unknown command. This file
-// replaces those errors with one that says what to do.
+// During a rolling upgrade, the owner of a key may run programs but lack the newer commands. Such an owner rejects a
+// whole program that contains PFADD, DUMP or RESTORE, and replies to PFCOUNT and PFMERGE as to any unknown command.
+// This file replaces those errors with one that says what to do.
 
-const errOldOwner redis.Error = "ERR HyperLogLog commands cannot be used until the server that owns the key is upgraded"
+const errOldOwner redis.Error = "ERR the command cannot be used until the server that owns the key is upgraded"
 
-func (st *step) usesHyperLogLog() bool { return st.cmd.Group == "hyperloglog" }
+func (st *step) usesNewCommand() bool {
+	return st.cmd.Group == "hyperloglog" || st.cmd.Name == "dump" || st.cmd.Name == "restore"
+}
 
 // explainOldOwner rewrites the outcome of a program whose owner lacks one of its commands.
 func (g *group) explainOldOwner() {
 	if g.err != nil {
-		if malformedForOwner(g.err) && slices.ContainsFunc(g.steps, (*step).usesHyperLogLog) {
+		if malformedForOwner(g.err) && slices.ContainsFunc(g.steps, (*step).usesNewCommand) {
 			g.err = errOldOwner
 		}
 		return
 	}
 	for i, st := range g.steps {
-		if st.usesHyperLogLog() && bytes.HasPrefix(g.result.Replies[i], []byte("-ERR unknown command ")) {
+		if st.usesNewCommand() && bytes.HasPrefix(g.result.Replies[i], []byte("-ERR unknown command ")) {
 			g.result.Replies[i] = []byte("-" + errOldOwner + "\r\n")
 		}
 	}

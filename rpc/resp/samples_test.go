@@ -21,6 +21,7 @@ import (
 //	( ... )                arguments that are repeated many times; # is the number of the repetition
 //	N                      the number of repetitions, plus 1
 //	BIG, MAX, GLOB         a long string, the largest integer, and a pattern that is slow to match
+//	PAYLOAD                the dump of a list with many empty elements
 //	LASTBYTE, LASTBIT      the highest offsets that a string can have
 var samples = strings.Split(strings.TrimSpace(`
 append $n BIG
@@ -59,6 +60,7 @@ pfcount ( $p )
 pfmerge $n ( $p )
 copy $s $n replace
 del $h ( $n# )
+dump $h
 exists ( $s )
 expire $s 1000
 expireat $s 99999999999
@@ -71,6 +73,7 @@ pexpiretime $h
 pttl $h
 rename $h $n
 renamenx $h $n
+restore $n 0 PAYLOAD replace
 touch ( $s )
 ttl $s
 type $s

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -58,7 +59,8 @@ func TestEveryCommandRefusesAnotherPrefix(t *testing.T) {
 		operator.ask("config", "set", "slowlog-log-slower-than", "0")
 		operator.say(bulks("eval", "return redis.error_reply('"+strings.ToUpper(secret)+" x')", "0"))
 		sha := strings.Fields(operator.ask("script", "load", "return redis.call('get', KEYS[1])"))[1]
-		words := strings.NewReplacer("BIG", "v", "SHA", sha, "MAX", "100", "LASTBYTE", "1", "LASTBIT", "1", "GLOB", "*", "-170000", "-9")
+		words := strings.NewReplacer("BIG", "v", "SHA", sha, "MAX", "100", "LASTBYTE", "1", "LASTBIT", "1", "GLOB", "*", "-170000", "-9",
+			"PAYLOAD", payloadOf(node.List, nil))
 
 		for _, s := range allSamples(t, d) {
 			// send runs the sample in all three ways. Its keys have the prefix, except the one at the position own.

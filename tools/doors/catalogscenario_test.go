@@ -95,6 +95,10 @@ func (x *expansion) words(template []string, number int) (words []string) {
 			words = append(words, strconv.Itoa(x.count))
 		case word == "$bytes":
 			words = append(words, strconv.Itoa(x.bytes))
+		case word == "$string":
+			words = append(words, sealPayload("\x00"+rdbLength(x.bytes)+noise()[:x.bytes]))
+		case word == "$list":
+			words = append(words, sealPayload("\x01"+rdbLength(x.count)+strings.Repeat(rdbLength(x.bytes)+noise()[:x.bytes], x.count)))
 		case word[0] == '%':
 			words = append(words, word[1:]+noise()[len(word)-1:x.bytes])
 		case word[0] == '@':

@@ -38,7 +38,8 @@ var ErrTooLarge = errors.New(strings.TrimPrefix(string(redis.ErrStringTooLong), 
 // Parser splits a client's input into commands. It remembers its position in an incomplete command, so that it does not
 // parse the same bytes again for every packet.
 type Parser struct {
-	MaxBulk int // bytes of an argument
+	MaxBulk  int  // bytes of an argument
+	Restores bool // MaxBulk does not apply to the payload of RESTORE, which holds a whole collection
 
 	Args [][]byte // of the last command, valid until the next call
 	Need int      // for an incomplete command: how many bytes the next call needs, if known
@@ -98,7 +99,7 @@ func (p *Parser) bulks(ctx context.Context, in []byte) (taken int, err error) {
 			return 0, err
 		case size < 0 || size > maxDropped:
 			return 0, protocolError("invalid bulk length")
-		case size > int64(p.MaxBulk) || int64(from)+size > maxCommand:
+		case size > int64(p.MaxBulk) && !p.atPayload(in) || int64(from)+size > maxCommand:
 			p.missing, p.at, p.dropped, p.Skip = p.missing-1, 0, true, size+2
 			p.spans = p.spans[:0]
 			if p.missing == 0 { // what follows may take long to come
@@ -130,6 +131,12 @@ func (p *Parser) bulks(ctx context.Context, in []byte) (taken int, err error) {
 		p.Args = append(p.Args, in[s.from:s.to:s.to])
 	}
 	return taken, nil
+}
+
+// atPayload reports whether the next argument is a payload that may exceed MaxBulk.
+func (p *Parser) atPayload(in []byte) bool {
+	const position = 3 // after the name, the key and the TTL
+	return p.Restores && !p.dropped && len(p.spans) == position && bytes.EqualFold(in[p.spans[0].from:p.spans[0].to], []byte("restore"))
 }
 
 // number parses the integer on the line that starts at from. end is the start of the next line, or 0 if the line is

@@ -15,8 +15,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file replays commands that create a key, and that a ring does not serve: RESTORE, SORT, GEORADIUS, and the
-// variants of BITOP and ZUNIONSTORE that Redis 8 has added.
+// This file replays commands that create a key, and that a ring does not serve in full: RESTORE, SORT, GEORADIUS, and
+// the variants of BITOP and ZUNIONSTORE that Redis 8 has added.
 
 // restore is RESTORE, which a server logs for every key that MIGRATE or a cluster's resharding brings.
 func (c *redisCommands) restore(name string, args [][]byte) error {

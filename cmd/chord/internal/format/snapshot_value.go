@@ -1,7 +1,6 @@
 package format
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/spool"
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )
@@ -32,10 +32,6 @@ const (
 	itemOverhead = 24
 )
 
-var snapshotForms = map[rdb.Type]node.Form{
-	rdb.List: node.List, rdb.Set: node.Set, rdb.SortedSet: node.SortedSet, rdb.Hash: node.Hash, rdb.Stream: node.Stream,
-}
-
 // snapshotValue collects the value of one key. It implements [rdb.Visitor].
 type snapshotValue struct {
 	o        *readOptions
@@ -54,7 +50,8 @@ type snapshotValue struct {
 // read returns the key that r has just reached.
 func (v *snapshotValue) read(r *rdb.Reader, key rdb.Key) (redisKey, error) {
 	k := &v.key
-	k.Pair = Pair{Key: key.Name, Expires: key.Expires, Form: snapshotForms[key.Type]}
+	k.Pair = Pair{Key: key.Name, Expires: key.Expires}
+	k.Form, _ = dump.FormOf(key.Type)
 	switch key.Type {
 	case rdb.Module:
 		k.kind = "module type " + key.Module
@@ -157,26 +154,11 @@ func (v *snapshotValue) add(element ...[]byte) {
 	v.elements = v.elements[:0]
 }
 
-// encodeElements returns a collection as a single value. It may reorder the elements.
+// encodeElements returns a collection as a single value.
 func encodeElements(form node.Form, elements [][][]byte) ([]byte, error) {
-	if form != node.List {
-		names := make(map[string]struct{}, len(elements))
-		for _, element := range elements {
-			names[string(element[0])] = struct{}{}
-		}
-		if len(names) < len(elements) {
-			return nil, collection.ErrDuplicate
-		}
+	items := slices.Concat(elements...)
+	if err := dump.Arrange(form, items); err != nil {
+		return nil, err
 	}
-	switch form {
-	case node.Stream:
-		slices.SortFunc(elements, func(a, b [][]byte) int { return bytes.Compare(a[0], b[0]) })
-	case node.SortedSet:
-		slices.SortFunc(elements, func(a, b [][]byte) int {
-			x, _ := collection.Score(a[1])
-			y, _ := collection.Score(b[1])
-			return cmp.Or(cmp.Compare(x, y), bytes.Compare(a[0], b[0]))
-		})
-	}
-	return collection.Append(nil, slices.Concat(elements...)), nil
+	return collection.Append(nil, items), nil
 }

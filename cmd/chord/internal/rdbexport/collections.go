@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/node"
 )
 
@@ -22,7 +22,7 @@ const (
 func (v *value) encodeCollection() error {
 	c, ok := v.open()
 	if !ok || c.Len() == 0 {
-		return errForeign
+		return dump.ErrForeign
 	}
 	switch v.head.Form {
 	case node.List:
@@ -31,11 +31,11 @@ func (v *value) encodeCollection() error {
 		return v.encodeStream()
 	case node.Set, node.Hash, node.SortedSet:
 		if !c.Large() && !distinct(c) {
-			return errForeign
+			return dump.ErrForeign
 		}
 		return v.encodeNamed()
 	}
-	return errForeign
+	return dump.ErrForeign
 }
 
 // open returns the collection at v.head, with none of its pages in memory.
@@ -74,31 +74,10 @@ func (v *value) encodeNamed() error {
 		if c.Err() != nil {
 			return 0, false
 		}
-		cursor, invalid = next, v.encodeElements(items)
+		cursor, invalid = next, dump.WriteElements(&v.enc, v.head.Form, items)
 		return totalLen(items), next == 0 || invalid != nil
 	})
 	return cmp.Or(err, invalid)
-}
-
-func (v *value) encodeElements(items [][]byte) error {
-	if v.head.Form == node.Set {
-		for _, member := range items {
-			v.enc.Item(member)
-		}
-		return nil
-	}
-	for pair := range slices.Chunk(items, 2) {
-		if v.head.Form == node.Hash {
-			v.enc.Field(pair[0], pair[1])
-			continue
-		}
-		score, ok := collection.Score(pair[1])
-		if !ok || math.IsNaN(score) {
-			return errForeign
-		}
-		v.enc.Member(pair[0], score)
-	}
-	return nil
 }
 
 func totalLen(items [][]byte) (n int) {
@@ -117,7 +96,7 @@ func (v *value) inPortions(read func(c *collection.Collection, count int) (size 
 	for failures := 0; failures < maxFailures; {
 		c, ok := v.open()
 		if !ok {
-			return errForeign
+			return dump.ErrForeign
 		}
 		size, done := read(c, count)
 		if c.Err() == nil {

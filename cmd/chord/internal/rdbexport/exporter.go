@@ -8,6 +8,7 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/spool"
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
@@ -20,7 +21,6 @@ func (e *SkipError) Error() string { return e.Reason.Error() }
 func (e *SkipError) Unwrap() error { return e.Reason }
 
 var (
-	errForeign       = errors.New("a program has stored the value in an encoding that Redis has no equivalent for")
 	errKeepsChanging = errors.New("the value changed during every attempt to read it")
 
 	// errRestart means that the parts of a value that have been read are obsolete.
@@ -29,10 +29,6 @@ var (
 
 // maxAttempts limits how often a value is read from its start.
 const maxAttempts = 20
-
-var types = map[node.Form]rdb.Type{
-	node.Plain: rdb.String, node.List: rdb.List, node.Set: rdb.Set, node.Hash: rdb.Hash, node.SortedSet: rdb.SortedSet, node.Stream: rdb.Stream,
-}
 
 // Exporter adds keys to a snapshot. Call Close to delete its temporary file.
 type Exporter struct {
@@ -61,14 +57,14 @@ func (x *Exporter) Add(ctx context.Context, r node.Record, database int, name []
 	}
 	v.sizes.Read += 4 * x.MaxValue // a portion must have room for a few elements of any size
 	switch err := x.encode(ctx, v); {
-	case errors.Is(err, errForeign), errors.Is(err, errKeepsChanging), errors.Is(err, rdb.ErrNotPortable), errors.Is(err, node.ErrCorrupt):
+	case errors.Is(err, dump.ErrForeign), errors.Is(err, errKeepsChanging), errors.Is(err, rdb.ErrNotPortable), errors.Is(err, node.ErrCorrupt):
 		return false, &SkipError{err}
 	case err != nil:
 		return false, fmt.Errorf("export %.64q: %w", name, err)
 	case !v.head.Found:
 		return false, nil
 	}
-	k := rdb.Key{Database: database, Name: name, Type: types[v.head.Form], Expires: v.head.Expires}
+	k := rdb.Key{Database: database, Name: name, Type: dump.TypeOf(v.head.Form), Expires: v.head.Expires}
 	if v.mixed {
 		x.Mixed++
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/chunk"
 )
@@ -196,7 +197,7 @@ func TestValueThatCannotBeExported(t *testing.T) {
 	} {
 		m := newRing(t)
 		m.records[key] = node.Result{Found: true, Form: node.Set, Value: value}
-		wantSkipped(name, m, errForeign)
+		wantSkipped(name, m, dump.ErrForeign)
 	}
 	m := newRing(t)
 	m.run("rpush element#", elements)
