@@ -27,7 +27,6 @@ const (
 	manyProcesses = 50
 
 	maxSubscribed = 64 << 20 // bytes of what the clients of a process have subscribed to
-	maxNames      = 1 << 20  // bytes of names in an answer
 )
 
 // Setup configures a [Bus] and connects it to its server. With the zero Setup, the Bus serves only local clients.
@@ -58,6 +57,7 @@ type Bus struct {
 	setup   Setup
 	process uint64 // another number at each start
 	here    here
+	listing sync.Mutex // held while names are fetched in parts, to limit the memory of concurrent listings
 
 	life  context.Context
 	end   context.CancelFunc

@@ -184,22 +184,16 @@ func (h *here) wanted(m *Message, each func(t Topic, by map[Listener]struct{})) 
 	}
 }
 
-// names returns the names of a kind that are like a pattern, nil for all; more says that they take more than an
-// answer may.
-func (h *here) names(kind Kind, like []byte) (names [][]byte, more bool) {
+// names returns the selected names of a kind, and their total size.
+func (h *here) names(kind Kind, selects func(name string) bool) (names []string, size int) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	size := 0
 	for name := range h.topics[kind] {
-		if like != nil && !Match(like, []byte(name)) {
-			continue
+		if selects(name) {
+			names, size = append(names, name), size+len(name)
 		}
-		if size += len(name); size > maxNames {
-			return nil, true
-		}
-		names = append(names, []byte(name))
 	}
-	return names, false
+	return names, size
 }
 
 // clients returns how many have subscribed to a topic.

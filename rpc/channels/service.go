@@ -3,7 +3,6 @@ package channels
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/chordkv/chord/node"
@@ -90,8 +89,6 @@ func (b *Bus) unwanted(p *peer, m *Message) {
 	}
 }
 
-var errNames = errors.New("the channel names exceed 1 MiB; use a pattern to select fewer")
-
 // Subscriptions implements ChannelService. If the request names topics, the response has the number of local
 // subscribers of each topic. Otherwise the response lists the topics that have local subscribers.
 func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
@@ -99,41 +96,24 @@ func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) 
 	if kind > Shard {
 		return nil, node.ErrInvalid
 	}
-	answer := new(chordv1.SubscriptionsResponse)
 	if len(q.GetNames()) == 0 {
-		answer.Names, answer.More = b.here.names(kind, q.GetPattern())
-		return answer, nil
+		return b.listNames(q), nil
 	}
+	answer := new(chordv1.SubscriptionsResponse)
 	for _, name := range q.GetNames() {
 		answer.Clients = append(answer.Clients, uint32(b.here.clients(Topic{kind, string(name)})))
 	}
 	return answer, nil
 }
 
-// Names returns the sorted names of the active topics of the given kind. A topic is active if it has a subscriber on
-// any reachable server. If pattern is not nil, only names that match this glob pattern are returned. Names fails if the
-// names from any one server exceed 1 MiB in total.
-func (b *Bus) Names(kind Kind, pattern []byte) ([]string, error) {
-	var all []string
-	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Pattern: pattern}) {
-		if a.GetMore() {
-			return nil, errNames
-		}
-		for _, name := range a.GetNames() {
-			all = append(all, string(name))
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
-}
-
 // Clients returns the number of subscribers of each topic, across all reachable servers.
 func (b *Bus) Clients(kind Kind, names [][]byte) []int {
-	clients := make([]int, len(names))
+	clients := b.LocalClients(kind, names)
 	if len(names) == 0 {
 		return clients
 	}
-	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Names: names}) {
+	_, answers := b.askOthers(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Names: names})
+	for _, a := range answers {
 		for i, n := range a.GetClients()[:min(len(a.GetClients()), len(names))] {
 			clients[i] += int(n)
 		}
@@ -141,20 +121,19 @@ func (b *Bus) Clients(kind Kind, names [][]byte) []int {
 	return clients
 }
 
-// everywhere asks all processes that answer about their subscriptions.
-func (b *Bus) everywhere(q *chordv1.SubscriptionsRequest) (answers []*chordv1.SubscriptionsResponse) {
+// askOthers asks the other servers about their subscriptions. A server that does not respond has a nil answer.
+func (b *Bus) askOthers(q *chordv1.SubscriptionsRequest) (addrs []string, answers []*chordv1.SubscriptionsResponse) {
 	ctx, cancel := b.promptly()
 	defer cancel()
 	b.enter(ctx)
-	addrs := b.answering()
-	answers = make([]*chordv1.SubscriptionsResponse, len(addrs)+1)
+	addrs = b.answering()
+	answers = make([]*chordv1.SubscriptionsResponse, len(addrs))
 	var calls sync.WaitGroup
 	for i, addr := range addrs {
 		calls.Go(func() { answers[i], _ = b.setup.Peers.Subscriptions(ctx, addr, q) }) // nothing from who does not answer
 	}
-	answers[len(addrs)], _ = b.Subscriptions(ctx, q) // the kind is right
 	calls.Wait()
-	return answers
+	return addrs, answers
 }
 
 // answering returns the addresses of the other processes that answer.
@@ -167,20 +146,6 @@ func (b *Bus) answering() (addrs []string) {
 		}
 	}
 	return addrs
-}
-
-// LocalNames is like [Bus.Names], but covers only this server's subscribers.
-func (b *Bus) LocalNames(kind Kind, pattern []byte) ([]string, error) {
-	names, more := b.here.names(kind, pattern)
-	if more {
-		return nil, errNames
-	}
-	all := make([]string, len(names))
-	for i, name := range names {
-		all[i] = string(name)
-	}
-	slices.Sort(all)
-	return all, nil
 }
 
 // LocalCount returns the number of topics of the given kind that have a subscriber on this server.

@@ -33,7 +33,10 @@ var publishCommands = []command{
 		spec: spec{Name: "pubsub", Arity: -2, Group: "pubsub", Since: "2.8.0"},
 		sub: []command{
 			{
-				spec: spec{Name: "pubsub|channels", Syntax: "[pattern]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "2.8.0"},
+				spec: spec{
+					Name: "pubsub|channels", Syntax: "[pattern]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "2.8.0",
+					Differs: "fails if the names exceed 32 MiB",
+				},
 				mode: stateless, serve: topicNames(channels.Channel),
 			},
 			{

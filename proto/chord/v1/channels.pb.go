@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -318,6 +319,8 @@ type SubscriptionsRequest struct {
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`      // 0 channels, 1 patterns, 2 shard channels
 	Pattern       []byte                 `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"` // selects the names to list; empty matches all
 	Names         [][]byte               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // if not empty, only these names are counted
+	Parts         uint32                 `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`    // if not 0, the server divides the names into this many parts, and lists only one
+	Part          uint32                 `protobuf:"varint,5,opt,name=part,proto3" json:"part,omitempty"`      // from 0 to parts - 1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -373,11 +376,26 @@ func (x *SubscriptionsRequest) GetNames() [][]byte {
 	return nil
 }
 
+func (x *SubscriptionsRequest) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *SubscriptionsRequest) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
 type SubscriptionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         [][]byte               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	Clients       []uint32               `protobuf:"varint,2,rep,packed,name=clients,proto3" json:"clients,omitempty"` // number of subscribers for each name
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`              // the list was truncated to fit in the response
+	Parts         uint32                 `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`            // with more: the number of parts to ask for; 0 if the server cannot list its names in parts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +451,13 @@ func (x *SubscriptionsResponse) GetMore() bool {
 	return false
 }
 
+func (x *SubscriptionsResponse) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
 var File_chord_v1_channels_proto protoreflect.FileDescriptor
 
 const file_chord_v1_channels_proto_rawDesc = "" +
@@ -459,15 +484,18 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\achannel\x18\x01 \x01(\fR\achannel\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\bR\x05shard\x12\x1a\n" +
-	"\baudience\x18\x04 \x01(\rR\baudience\"Z\n" +
+	"\baudience\x18\x04 \x01(\rR\baudience\"\x84\x01\n" +
 	"\x14SubscriptionsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\fR\apattern\x12\x14\n" +
-	"\x05names\x18\x03 \x03(\fR\x05names\"[\n" +
+	"\x05names\x18\x03 \x03(\fR\x05names\x12\x14\n" +
+	"\x05parts\x18\x04 \x01(\rR\x05parts\x12\x12\n" +
+	"\x04part\x18\x05 \x01(\rR\x04part\"q\n" +
 	"\x15SubscriptionsResponse\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\fR\x05names\x12\x18\n" +
 	"\aclients\x18\x02 \x03(\rR\aclients\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more2\x9c\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
+	"\x05parts\x18\x04 \x01(\rR\x05parts2\x9c\x01\n" +
 	"\x0eChannelService\x128\n" +
 	"\x05Relay\x12\x16.chord.v1.RelayRequest\x1a\x17.chord.v1.RelayResponse\x12P\n" +
 	"\rSubscriptions\x12\x1e.chord.v1.SubscriptionsRequest\x1a\x1f.chord.v1.SubscriptionsResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
@@ -484,15 +512,18 @@ func file_chord_v1_channels_proto_rawDescGZIP() []byte {
 	return file_chord_v1_channels_proto_rawDescData
 }
 
-var file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_chord_v1_channels_proto_goTypes = []any{
-	(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
-	(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
-	(*Wants)(nil),                 // 2: chord.v1.Wants
-	(*Publication)(nil),           // 3: chord.v1.Publication
-	(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
-	(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
-}
+var (
+	file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_chord_v1_channels_proto_goTypes  = []any{
+		(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
+		(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
+		(*Wants)(nil),                 // 2: chord.v1.Wants
+		(*Publication)(nil),           // 3: chord.v1.Publication
+		(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
+		(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
+	}
+)
+
 var file_chord_v1_channels_proto_depIdxs = []int32{
 	2, // 0: chord.v1.RelayRequest.wants:type_name -> chord.v1.Wants
 	3, // 1: chord.v1.RelayRequest.publications:type_name -> chord.v1.Publication
