@@ -52,6 +52,7 @@ func (v *Value) putSketch(s *hyperloglog.Sketch) error {
 		return MemoryError(err)
 	}
 	v.edit(s.Bytes())
+	v.private = s.Dense() // a sparse sketch may have written to its spare capacity
 	return nil
 }
 
@@ -71,6 +72,9 @@ func (v *Value) addToSketch(elements [][]byte) (changed bool, err error) {
 	s, err := v.sketch()
 	if err != nil {
 		return false, err
+	}
+	if v.private && s.Dense() { // a series of PFADD copies the value only once, and a dense update cannot fail
+		s.Adopt()
 	}
 	for _, element := range elements {
 		raised, err := s.Add(element)

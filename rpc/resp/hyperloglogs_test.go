@@ -123,3 +123,36 @@ func TestHyperLogLogsAtOldOwner(t *testing.T) {
 		c.expectPipeline("llen l; exists k", ":2 :0")
 	})
 }
+
+// Pipelined additions share their commits, and updating a value in place changes no copy of it.
+func TestPipelinedAdditionsToDenseCounters(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, c := startSpy(t)
+		add := func(key string, from, to int) {
+			args := []string{"pfadd", key}
+			for i := from; i < to; i++ {
+				args = append(args, fmt.Sprint(i))
+			}
+			c.ask(args...)
+		}
+		add("{t}a", 0, 4000)
+		s.fail()
+		var pipeline strings.Builder
+		for i := 4000; i < 4400; i++ {
+			if i == 4200 {
+				pipeline.WriteString("copy {t}a {t}half\r\n")
+			}
+			fmt.Fprintf(&pipeline, "pfadd {t}a %d\r\n", i)
+		}
+		c.say(pipeline.String())
+		if len(s.batches) > 5 {
+			t.Errorf("400 additions took %d requests", len(s.batches))
+		}
+		for key, n := range map[string]int{"{t}half": 4200, "{t}a": 4400} {
+			add(key+"want", 0, n)
+			if c.ask("get", key) != c.ask("get", key+"want") {
+				t.Errorf("%s differs from a counter of %d elements", key, n)
+			}
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -179,9 +180,25 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	}
 	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
 	if st.answer == nil && !op.Bare {
-		p.reads, p.size = p.reads+1, p.size+totalLen(args[1:])
+		p.size += totalLen(args[1:])
+		if cmd.Name != "pfadd" || !p.repeatsKey() {
+			p.reads++
+		}
 	}
 	return err
+}
+
+// repeatsKey reports whether one of the recent steps has the command and the key of the last step. Such a PFADD reads no
+// further value and replies with one digit, so it need not end the run. Each run rewrites 12 KB for each of its counters.
+func (p *pipeline) repeatsKey() bool {
+	const recent = 64
+	last := len(p.steps) - 1
+	for i := last - 1; i >= max(0, last-recent); i-- {
+		if p.steps[i].cmd == p.steps[last].cmd && bytes.Equal(p.ops[i].Key, p.ops[last].Key) {
+			return true
+		}
+	}
+	return false
 }
 
 // addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.

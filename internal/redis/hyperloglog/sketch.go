@@ -30,8 +30,8 @@ var (
 	ErrCorrupt = errors.New("the HyperLogLog is corrupt")
 )
 
-// Sketch is an encoded HyperLogLog. It never modifies the bytes that it was opened from, so a caller can discard a
-// sketch after an error.
+// Sketch is an encoded HyperLogLog. Unless Adopt is called, it never modifies the bytes that it was opened from, so a
+// caller can discard a sketch after an error.
 type Sketch struct {
 	b       []byte
 	private bool // b is a copy that may be modified
@@ -57,6 +57,9 @@ func Open(b []byte) (*Sketch, error) {
 	}
 	return &Sketch{b: b}, nil
 }
+
+// Adopt lets the sketch modify the bytes that it was opened from.
+func (s *Sketch) Adopt() { s.private = true }
 
 // Bytes returns the encoding.
 func (s *Sketch) Bytes() []byte { return s.b }
