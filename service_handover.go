@@ -19,6 +19,9 @@ const (
 	// pause grows from minFencePoll to maxFencePoll.
 	minFencePoll = 5 * time.Millisecond
 	maxFencePoll = 250 * time.Millisecond
+	// maxFenceSteps limits a member's concurrent requests for fences. Thousands at once would time out on a slow ring,
+	// and would delay the renewal of the member's lease.
+	maxFenceSteps = 128
 	// restartInterval is the shortest time between two starts of a shard that stays with its member.
 	restartInterval = time.Second
 	// successorTimeout is how long the previous owner of a shard holds back requests until the next owner has started.
@@ -72,7 +75,13 @@ func (m *member) hold(assigned context.Context, index int) {
 // poll repeats step until it is done or ctx ends. A permanent error ends the membership, and therefore ctx.
 func (c *shardClaim) poll(ctx context.Context, step func() (done bool, err error)) {
 	for pause := minFencePoll; ctx.Err() == nil; pause = min(pause*3/2, maxFencePoll) {
+		select {
+		case c.fenceSteps <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
 		done, err := step()
+		<-c.fenceSteps
 		c.lastAttempt.Store(&err)
 		if permanent(err) {
 			c.end(err)

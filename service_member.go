@@ -62,6 +62,7 @@ func (s *Service) Serve(ctx context.Context, addr string, run func(context.Conte
 			return s.wrap(context.Cause(s.ctx))
 		}
 		m := &member{Service: s, serveCall: call, id: call.idPrefix + rand.Text(), owned: make([]atomic.Pointer[Shard], s.shards)}
+		m.fenceSteps = make(chan struct{}, maxFenceSteps)
 		if err := m.serve(ctx); permanent(err) || errors.Is(err, errReplaced) {
 			return s.wrap(err)
 		}
@@ -87,6 +88,7 @@ type member struct {
 	id         string
 	validUntil atomic.Pointer[time.Time]
 	owned      []atomic.Pointer[Shard] // by index; set from the start of a shard until its handover is complete
+	fenceSteps chan struct{}           // a semaphore; see maxFenceSteps
 
 	ctx context.Context // ends when the member must stop at once
 	end context.CancelCauseFunc

@@ -579,3 +579,42 @@ func TestRandomFaults(t *testing.T) {
 		})
 	}
 }
+
+// The claims of thousands of shards must not overload a slow ring, because the members would lose their leases and start
+// again.
+func TestManyShardsOnASlowRing(t *testing.T) {
+	testtier.FullOnly(t)
+	withFleet(t, maxShards, func(t *testing.T, f *fleet) {
+		var mu sync.Mutex
+		var idleAt time.Time
+		var timeouts int
+		// The ring serves 400 requests per second in order, including those whose callers have given up.
+		queue := func([]Op) error {
+			mu.Lock()
+			wait := max(0, time.Until(idleAt)) + time.Second/400
+			idleAt = time.Now().Add(wait)
+			if wait > fakeTimeout {
+				timeouts++
+			}
+			mu.Unlock()
+			time.Sleep(min(wait, fakeTimeout))
+			if wait > fakeTimeout {
+				return ErrUnavailable
+			}
+			return nil
+		}
+		for i := range 3 {
+			f.open(fmt.Sprint("m", i)).client.intercept.Store(&queue)
+		}
+		for _, m := range f.members {
+			f.serve(m)
+		}
+		time.Sleep(20 * time.Second) // the least that a read and a write for each shard take
+		f.settle(f.members...)
+		mu.Lock()
+		defer mu.Unlock()
+		if timeouts > 0 {
+			t.Errorf("%d requests have timed out", timeouts)
+		}
+	})
+}
