@@ -61,3 +61,19 @@ func TestDatabaseFlag(t *testing.T) {
 		}
 	}
 }
+
+// A user who has written a key through the --resp-single port is told where it is.
+func TestHintAtSingleShardDatabase(t *testing.T) {
+	w := currentWorld()
+	w.must(t, "put", "hello", "world", "--db", "16")
+	w.must(t, "put", "other", "world", "--db", "18")
+	for command, want := range map[string]string{
+		"get hello": "--db 16", "keys": "--db 16", "get other --db 2": "--db 18", "keys --db 2": "--db 18",
+		"get other": "", "keys --db 1": "", "keys -q": "", "get other --db 16": "",
+	} {
+		w.chord(t, strings.Fields(command)...)
+		if got := w.err.String(); !strings.Contains(got, want) || want == "" && strings.Contains(got, "--db") {
+			t.Errorf("%s: got %q, want the hint %q", command, got, want)
+		}
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -51,8 +50,8 @@ func newExport(a *app) *cobra.Command {
 		Long: `Write every key and value to a file or standard output, in hash order. Each key appears once. The
 export is not atomic: it may or may not reflect writes made while it runs.
 
-The format is tsv if FILE ends in .tsv, rdb if it ends in .rdb, and json otherwise; --format overrides
-this. "chord import" reads all three.
+The format is tsv if FILE ends in .tsv, rdb if it ends in .rdb, and json otherwise. A suffix such as a
+date may follow the extension. --format overrides this. "chord import" reads all three.
 
 The export fails at a key range that has no quorum. With --skip-unavailable, it continues, lists the
 skipped ranges at the end, and exits with code 1. With --set-aside, it exports the records that one
@@ -124,17 +123,11 @@ func (f *exportFlags) check(path string) error {
 	switch format.Name(f.format) {
 	case format.JSON, format.TSV, format.RDB:
 	case format.Auto:
-		f.format = string(format.JSON)
-		switch ext := strings.ToLower(filepath.Ext(path)); ext {
-		case ".tsv":
-			f.format = string(format.TSV)
-		case ".rdb":
-			f.format = string(format.RDB)
-		case ".csv", ".xls", ".xlsx", ".ods":
-			return cli.Usagef("export: cannot write %s, because only the json, tsv and rdb formats are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
-		case ".gz", ".zst", ".xz", ".bz2", ".zip":
-			return cli.Usagef("export: cannot write %s, because this command does not compress its output", path).WithHint("Use a pipe instead: chord export | gzip > dump.jsonl.gz")
+		name, err := exportFormatOf(path)
+		if err != nil {
+			return err
 		}
+		f.format = string(name)
 	default:
 		return cli.Usagef(`--format must be "auto", "json", "tsv" or "rdb", but is %q`, f.format)
 	}

@@ -96,7 +96,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.
 			return err
 		}
 		if !r.Found {
-			return notFound("get", key)
+			return notFound("get", key).WithHint("%s", a.singleShardKeyHint(ctx, c, key))
 		}
 		if isLarge(r.Form, r.Value) {
 			return &cli.Failure{

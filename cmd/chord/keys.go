@@ -113,6 +113,9 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		a.Note("There are more keys. Continue with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
 		return nil
 	}
+	if emptyDatabase := err == nil && listed == 0 && len(a.shownKey(l.prefix)) == 0 && l.after == nil; emptyDatabase {
+		a.noteSingleShardKeys(ctx, c)
+	}
 	return err
 }
 

@@ -41,6 +41,6 @@ func (a *app) opResult(key []byte, r node.Result) opJSON {
 	return out
 }
 
-func notFound(op string, key []byte) error {
+func notFound(op string, key []byte) *cli.Failure {
 	return &cli.Failure{Exit: cli.ExitNotFound, Code: "NOT_FOUND", Message: fmt.Sprintf("%s %s: not found", op, format.QuoteKey(key)), Err: errNotFound}
 }

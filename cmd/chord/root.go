@@ -80,10 +80,8 @@ func newRoot(a *app) *cobra.Command {
 		newRepair(a), newRecover(a), newBackup(a), newGCChunks(a), newDrain(a), newLeave(a), newDataFormat(a), a.NewVersion(program, build.String(), build))
 	for _, c := range root.Commands() {
 		switch c.Name() {
-		case "mget", "mdel": // mput and import are what one looks for
+		case "mdel":
 			cli.RareCommands(c)
-		case "lookup":
-			cli.Rare(c.Flags(), "style")
 		case "import":
 			cli.Rare(c.Flags(), "in-flight", "max-failures", "checkpoint")
 		case "bench":
