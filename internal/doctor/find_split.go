@@ -29,8 +29,11 @@ func split(x *exam) (all []Finding) {
 		}
 		f := Finding{
 			What: fmt.Sprintf("the ring is split into %d rings", rings),
-			Why:  fmt.Sprintf("the virtual nodes own %.0f%% of the keys in total, so keys have several competing owners and requests can fail", 100*share),
+			Why:  "lookups of the same key can reach different servers, so requests can fail",
 			Do:   []Step{{Text: "wait half a minute for the rings to merge; if they do not, check the network between the servers"}},
+		}
+		if share >= 1.01 { // shares follow the predecessors, which may still form one ring
+			f.Why = fmt.Sprintf("the virtual nodes own %.0f%% of the keys in total, so keys have several competing owners and requests can fail", 100*share)
 		}
 		if rings == 1 {
 			f.What = fmt.Sprintf("the ring's successor pointers go around the key space %d times", turns)

@@ -257,6 +257,15 @@ func TestNetworkFaults(t *testing.T) {
 			v.formRing("CD")
 			v.formRing("E")
 		}, nil, "split now: the ring is split into 3 rings", "own 300% of the keys"},
+		{"split successors with intact predecessors", func(v *View) {
+			v.formRing("AB")
+			v.formRing("CDE")
+			for _, p := range v.Processes {
+				for i := range p.Nodes {
+					p.Nodes[i].Share /= 2
+				}
+			}
+		}, nil, "split now: the ring is split into 2 rings", "can reach different servers"},
 		{"split beside a faulty server", func(v *View) {
 			mute(v)
 			v.formRing("BC")
