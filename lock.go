@@ -259,7 +259,7 @@ func (l *Lock) renewOnce() (until time.Time, err error) {
 
 // Fence returns the fencing token, which is newer than the tokens of all earlier holders of the lock. To guard a write
 // in the ring, add [Fenced] to its transaction. To guard another system, send the token with each request, and have
-// that system reject a token that is older than one it has seen. Compare tokens with Version.Newer.
+// that system reject a token that is older than one it has seen. Compare tokens with a.Newer(b); see [Version].
 func (l *Lock) Fence() Version { return l.fence }
 
 // Context returns a context that ends when the lock is released or lost. If the lock was lost, context.Cause returns an

@@ -12,6 +12,7 @@ import (
 )
 
 // Position is a point on the ring: a 160-bit number in big-endian order. It prints as hexadecimal digits.
+// Package encoding/json writes it as an array of 20 numbers. For text, use its String method and [ring.ParseID].
 type Position = ring.ID
 
 // Location is the result of [Client.Lookup]. Servers are identified by their addresses, as in [Server].
@@ -19,7 +20,9 @@ type Location struct {
 	Position Position // the key's position on the ring
 	Owner    string   // the server of the first virtual node at or after Position
 	Replicas []string // the servers that should store the key, beginning with Owner
-	Hops     []string // the server of each virtual node that the lookup contacted, in order, even if it did not respond
+	// Hops has the server of each virtual node that the lookup contacted, in order. It includes the node at which the
+	// lookup started, and any that did not respond. "chord lookup" and the simulator count neither as a hop.
+	Hops []string
 }
 
 // Lookup finds the servers that are responsible for a key, whether or not the key exists. It performs the iterative

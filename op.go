@@ -7,7 +7,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Version identifies one revision of a key's value. Each write gives the key a newer version.
+// Version identifies one revision of a key's value. Each write gives the key a newer version. Versions can be
+// compared with ==, and have these methods:
+//
+//	func (v Version) Newer(w Version) bool // whether v was issued after w
+//	func (v Version) IsZero() bool         // whether v stands for no value
+//	func (v Version) String() string       // the text that node.ParseVersion reads
 type Version = node.Version
 
 // Level is a consistency level: the number of replicas that an operation waits for.

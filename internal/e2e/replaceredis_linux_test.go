@@ -18,6 +18,7 @@ import (
 // pageBlock matches a block of docs/replace-redis.md that has one of these marks:
 //
 //	run: MACHINE...       commands for those machines
+//	run: master           commands for the machine whose address was printed before the first such block
 //	run: alternative      Celery's settings for HAProxy, which the test tries last
 //	output                a line that the previous commands print
 //	output: eventually    the same, but the commands may have to be repeated
@@ -89,6 +90,13 @@ func TestReplaceRedisPage(t *testing.T) {
 				t.Fatalf("the page shows %q, but the commands printed:\n%s", text, printed)
 			}
 		default:
+			if detail == "master" && terminals[detail] == nil {
+				i := slices.IndexFunc(names, func(name string) bool { return showsLine(printed, terminals[name].addr) })
+				if i < 0 {
+					t.Fatalf("the page has not shown the master:\n%s", printed)
+				}
+				terminals[detail] = terminals[names[i]]
+			}
 			for name := range strings.FieldsSeq(detail) {
 				s := terminals[name]
 				again = func() string {

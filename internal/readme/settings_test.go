@@ -10,12 +10,11 @@ import (
 var codeBlock = regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$")
 
 // TestClientSettingsAreTested checks that docs/client-settings.md shows exactly the settings with which
-// "scripts/applications.sh --failover" runs the applications.
+// "scripts/applications.sh --failover" runs the applications. That script reads Celery's files from
+// docs/replace-redis.md.
 func TestClientSettingsAreTested(t *testing.T) {
 	driver := func(name string) string { return readText(t, filepath.Join(root, "scripts", "applications", name)) }
 	tested := []string{ // in the order of the page
-		driver("sentinel/celeryconfig.py"),
-		driver("sentinel/celeryping.py"),
 		driver("sentinel/connection.js"),
 		driver("sentinel/initializer.rb"),
 		regexp.MustCompile(`(?ms)^func newClient\(.*?^}\n`).FindString(driver("goredis.go")),
@@ -23,7 +22,10 @@ func TestClientSettingsAreTested(t *testing.T) {
 	page := readText(t, filepath.Join(root, "docs", "client-settings.md"))
 	flags := regexp.MustCompile(`\$\{FAILOVER:\+(.*)\}`).FindStringSubmatch(driver("programs.sh"))
 	if flags == nil || !strings.Contains(page, " worker "+flags[1]+"\n") {
-		t.Errorf("the page does not show the flags of Celery's worker in programs.sh: %q", flags)
+		t.Fatalf("the page does not show the flags of Celery's worker in programs.sh: %q", flags)
+	}
+	if !strings.Contains(readText(t, filepath.Join(root, "docs", "replace-redis.md")), " worker -c 2 "+flags[1]+" >") {
+		t.Errorf("docs/replace-redis.md does not start Celery's worker with %s", flags[1])
 	}
 	blocks := codeBlock.FindAllStringSubmatch(page, -1)
 	if len(blocks) != len(tested) {

@@ -1,4 +1,5 @@
 import os
+import runpy
 import sys
 import time
 
@@ -8,14 +9,11 @@ from redis import RedisError
 
 import tasks
 
-app = Celery("celery_tasks")
-if "SENTINEL" in os.environ:
-    sys.path.insert(0, os.environ["SENTINEL"])
-    from celeryping import Ping
-
-    app.config_from_object("celeryconfig")
-    app.steps["consumer"].add(Ping)
+if "RECIPE" in os.environ:
+    sys.path.append(os.environ["RECIPE"])  # for celeryconfig
+    app = runpy.run_path(os.path.join(os.environ["RECIPE"], "tasks.py"))["app"]
 else:
+    app = Celery("celery_tasks")
     app.conf.update(broker_url=os.environ["REDIS_URL"], result_backend=os.environ["REDIS_URL"])
 
 

@@ -10,14 +10,19 @@ import (
 
 // connect prepares the way from the applications to the servers, and returns the drivers' environment.
 func (t *trial) connect(primary int) (env []string, err error) {
+	recipe := filepath.Join(t.dir, "recipe") // in the working directory, its tasks.py would hide that of the drivers
+	if err := t.writeRecipe(recipe, primary); err != nil {
+		return nil, err
+	}
+	env = []string{"RECIPE=" + recipe, "REDIS_PASSWORD=" + password}
 	if t.system.proxied {
 		if err := t.copySettings(primary, "deploy/haproxy/haproxy.cfg"); err != nil {
 			return nil, err
 		}
 		_, err := t.start(t.script("haproxy", "-db", "-f", "haproxy.cfg"), "haproxy")
-		return []string{"REDIS_URL=redis://:" + password + "@127.0.0.1:" + dataPort}, err
+		return append(env, "REDIS_URL=redis://:"+password+"@127.0.0.1:"+dataPort), err
 	}
-	return []string{"SENTINEL=" + t.dir, "REDIS_PASSWORD=" + password}, t.copySettings(primary, "scripts/applications/sentinel/*")
+	return append(env, "SENTINEL="+t.dir), t.copySettings(primary, "scripts/applications/sentinel/*")
 }
 
 // copySettings copies files from the repository into the trial's directory, and reorders the servers in them so that
@@ -28,16 +33,19 @@ func (t *trial) copySettings(primary int, pattern string) error {
 	if err != nil {
 		return err
 	}
-	swap := strings.NewReplacer(address(0), address(primary), address(primary), address(0))
 	copies := map[string]string{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		copies[filepath.Base(file)] = swap.Replace(string(text))
+		copies[filepath.Base(file)] = primaryFirst(string(text), primary)
 	}
 	return writeFiles(t.dir, copies)
+}
+
+func primaryFirst(settings string, primary int) string {
+	return strings.NewReplacer(address(0), address(primary), address(primary), address(0)).Replace(settings)
 }
 
 // checkConnections verifies that the applications are connected to the given server, and to no other.
