@@ -18,5 +18,5 @@ if [ -z "$promtool" ]; then
   echo "SKIP: promtool is not available, so the alert rules are not tested"
   exit 0
 fi
-"$promtool" check rules chord.rules.yaml
-"$promtool" test rules chord.rules.test.yaml
+"$promtool" check rules ./*.rules.yaml
+"$promtool" test rules ./*.rules.test.yaml

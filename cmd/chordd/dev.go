@@ -76,6 +76,7 @@ func (c Config) validateDev() error {
 		{c.Resp, devDoorStep},
 		{c.RespCluster, devDoorStep},
 		{c.RespSingle, devDoorStep},
+		{c.RespReplica, devDoorStep},
 		{c.RespSentinel, devDoorStep},
 		{c.Memcached, devDoorStep},
 	} {
@@ -94,7 +95,7 @@ func (c Config) forDev(i int) host.Config {
 	if c.HasAdmin() {
 		own.Admin = host.ShiftPort(c.Admin, i*devPortStep)
 	}
-	for _, door := range []*string{&own.Resp, &own.RespCluster, &own.RespSingle, &own.RespSentinel, &own.Memcached} {
+	for _, door := range []*string{&own.Resp, &own.RespCluster, &own.RespSingle, &own.RespReplica, &own.RespSentinel, &own.Memcached} {
 		*door = host.ShiftPort(*door, i*devDoorStep)
 	}
 	return own
@@ -152,7 +153,7 @@ func printBanner(w io.Writer, d host.Ring, cfg Config, installed bool) {
 		b.WriteString("\n")
 	}
 	for _, door := range []struct{ setting, name string }{
-		{flagResp, "Redis"}, {flagSingle, "Single Redis"}, {flagSentinel, "Sentinel"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"},
+		{flagResp, "Redis"}, {flagSingle, "Single Redis"}, {flagReplica, "Replica"}, {flagSentinel, "Sentinel"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"},
 	} {
 		if at := doors[door.setting]; len(at) > 0 {
 			fmt.Fprintf(&b, "  %-13s  %s\n", door.name, portsOf(at))

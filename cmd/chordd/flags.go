@@ -25,6 +25,8 @@ const (
 	flagCluster    = "resp-cluster"
 	flagSingle     = "resp-single"
 	flagSentinel   = "resp-sentinel"
+	flagReplica    = "resp-replica"
+	flagPorts      = "resp-advertise-ports"
 	flagMasterName = "resp-sentinel-name"
 	flagPassword   = "resp-password-file"
 	flagMemcached  = "memcached"
@@ -112,6 +114,8 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.StringVar(&cfg.RespSingle, flagSingle, d.RespSingle, "`HOST:PORT` for applications that expect one stand-alone Redis, such as Celery, Sidekiq or BullMQ. Its databases 0 to 15 are the single-shard databases 16 to 31 of --resp, in which scripts and transactions can use any keys (default: off, except with --dev)")
 	f.StringVar(&cfg.RespSentinel, flagSentinel, d.RespSentinel, "`HOST:PORT` for Redis Sentinel clients, usually port 26379. They are directed to the --resp-single port of a working server, so they need no load balancer (default: off, except with --dev)")
 	f.Var(cli.NewList(&cfg.RespSentinelNames), flagMasterName, "master `NAMES` that --resp-sentinel offers instead of mymaster, each with its database, as in argocd=0,harbor=2. The names db0 to db15 always exist. Use the same value on every server")
+	f.StringVar(&cfg.RespReplica, flagReplica, d.RespReplica, "`HOST:PORT` for Sentinel clients that read from replicas. It works like --resp-single, but reports the role of a replica (default: off)")
+	f.Var(cli.NewList(&cfg.RespAdvertisePorts), flagPorts, "mapped `PORTS` to advertise to Sentinel clients, as in 6479=30479,26379=32379; needed only behind Docker's port mapping or a NodePort")
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` to advertise to Redis Cluster and Sentinel clients; needed only if they cannot use the host in --advertise. PORT applies only to Cluster clients")
 	f.StringVar(&cfg.RespPasswordFile, flagPassword, d.RespPasswordFile, "`FILE` that contains a password for Redis clients, which gives access to all keys without TLS or a token. The password and the data travel unencrypted, so use this flag only on a private network")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
@@ -146,7 +150,7 @@ func groupFlags(f *pflag.FlagSet) {
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "peer-to-peer replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
 	group("Storage:", "store sync max-memory evict max-key-bytes max-value-bytes")
-	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-sentinel-name resp-cluster resp-advertise resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
+	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-sentinel-name resp-replica resp-cluster resp-advertise resp-advertise-ports resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"stabilize-interval fix-fingers-interval cache-bytes repair-interval repair-rate scrub-interval")...)

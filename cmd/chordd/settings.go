@@ -311,7 +311,7 @@ func (s *settings) contradictions() (problems []error) {
 	if s.cfg.Token != "" {
 		problems = append(problems, fmt.Errorf("%s has no effect with --dev, which runs a standalone in-memory ring", tokenVariable))
 	}
-	for _, name := range []string{"tls", "tls-names", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", flagLeave} {
+	for _, name := range []string{"tls", "tls-names", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagPorts, flagData, "sync", flagLeave} {
 		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {

@@ -73,8 +73,10 @@ type Config struct {
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
 
-	RespSentinel      string   // HOST:PORT for clients of Redis Sentinel; empty or "off": none
-	RespSentinelNames []string // see sentinel.ParseNames
+	RespReplica        string   // HOST:PORT that Sentinels list as a replica; empty or "off": none
+	RespAdvertisePorts []string // see frontend.ParsePortMap
+	RespSentinel       string   // HOST:PORT for clients of Redis Sentinel; empty or "off": none
+	RespSentinelNames  []string // see sentinel.ParseNames
 
 	RespPasswordFile string // holds a password that Redis clients may use without TLS; empty: none
 
@@ -162,7 +164,7 @@ func (c Config) HasAdmin() bool { return c.Admin != "" && c.Admin != Off }
 // Tidy removes the spaces that people type around addresses and names, adds the usual port to those of other processes,
 // and makes one name of one that can be written in two ways: ü is a letter, or u with two dots (NFC, NFD).
 func (c *Config) Tidy() {
-	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespSingle, &c.RespSentinel, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
+	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespSingle, &c.RespSentinel, &c.RespReplica, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
 		*text = strings.TrimSpace(*text)
 	}
 	c.Zone = norm.NFC.String(c.Zone)

@@ -27,13 +27,13 @@ type address struct{ setting, addr string }
 func (c *Config) door(setting string) *string {
 	return map[string]*string{
 		frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.RespSingle: &c.RespSingle, frontend.Memcached: &c.Memcached,
-		frontend.RespSentinel: &c.RespSentinel,
+		frontend.RespSentinel: &c.RespSentinel, frontend.RespReplica: &c.RespReplica,
 	}[setting]
 }
 
 // doors holds a server's Redis and memcached listeners, and the ring client that they share.
 func (c Config) doors() (all []address) {
-	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle, frontend.RespSentinel} {
+	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle, frontend.RespReplica, frontend.RespSentinel} {
 		if addr := *c.door(setting); enabled(addr) {
 			all = append(all, address{setting, addr})
 		}
@@ -81,6 +81,9 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 			Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
 		}
 		d.directory.ListenHost, _, _ = net.SplitHostPort(listening.String())
+		if d.directory.Ports, err = d.cfg.portMap(); err != nil {
+			return err
+		}
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.member.encryption.guard
@@ -90,6 +93,9 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 	}
 	if d.sentinel, err = d.newSentinel(keys); err != nil {
 		return err
+	}
+	if d.sentinel != nil {
+		d.directory.Sentinel = d.sentinel
 	}
 	if d.cache != nil {
 		keys.Bounds = d.cache.Bound

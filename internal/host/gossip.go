@@ -221,6 +221,7 @@ func (c *gossiper) events() gossip.Events {
 			said(m).Bool("left", m.Left).Msg("gossip: a server is stopping")
 			if m.Left {
 				c.witness.Hear(journal.Left, m)
+				c.directory.Left(m.Identity.String())
 				c.upgrade.Left(m.Identity.String())
 				c.core.HearLeft(ctx, m.Nodes())
 			} else {

@@ -21,21 +21,38 @@ func (c Config) validateSentinel() error {
 	if _, err := sentinel.ParseNames(c.RespSentinelNames); err != nil {
 		bad("resp-sentinel-name: %w", err)
 	}
+	if _, err := c.portMap(); err != nil {
+		errs = append(errs, err)
+	}
 	if !enabled(c.RespSentinel) {
+		if enabled(c.RespReplica) {
+			bad("resp-replica: requires --resp-sentinel, through which clients find that port; add --resp-sentinel :26379")
+		}
 		return errors.Join(errs...)
 	}
 	if c.Gossip == Off {
 		bad("resp-sentinel: requires gossip to discover the other servers' Redis addresses; remove --gossip off")
 	}
-	sentinelHost, _, sentinelErr := SplitAddr(c.RespSentinel) // validateDoors reports invalid addresses
-	singleHost, _, _ := SplitAddr(c.RespSingle)
 	if !enabled(c.RespSingle) {
 		bad("resp-sentinel: requires --resp-single, because Sentinel directs its clients to that port; add --resp-single :6479")
-	} else if sentinelErr == nil && !IsLoopback(sentinelHost) && IsLoopback(singleHost) && c.RespAdvertise == "" {
-		bad("resp-sentinel: %s is reachable from other machines, but would direct its clients to --resp-single %s, which is not; use the same host for both",
-			c.RespSentinel, c.RespSingle)
+	}
+	sentinelHost, _, err := SplitAddr(c.RespSentinel) // validateDoors reports invalid addresses
+	remoteClients := err == nil && !IsLoopback(sentinelHost) && c.RespAdvertise == ""
+	for _, a := range []address{{frontend.RespSingle, c.RespSingle}, {frontend.RespReplica, c.RespReplica}} {
+		if host, _, _ := SplitAddr(a.addr); remoteClients && enabled(a.addr) && IsLoopback(host) {
+			bad("resp-sentinel: %s is reachable from other machines, but would direct its clients to --%s %s, which is not; use the same host for both",
+				c.RespSentinel, a.setting, a.addr)
+		}
 	}
 	return errors.Join(errs...)
+}
+
+func (c Config) portMap() (frontend.PortMap, error) {
+	ports, err := frontend.ParsePortMap(c.RespAdvertisePorts, c.RespSingle, c.RespReplica, c.RespSentinel)
+	if err != nil {
+		return nil, fmt.Errorf("resp-advertise-ports: %w", err)
+	}
+	return ports, nil
 }
 
 // newSentinel returns the server's Sentinel, or nil if it has none.

@@ -15,12 +15,17 @@ import (
 
 func TestSentinelSettings(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"resp-sentinel: requires --resp-single": func(c *Config) { c.RespSingle = Off },
-		"resp-sentinel: requires gossip":        func(c *Config) { c.Gossip = Off },
-		"is also the resp-single address":       func(c *Config) { c.RespSentinel = c.RespSingle },
-		"use the same host for both":            func(c *Config) { c.RespSentinel, c.Insecure = ":26379", true },
-		"resp-sentinel: :26379 is reachable":    func(c *Config) { c.RespSentinel = ":26379" },
-		`resp-sentinel-name: "a=16" must end`:   func(c *Config) { c.RespSentinelNames = []string{"a=16"} },
+		"resp-sentinel: requires --resp-single":  func(c *Config) { c.RespSingle = Off },
+		"resp-sentinel: requires gossip":         func(c *Config) { c.Gossip = Off },
+		"is also the resp-single address":        func(c *Config) { c.RespSentinel = c.RespSingle },
+		"use the same host for both":             func(c *Config) { c.RespSentinel, c.Insecure = ":26379", true },
+		"resp-sentinel: :26379 is reachable":     func(c *Config) { c.RespSentinel = ":26379" },
+		"resp-replica: requires --resp-sentinel": func(c *Config) { c.RespSentinel, c.RespReplica = "", "127.0.0.1:6480" },
+		"its clients to --resp-replica":          func(c *Config) { c.RespSentinel, c.RespReplica = ":26379", "127.0.0.1:6480" },
+		"must have the form PORT=PUBLIC":         func(c *Config) { c.RespAdvertisePorts = []string{"6479=70000"} },
+		"must begin with the port of":            func(c *Config) { c.RespAdvertisePorts = []string{"30479=6479"} },
+		"the port 6479 is listed twice":          func(c *Config) { c.RespAdvertisePorts = []string{"6479=1", "6479=2"} },
+		`resp-sentinel-name: "a=16" must end`:    func(c *Config) { c.RespSentinelNames = []string{"a=16"} },
 	} {
 		cfg := inMemory()
 		cfg.RespSingle, cfg.RespSentinel = "127.0.0.1:6479", "127.0.0.1:26379" // only validated, never bound

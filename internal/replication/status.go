@@ -10,6 +10,10 @@ import (
 // server without a store. Package node sets the variable when it is initialized.
 var Of func(process any) *Status
 
+// InSync returns the lowest number of other replicas that are up and in sync, among the key ranges that a *node.Process
+// is serving. It is 0 if there are no such ranges. Unlike Of, it never reads the store. Package node sets the variable.
+var InSync func(process any) int
+
 // Status is what one server knows about the key ranges that it owns, or is about to own. Shares are fractions of the
 // ring.
 type Status struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/chordkv/chord/internal/roles"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -33,6 +34,12 @@ type Member struct {
 type Standalone struct {
 	Single   string // the listener that behaves like a stand-alone Redis
 	Sentinel string
+
+	replica string // like Single, but it reports the role of a replica
+}
+
+func init() {
+	roles.ReplicaAddr = func(standalone any) *string { return &standalone.(*Standalone).replica }
 }
 
 // Door describes a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that the
@@ -58,8 +65,8 @@ const (
 // skips it.
 const metaFormat = 1
 
-// The texts are followed by one of these bytes, Launch, Door (a byte and a text), a byte of flags, and the two texts of
-// Standalone. Metadata may end before any of these fields.
+// The texts are followed by one of these bytes, Launch, Door (a byte and a text), a byte of flags, and the three texts of
+// Standalone. Metadata may end before any of these fields, and before the last text.
 const (
 	metaStays = 0
 	metaStops = 1
@@ -127,7 +134,7 @@ func (m Member) metaTail() []byte {
 	}
 	b := append([]byte{kind, byte(len(m.Door.Addr))}, m.Door.Addr...)
 	b = append(b, flags)
-	for _, addr := range []string{m.Standalone.Single, m.Standalone.Sentinel} {
+	for _, addr := range []string{m.Standalone.Single, m.Standalone.Sentinel, m.Standalone.replica} {
 		b = append(binary.AppendUvarint(b, uint64(len(addr))), addr...)
 	}
 	return b
@@ -150,6 +157,7 @@ func (m Member) validate() error {
 		{"Redis address", m.Door.Addr, MaxDoorBytes},
 		{"stand-alone Redis address", m.Standalone.Single, MaxDoorBytes},
 		{"Sentinel address", m.Standalone.Sentinel, MaxDoorBytes},
+		{"Redis replica address", m.Standalone.replica, MaxDoorBytes},
 	} {
 		if len(f.text) > f.most {
 			return fmt.Errorf("%w: the %s has %d bytes, but the limit is %d", errMeta, f.name, len(f.text), f.most)
@@ -194,6 +202,9 @@ func memberOf(n *memberlist.Node) (m Member, err error) {
 	}
 	if len(r.rest) > 0 {
 		m.Standalone.Single, m.Standalone.Sentinel = r.text(), r.text()
+	}
+	if len(r.rest) > 0 {
+		m.Standalone.replica = r.text()
 	}
 	if r.err != nil {
 		return Member{}, r.err

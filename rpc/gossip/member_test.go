@@ -23,7 +23,7 @@ func TestStandaloneMetadata(t *testing.T) {
 		return got
 	}
 	m := number(1)
-	m.Standalone = Standalone{Single: ":6479", Sentinel: strings.Repeat("s", MaxDoorBytes)}
+	m.Standalone = Standalone{Single: ":6479", Sentinel: strings.Repeat("s", MaxDoorBytes), replica: ":6480"}
 	want := m
 	m.Launch = Launch(strings.Repeat("l", 400))
 	if got := read(m); got != want {
@@ -57,7 +57,10 @@ func TestMetadata(t *testing.T) {
 			}
 		}
 		older := m
-		meta = meta[:len(meta)-2]
+		if got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: meta[:len(meta)-1]}); err != nil || got != older {
+			t.Errorf("without the replica port: got %+v, error %v; want %+v", got, err, older)
+		}
+		meta = meta[:len(meta)-3]
 		if got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: meta}); err != nil || got != older {
 			t.Errorf("without Standalone: got %+v, error %v; want %+v", got, err, older)
 		}

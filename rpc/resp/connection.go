@@ -235,7 +235,7 @@ func hello(_ context.Context, s *session, args [][]byte) {
 	s.Integer(protocol)
 	s.Text("id")
 	s.Integer(s.client.id)
-	for _, p := range [...][2]string{{"mode", s.serverMode()}, {"role", "master"}} {
+	for _, p := range [...][2]string{{"mode", s.serverMode()}, {"role", s.helloRole()}} {
 		s.Text(p[0])
 		s.Text(p[1])
 	}

@@ -94,7 +94,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 			continue
 		}
 		if g.result.Modified && g.acks > 0 {
-			s.replicas = int16(g.acks - 1)
+			s.acks = int16(g.acks)
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
 		size += totalLen(g.result.Replies)
@@ -192,7 +192,7 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 			p.misses++
 		}
 	case a.Err == nil:
-		s.replicas = int16(a.Result.Acks - 1)
+		s.acks = int16(a.Result.Acks)
 		st.answer(w, &a.Result, false)
 	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
 		st.answer(w, &a.Result, true)

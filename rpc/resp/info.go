@@ -43,9 +43,7 @@ var sections = []section{
 	{"Memory", infoMemory},
 	{"Persistence", func(context.Context, *session) [][2]any { return [][2]any{{"loading", 0}} }},
 	{"Stats", infoStats},
-	{"Replication", func(context.Context, *session) [][2]any {
-		return [][2]any{{"role", "master"}, {"connected_slaves", 0}}
-	}},
+	{"Replication", infoReplication},
 	{"CPU", func(context.Context, *session) [][2]any { return cpuLines() }},
 	{"Commandstats", func(_ context.Context, s *session) [][2]any { return s.door.commandLines() }},
 	{"Errorstats", func(_ context.Context, s *session) [][2]any {

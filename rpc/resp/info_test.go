@@ -85,3 +85,10 @@ func TestClientsOfTypePubSub(t *testing.T) {
 		c.say("client kill type pubsub", ":1")
 	})
 }
+
+// A backup job must not conclude that it has a new dump.rdb.
+func TestSaveFails(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		start(t).talk(t).expectPipeline("save; bgsave; bgsave schedule; lastsave", strings.Repeat("-"+string(errNoSnapshot)+" ", 3)+":0")
+	})
+}

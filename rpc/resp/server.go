@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"context"
 	"strconv"
 	"time"
@@ -20,35 +19,35 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "role", Arity: 1, Flags: redis.Admin | redis.NoScript | redis.Fast, Group: "server", Since: "2.8.12",
-			Differs: "always reports a master without replicas",
+			Differs: "reports a master and lists no replicas, except on the [replica port](sentinel.md#reading-from-replicas)",
 		},
 		serve: role,
 	},
 	{
 		spec: spec{
 			Name: "lastsave", Arity: 1, Flags: redis.Admin | redis.Fast, Group: "server", Since: "1.0.0",
-			Differs: "saves nothing, because acknowledged writes are already stored",
+			Differs: "always 0, because Chord writes no RDB file",
 		},
-		serve: lastSave,
+		serve: zero,
 	},
 	{
 		spec: spec{
 			Name: "save", Arity: 1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "saves nothing, because acknowledged writes are already stored",
+			Differs: "fails, because Chord writes no RDB file. Use [`chord backup`](backup.md) or `chord export`",
 		},
 		serve: save,
 	},
 	{
 		spec: spec{
 			Name: "bgsave", Syntax: "[SCHEDULE]", Arity: -1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "saves nothing, because acknowledged writes are already stored",
+			Differs: "fails, because Chord writes no RDB file. Use [`chord backup`](backup.md) or `chord export`",
 		},
-		serve: backgroundSave,
+		serve: save,
 	},
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "returns immediately. The reply is the number of replicas that acknowledged the last write, not counting the server that owns the key",
+			Differs: "returns immediately. The reply is the number of replicas that acknowledged the last write, not counting the server that owns the key. Before the first write, it is 1 if any replica is in sync",
 		},
 		serve: wait,
 	},
@@ -109,24 +108,10 @@ func writeTime(w *redis.Reply, t time.Time) {
 	w.Text(strconv.Itoa(t.Nanosecond() / 1000))
 }
 
-func role(_ context.Context, s *session, _ [][]byte) {
-	s.Array(3)
-	s.Text("master")
-	s.Integer(0)
-	s.Array(0)
-}
+// errNoSnapshot makes a backup job fail. After a success, the job would copy a missing or outdated dump.rdb.
+const errNoSnapshot redis.Error = "ERR Chord writes no RDB file; use 'chord backup' or 'chord export dump.rdb' instead"
 
-func lastSave(_ context.Context, s *session, _ [][]byte) { s.Integer(time.Now().Unix()) }
-
-func save(_ context.Context, s *session, _ [][]byte) { s.OK() }
-
-func backgroundSave(_ context.Context, s *session, args [][]byte) {
-	if len(args) > 2 || len(args) == 2 && !bytes.EqualFold(args[1], []byte("schedule")) {
-		s.Fail(redis.ErrSyntax)
-		return
-	}
-	s.Status("Background saving started")
-}
+func save(_ context.Context, s *session, _ [][]byte) { s.Fail(errNoSnapshot) }
 
 func wait(_ context.Context, s *session, args [][]byte) {
 	_, ok := redis.ParseInt(args[1])
@@ -138,7 +123,9 @@ func wait(_ context.Context, s *session, args [][]byte) {
 		s.Fail(redis.Error("ERR timeout is not an integer or out of range"))
 	case timeout < 0:
 		s.Fail(redis.Error("ERR timeout is negative"))
+	case s.acks == 0: // a client that sees connected_slaves takes 0 for a failure, even if its script has written nothing
+		s.Integer(int64(min(s.door.inSyncReplicas(), 1)))
 	default:
-		s.Integer(int64(s.replicas))
+		s.Integer(int64(s.acks - 1))
 	}
 }

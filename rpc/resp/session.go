@@ -33,11 +33,12 @@ type session struct {
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	replicas   int16      // for WAIT: the replicas besides the owner that acknowledged the last write
+	acks       int16      // the replicas that acknowledged the last write, including the owner; 0 before the first write
 	level      node.Level // of reads
 	silent     silence
 	cluster    bool // the connection is on the cluster port
 	standalone bool // the connection is on the stand-alone port
+	replica    bool // it is on the replica port, which is a stand-alone port too
 	noTouch    bool // CLIENT NO-TOUCH
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout

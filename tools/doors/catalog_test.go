@@ -94,7 +94,8 @@ func testPath(t *testing.T, ring []*servers.Chordd, p path, scenarios []*scenari
 // notCompared gives the reason for each command that no scenario sends. A command stands for its subcommands too.
 var notCompared = map[string]string{
 	"cluster": "the replies describe the ring, and the reference is not a Redis Cluster; the cluster clients' tests use it",
-	"bgsave":  "Redis would save in the background, and its replies to SAVE and BGSAVE would then depend on timing",
+	"bgsave":  "Chord writes no RDB file, so it refuses the command",
+	"save":    "as for BGSAVE",
 }
 
 // testComplete checks that each command that the server lists has either a scenario or a reason to have none.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/host/sentinel"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -25,7 +26,9 @@ type Directory struct {
 	Ask       func(ctx context.Context, addr string) (serves bool)
 	Live      *node.Live
 
-	ListenHost string // the IP address on which this server listens for other servers
+	ListenHost string             // the IP address on which this server listens for other servers
+	Ports      PortMap            // for Sentinel clients
+	Sentinel   *sentinel.Sentinel // nil if this server has none
 
 	changes atomic.Uint64 // of what follows
 
@@ -36,6 +39,7 @@ type Directory struct {
 
 	standalone gossip.Standalone // of this server
 	single     string            // the address of its stand-alone listener, even if that is not advertised
+	replica    string            // the same for its replica listener
 }
 
 var _ resp.Ring = (*Directory)(nil)
@@ -44,7 +48,7 @@ var _ resp.Ring = (*Directory)(nil)
 func (d *Directory) Open(setting, addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if setting == RespSingle || setting == RespSentinel {
+	if setting == RespSingle || setting == RespReplica || setting == RespSentinel {
 		d.openStandalone(setting, addr)
 		return
 	}

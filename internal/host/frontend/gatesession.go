@@ -39,7 +39,7 @@ type gatedAsyncSession struct{ *gatedSession }
 // Guard returns the door.Config.Open for the listener of a setting.
 func (g *Gate) Guard(setting string, open func(net.Conn) door.Session) func(net.Conn) door.Session {
 	return func(c net.Conn) door.Session {
-		s := &gatedSession{Session: open(c), gate: g, conn: c, epoch: g.epoch.Load(), standalone: setting == RespSingle}
+		s := &gatedSession{Session: open(c), gate: g, conn: c, epoch: g.epoch.Load(), standalone: setting == RespSingle || setting == RespReplica}
 		s.boundFinish = s.finishWait
 		g.clients.Add(1)
 		if s.epoch%2 == 1 { // accepted just before the Gate closed

@@ -1,29 +1,39 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 
 	"github.com/chordkv/chord/internal/host/sentinel"
+	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/roles"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
-var _ sentinel.Ring = (*Directory)(nil)
+var (
+	_ sentinel.Ring = (*Directory)(nil)
+	_ roles.Ring    = (*Directory)(nil)
+)
 
 // openStandalone records the address of a listener that Sentinel clients use. The caller holds the lock.
 func (d *Directory) openStandalone(setting, addr string) {
+	addr = d.Ports.apply(addr)
 	host, port, _ := net.SplitHostPort(addr)
 	if host == d.ListenHost { // the advertised name stands for this address, and the certificate covers the name
 		addr = net.JoinHostPort("", port)
 	}
 	chosen, _ := SplitAdvertised(d.Advertise) // its port is that of the cluster listener
 	public := announced(addr, d.Addr, chosen)
-	if setting == RespSingle {
+	switch setting {
+	case RespSingle:
 		d.standalone.Single, d.single = public, addr
-	} else {
+	case RespReplica:
+		*roles.ReplicaAddr(&d.standalone), d.replica = public, addr
+	case RespSentinel:
 		d.standalone.Sentinel = public
 	}
 	d.changes.Add(1)
@@ -48,9 +58,8 @@ func (d *Directory) Servers() []sentinel.Server {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	self := serverOf(gossip.Member{Identity: d.Identity, Addr: d.Addr, Standalone: d.standalone})
-	if self.Single == "" { // a loopback port, which only the clients of this machine can use
-		self.Single = d.single
-	}
+	// Loopback ports are not advertised, but the clients of this machine can use them.
+	self.Single, self.Replica = cmp.Or(self.Single, d.single), cmp.Or(self.Replica, d.replica)
 	list := []sentinel.Server{self}
 	for _, m := range members {
 		if m.Identity.Process != d.Identity.Process && m.Addr != d.Addr && d.lost[m.Addr] != unreachable {
@@ -71,7 +80,10 @@ func serverOf(m gossip.Member) sentinel.Server {
 		}
 		return net.JoinHostPort(host, port)
 	}
-	return sentinel.Server{ID: m.Identity.String(), Addr: m.Addr, Single: complete(m.Standalone.Single), Sentinel: complete(m.Standalone.Sentinel)}
+	return sentinel.Server{
+		ID: m.Identity.String(), Addr: m.Addr, Single: complete(m.Standalone.Single),
+		Replica: complete(*roles.ReplicaAddr(&m.Standalone)), Sentinel: complete(m.Standalone.Sentinel),
+	}
 }
 
 // keyIn returns a key of a database of the stand-alone port. All its keys have the same owner.
@@ -94,4 +106,24 @@ func (d *Directory) Owners(ctx context.Context, db int) ([]string, error) {
 func (d *Directory) Available(ctx context.Context, db int) bool {
 	_, err := d.Core.Do(ctx, node.Op{Kind: node.OpGet, Key: keyIn(db)})
 	return err == nil || errors.As(err, new(*node.ConditionError)) // an application may use the key for a collection
+}
+
+// Left records that a server has left the ring permanently. It does nothing if d is nil.
+func (d *Directory) Left(id string) {
+	if d != nil && d.Sentinel != nil {
+		d.Sentinel.Forget(id)
+	}
+}
+
+// InSyncReplicas implements roles.Ring.
+func (d *Directory) InSyncReplicas() int { return replication.InSync(d.Core) }
+
+// Master implements roles.Ring.
+func (d *Directory) Master(db int) (host string, port int) {
+	if d.Sentinel == nil {
+		return "", 0
+	}
+	addr := d.Sentinel.Master(db)
+	host, _, _ = net.SplitHostPort(addr)
+	return host, portOf(addr)
 }

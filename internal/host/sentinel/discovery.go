@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 )
@@ -18,7 +19,13 @@ var sentinelCommands = map[string]command{
 	"sentinels":               withName((*session).sentinels),
 	"replicas":                withName((*session).replicas),
 	"slaves":                  withName((*session).replicas),
+	"ckquorum":                withName((*session).checkQuorum),
 	"myid":                    {run: func(c *session, _ []string) { c.Text(c.sentinel.cfg.Ring.Servers()[0].ID) }},
+
+	// Valkey's names.
+	"get-primary-addr-by-name": {minArgs: 1, maxArgs: 1, run: (*session).masterAddress},
+	"primaries":                {run: (*session).masters},
+	"primary":                  withName((*session).master),
 }
 
 // withName returns a subcommand whose only argument is a master name.
@@ -52,33 +59,59 @@ func (c *session) masterAddress(args []string) {
 }
 
 func (c *session) masters([]string) {
-	others := len(c.sentinel.otherSentinels())
+	members := c.sentinel.members()
 	c.Array(len(c.sentinel.cfg.Names))
 	for _, name := range c.sentinel.cfg.Names {
-		c.describeMaster(name, others)
+		c.describeMaster(name, members)
 	}
 }
 
-func (c *session) master(name Name) { c.describeMaster(name, len(c.sentinel.otherSentinels())) }
+func (c *session) master(name Name) { c.describeMaster(name, c.sentinel.members()) }
 
-func (c *session) describeMaster(name Name, otherSentinels int) {
-	m := c.sentinel.master(name.Database)
-	c.record(name.Text, m.Single, m.ID, "master", "role-reported", "master", "config-epoch", strconv.Itoa(m.epoch), "num-slaves", "0",
-		"num-other-sentinels", strconv.Itoa(otherSentinels), "quorum", strconv.Itoa((otherSentinels+1)/2+1))
+func (c *session) describeMaster(name Name, members []member) {
+	m, others := c.sentinel.master(name.Database), len(otherSentinels(members))
+	c.record(name.Text, m.Single, m.ID, "master", "role-reported", "master", "config-epoch", strconv.Itoa(m.epoch),
+		"num-slaves", strconv.Itoa(len(replicasOf(m.Server, members))),
+		"num-other-sentinels", strconv.Itoa(others), "quorum", strconv.Itoa(majority(others+1)))
 }
+
+func majority(n int) int { return n/2 + 1 }
 
 func (c *session) sentinels(Name) {
-	others := c.sentinel.otherSentinels()
+	others := otherSentinels(c.sentinel.members())
 	c.Array(len(others))
-	for _, server := range others {
-		c.record(server.ID, server.Sentinel, server.ID, "sentinel")
+	for _, m := range others {
+		flags, fields := health("sentinel", !m.down(), m.downSince)
+		c.record(m.ID, m.Sentinel, m.ID, flags, fields...)
 	}
 }
 
-// replicas lists no servers, because some libraries require a replica to answer ROLE with "slave".
-func (c *session) replicas(Name) { c.Array(0) }
+// checkQuorum reports whether a majority of the known Sentinels is up.
+func (c *session) checkQuorum(Name) {
+	others := otherSentinels(c.sentinel.members())
+	known := len(others) + 1
+	usable := len(slices.DeleteFunc(others, member.down)) + 1
+	if usable < majority(known) {
+		c.Fail(redis.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. That is not a majority of the %d known Sentinels", usable, known)))
+		return
+	}
+	c.Status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
+}
 
-// record describes a master or a Sentinel. Predis reads the first fields by position, so their order must not change.
+// health returns the flags of an instance, and the fields that go with them. rueidis ignores the flags, and looks for
+// the field s-down-time.
+func health(role string, usable bool, downSince time.Time) (flags string, fields []string) {
+	if usable {
+		return role, nil
+	}
+	var downFor time.Duration
+	if !downSince.IsZero() {
+		downFor = time.Since(downSince)
+	}
+	return "s_down," + role + ",disconnected", []string{"s-down-time", strconv.FormatInt(downFor.Milliseconds(), 10)}
+}
+
+// record describes an instance. Predis reads the first fields by position, so their order must not change.
 func (c *session) record(name, addr, id, flags string, more ...string) {
 	host, port := split(addr)
 	fields := append([]string{"name", name, "ip", host, "port", port, "runid", id, "flags", flags}, more...)
@@ -114,10 +147,12 @@ func (c *session) info(args []string) {
 func (s *Sentinel) infoSection() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\n", len(s.cfg.Names))
-	sentinels := len(s.otherSentinels()) + 1
+	members := s.members()
+	sentinels := len(otherSentinels(members)) + 1
 	for i, name := range s.cfg.Names {
-		host, port := split(s.master(name.Database).Single)
-		fmt.Fprintf(&b, "master%d:name=%s,status=ok,address=%s:%s,slaves=0,sentinels=%d\r\n", i, name.Text, host, port, sentinels)
+		master := s.master(name.Database).Server
+		host, port := split(master.Single)
+		fmt.Fprintf(&b, "master%d:name=%s,status=ok,address=%s:%s,slaves=%d,sentinels=%d\r\n", i, name.Text, host, port, len(replicasOf(master, members)), sentinels)
 	}
 	return b.String()
 }

@@ -19,7 +19,7 @@ const (
 	// holdDown is how long a new owner must keep a database before it replaces a master that is still up. A returning
 	// server owns its key ranges slightly before its Redis port opens.
 	holdDown = time.Second
-	// startupWait is how long a new Sentinel waits for gossip to list an owner, before it names another server.
+	// startupWait is how long a new Sentinel waits for gossip to list an owner and its successors.
 	startupWait = 2 * time.Second
 )
 
@@ -45,8 +45,14 @@ func (s *Sentinel) Run(ctx context.Context) {
 	resolve := sync.OnceFunc(func() { close(s.resolved) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
+	announced := s.members()
 	for seen := uint64(0); ; {
 		changes := s.cfg.Ring.Changes()
+		if changes != seen {
+			members := s.members()
+			s.announceReplicas(announced, members)
+			announced = members
+		}
 		var refreshes sync.WaitGroup
 		for db := range followers {
 			f := &followers[db]
@@ -99,7 +105,7 @@ type progress int
 const (
 	settled        progress = iota
 	pending                 // the master may be about to change
-	awaitingGossip          // there is no master yet, because the owner is not in the list of servers
+	awaitingGossip          // there is no master yet, because the owner or a successor is not in the list of servers
 )
 
 // update changes the master if necessary.
@@ -108,14 +114,16 @@ func (f *follower) update(ctx context.Context) progress {
 	owners, err := ring.Owners(ctx, f.db)
 	servers := ring.Servers()
 	wanted := choose(servers, owners)
-	ownerListed := err == nil && slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == owners[0] })
+	unlisted := func(addr string) bool {
+		return !slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == addr })
+	}
 
 	if current.Single == "" {
 		starting := time.Since(f.started) < startupWait
 		if starting && err != nil {
 			return pending
 		}
-		if starting && !ownerListed {
+		if starting && slices.ContainsFunc(owners, unlisted) { // some clients ask for the replicas only once
 			return awaitingGossip
 		}
 		f.sentinel.setMaster(f.db, wanted)
@@ -127,7 +135,7 @@ func (f *follower) update(ctx context.Context) progress {
 	if wanted == current {
 		return settled
 	}
-	if !ownerListed && owners[0] == current.Addr {
+	if unlisted(owners[0]) && owners[0] == current.Addr {
 		return pending // the master has just answered the lookup, so the list is out of date
 	}
 	if wanted != f.next {

@@ -3,7 +3,9 @@ package sentinel
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -18,6 +20,7 @@ type Server struct {
 	ID       string
 	Addr     string // for other servers
 	Single   string // the stand-alone Redis port
+	Replica  string // like Single, but it reports the role of a replica
 	Sentinel string
 }
 
@@ -46,6 +49,7 @@ type Sentinel struct {
 	cfg      Config
 	resolved chan struct{} // closed when every database has a master
 	lastID   atomic.Int64  // of a session
+	roster   roster
 
 	mu       sync.Mutex // never held while a session is locked
 	masters  [door.Databases]master
@@ -69,15 +73,14 @@ func (s *Sentinel) master(db int) master {
 	return s.masters[db]
 }
 
+// Master returns the address that the Sentinel names for a database, or "" if it has not found one yet.
+func (s *Sentinel) Master(db int) string { return s.master(db).Single }
+
 // setMaster names a server for a database, and announces the change to subscribers.
 func (s *Sentinel) setMaster(db int, to Server) {
 	s.mu.Lock()
 	from := s.masters[db]
 	s.masters[db] = master{to, from.epoch + 1}
-	sessions := make([]*session, 0, len(s.sessions))
-	for c := range s.sessions {
-		sessions = append(sessions, c)
-	}
 	s.mu.Unlock()
 	if from.Single == "" || from.Single == to.Single {
 		return
@@ -87,22 +90,20 @@ func (s *Sentinel) setMaster(db int, to Server) {
 		if name.Database != db {
 			continue
 		}
-		for _, c := range sessions {
-			// node-redis reacts only to +sdown, because it subscribes to "switch-master" without the plus sign.
-			c.publish("+sdown", fmt.Sprintf("master %s %s", name.Text, spaced(from.Single)))
-			c.publish("+switch-master", fmt.Sprintf("%s %s %s", name.Text, spaced(from.Single), spaced(to.Single)))
-		}
+		// node-redis reacts only to +sdown, because it subscribes to "switch-master" without the plus sign.
+		s.publish("+sdown", fmt.Sprintf("master %s %s", name.Text, spaced(from.Single)))
+		s.publish("+switch-master", fmt.Sprintf("%s %s %s", name.Text, spaced(from.Single), spaced(to.Single)))
 	}
 }
 
-// otherSentinels returns the other servers that have a Sentinel port.
-func (s *Sentinel) otherSentinels() (others []Server) {
-	for _, server := range s.cfg.Ring.Servers()[1:] {
-		if server.Sentinel != "" {
-			others = append(others, server)
-		}
+// publish sends an event to its subscribers.
+func (s *Sentinel) publish(channel, message string) {
+	s.mu.Lock()
+	sessions := slices.Collect(maps.Keys(s.sessions))
+	s.mu.Unlock()
+	for _, c := range sessions {
+		c.publish(channel, message)
 	}
-	return others
 }
 
 func split(addr string) (host, port string) {

@@ -126,7 +126,11 @@ func TestReplies(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		_, dial := start(t, view{servers: []Server{a, b, c, old}, owners: []Server{c}}, new(door.Keys))
 		const master = "$4 name $4 jobs $2 ip $3 ::3 $4 port $4 6479 $5 runid $1 3 $5 flags $6 master $13 role-reported $6 master " +
-			"$12 config-epoch $1 1 $10 num-slaves $1 0 $19 num-other-sentinels $1 1 $6 quorum $1 2"
+			"$12 config-epoch $1 1 $10 num-slaves $1 2 $19 num-other-sentinels $1 1 $6 quorum $1 2"
+		const flagged = " $5 flags $25 s_down,slave,disconnected $11 s-down-time $1 0 $13 role-reported $5 slave $18 master-link-status $3 err " +
+			"$11 master-host $3 ::3 $11 master-port $4 6479 $14 slave-priority $3 100 $17 slave-repl-offset $1 0"
+		const replicas = "*2 *24 $4 name $6 a:6479 $2 ip $1 a $4 port $4 6479 $5 runid $1 1" + flagged +
+			" *24 $4 name $6 b:6479 $2 ip $1 b $4 port $4 6479 $5 runid $1 2" + flagged
 		conn := dial()
 		for _, step := range [][2]string{
 			{"SENTINEL get-master-addr-by-name jobs", "*2 $3 ::3 $4 6479"},
@@ -134,15 +138,17 @@ func TestReplies(t *testing.T) {
 			{"SENTINEL master jobs", "*20 " + master},
 			{"SENTINEL masters", "*2 *20 " + master + " *20 " + strings.Replace(master, "$4 jobs", "$3 db0", 1)},
 			{"SENTINEL sentinels jobs", "*1 *10 $4 name $1 2 $2 ip $1 b $4 port $5 26379 $5 runid $1 2 $5 flags $8 sentinel"},
-			{"SENTINEL replicas jobs\r\nSENTINEL slaves db0", "*0 *0"},
+			{"SENTINEL replicas jobs\r\nSENTINEL slaves db0", replicas + " " + replicas},
+			{"SENTINEL ckquorum jobs", "+OK 2 usable Sentinels. Quorum and failover authorization can be reached"},
+			{"SENTINEL get-primary-addr-by-name jobs", "*2 $3 ::3 $4 6479"},
 			{"SENTINEL sentinels other", "-ERR No such master with that name"},
 			{"SENTINEL master", "-ERR wrong number of arguments for 'sentinel|master' command"},
 			{"SENTINEL failover jobs", "-ERR unknown subcommand 'failover'"},
 			{"PUBLISH +sdown x", "-ERR unknown command 'PUBLISH'; this is a Sentinel port, and data is served on the --resp-single port"},
 			{"ROLE", "*2 $8 sentinel *2 $4 jobs $3 db0"},
 			{"INFO server", "$62 # Server redis_version:" + redisVersion + " redis_mode:sentinel run_id:1"},
-			{"INFO Sentinel", "$165 # Sentinel sentinel_masters:2 master0:name=jobs,status=ok,address=::3:6479,slaves=0,sentinels=2 " +
-				"master1:name=db0,status=ok,address=::3:6479,slaves=0,sentinels=2"},
+			{"INFO Sentinel", "$165 # Sentinel sentinel_masters:2 master0:name=jobs,status=ok,address=::3:6479,slaves=2,sentinels=2 " +
+				"master1:name=db0,status=ok,address=::3:6479,slaves=2,sentinels=2"},
 			{"CLIENT SETINFO lib-name x\r\nCLIENT SETNAME app\r\nCLIENT GETNAME\r\nPING", "+OK +OK $3 app +PONG"},
 			{"SUBSCRIBE x y\r\nPING", "*3 $9 subscribe $1 x :1 *3 $9 subscribe $1 y :2 *2 $4 pong $0"},
 			{"ROLE", "-ERR Can't execute 'role': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT are allowed in this context"},
@@ -226,6 +232,45 @@ func TestFirstAnswerWaitsForGossip(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Clients that ask for the replicas only once must not get the list of a server that has not met the others yet.
+func TestFirstReplicasWaitForGossip(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		ring, dial := start(t, view{servers: []Server{a}, owners: []Server{a, b}}, new(door.Keys))
+		conn := dial()
+		go io.WriteString(conn, "SENTINEL replicas jobs\r\n")
+		time.Sleep(startupWait / 2)
+		ring.set(view{servers: []Server{a, b}, owners: []Server{a, b}})
+		if got := conn.receive(startupWait); !strings.Contains(got, b.Single) {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestReplicaEventsAndQuorum(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		ring, dial := start(t, view{servers: []Server{a}, owners: []Server{a}}, new(door.Keys))
+		subscriber, asker, withPort := dial(), dial(), b
+		withPort.Replica = "b:6480"
+		subscriber.want("PSUBSCRIBE *", "*3 $10 psubscribe $1 * :1")
+		const ok = "+OK 2 usable Sentinels. Quorum and failover authorization can be reached"
+		for _, step := range []struct {
+			servers       []Server
+			event, quorum string
+		}{
+			{[]Server{a, withPort}, "+slave", ok},
+			{[]Server{a}, "+sdown", "-NOQUORUM 1 usable Sentinels. That is not a majority of the 2 known Sentinels"},
+			{[]Server{a, withPort}, "-sdown", ok},
+		} {
+			ring.set(view{servers: step.servers, owners: []Server{a}})
+			got := subscriber.receive(time.Minute)
+			if !strings.Contains(got, step.event+" $33 slave b:6480 b 6480 @ jobs a 6479") || strings.Count(got, "jobs") != 1 {
+				t.Errorf("got %q, want %s", got, step.event)
+			}
+			asker.want("SENTINEL ckquorum jobs", step.quorum)
+		}
+	})
 }
 
 func TestParseNames(t *testing.T) {

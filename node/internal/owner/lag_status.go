@@ -47,6 +47,33 @@ func (o *Owner) Replication() *replication.Status {
 	return s
 }
 
+// InSyncReplicas implements replication.InSync.
+func (o *Owner) InSyncReplicas() int {
+	var counts []int
+	now := o.Steady()
+	for _, n := range o.Nodes {
+		for _, rng := range n.serving(now) {
+			count := 0
+			for _, m := range rng.Group[1:] {
+				if n.upToDate(m, rng, now) {
+					count++
+				}
+			}
+			counts = append(counts, count)
+		}
+	}
+	if len(counts) == 0 {
+		return 0
+	}
+	return slices.Min(counts)
+}
+
+// upToDate reports whether a member of a range's replica set is up and in sync.
+func (n *Node) upToDate(m kv.Member, rng *Range, now time.Time) bool {
+	known, absent := n.lags.of(m), n.absent(m, now) > 0
+	return known.inSync(rng.Arc, now) && !absent
+}
+
 // serving returns the ranges that the node is serving. A node gives up its ranges while it re-elects itself, and
 // requests wait meanwhile. Those ranges still count, unless the election is slow.
 func (n *Node) serving(now time.Time) []*Range {
@@ -90,8 +117,7 @@ func (n *Node) isDown(m kv.Member, now time.Time) bool {
 func (n *Node) membersBehind(rng *Range, now time.Time) (behind []replication.Lag) {
 	o := n.owner
 	for _, m := range rng.Group[1:] {
-		known, absent := n.lags.of(m), n.absent(m, now) > 0
-		if known.inSync(rng.Arc, now) && !absent {
+		if n.upToDate(m, rng, now) {
 			continue
 		}
 		l := replication.Lag{Addr: m.Addr, Share: rng.Arc.Share()}

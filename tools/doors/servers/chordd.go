@@ -59,6 +59,7 @@ type Addresses struct {
 	Memcached string `json:"memcached"`     // where memcached clients connect
 	Single    string `json:"resp-single"`   // empty unless the arguments ask for it
 	Sentinel  string `json:"resp-sentinel"` // the same
+	Replica   string `json:"resp-replica"`  // the same
 	Admin     string `json:"admin"`         // URL of the admin port
 }
 
