@@ -113,12 +113,12 @@ func (c commands) find(name []byte) *command {
 func (c commands) resolve(args [][]byte) (*command, error) {
 	cmd := c.find(args[0])
 	if cmd == nil {
-		return nil, redis.UnknownCommand(args)
+		return nil, unknownCommand(args)
 	}
 	if cmd.sub != nil && len(args) > 1 {
 		sub := cmd.find(args[1])
 		if sub == nil {
-			return nil, redis.Error("ERR unknown subcommand '" + redis.Excerpt(args[1], 128) + "'. Try " + strings.ToUpper(cmd.Name) + " HELP.")
+			return nil, unknownSubcommand(cmd, args[1])
 		}
 		cmd = sub
 	}
