@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/sentinel"
+	"github.com/chordkv/chord/internal/sharedscripts"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -72,7 +73,7 @@ type doors struct {
 
 // build creates the configured doors, which accept no connections until open is called. Even without any, it makes the
 // server run the Redis commands that other servers send to it.
-func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err error) {
+func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringServer *rpc.Server) (err error) {
 	if d.client, err = d.localClient.client(); err != nil {
 		return err
 	}
@@ -126,6 +127,7 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 	}
 	d.tunnels = door.NewServer(configure(frontend.Resp)) // not gated, because operators need the error replies
 	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
+	protocols.ShareScripts(sharedscripts.Server{Addr: d.local.Addr, Process: d.core, RPC: ringServer, Peers: d.localClient.member.peers})
 	return nil
 }
 

@@ -126,7 +126,7 @@ func (s *session) onlyJoinsPipeline(cmd *command, args [][]byte) bool {
 	case cmd.Name == "eval", cmd.Name == "eval_ro":
 		return declaresKeys(args) && lua.Cached(s.door.scripts, args[1])
 	case cmd.Name == "evalsha", cmd.Name == "evalsha_ro":
-		return declaresKeys(args)
+		return declaresKeys(args) && lua.ByDigest(s.door.scripts, args[1]) != nil
 	}
 	return cmd.Name == "ping" && len(args) == 1 // a message could have to wait for memory
 }

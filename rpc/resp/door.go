@@ -17,6 +17,7 @@ import (
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/internal/keylock"
+	"github.com/chordkv/chord/rpc/internal/scriptsearch"
 )
 
 // Config configures a [Door].
@@ -72,6 +73,8 @@ type Door struct {
 	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
 	routes     [len(routeNames)]atomic.Int64
 	renames    keylock.Table // see lockTags
+
+	ringScripts *scriptsearch.Service // nil if scripts are not shared with other servers
 
 	streamNodeEntries atomic.Int64 // set by CONFIG SET; 0 means the default
 

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/scriptsearch"
 )
 
 // pipeline holds the commands on keys that a client sent together. Commands on the same key run in order, and commands
@@ -47,6 +48,8 @@ type pipeline struct {
 	taken   int             // bytes of input
 	blocked *blockedCommand // the last command, if it is a blocking pop
 	feeding feeding         // see precedence.go
+
+	scriptSearch *scriptsearch.Search // of the run; nil until it needs one
 
 	// These fields save allocations.
 	v          redis.Value    // of the current read; zero between reads

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -25,7 +24,7 @@ var scriptCommands = []command{
 	{
 		spec: spec{
 			Name: "evalsha", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, Flags: redis.NoScript | redis.MovableKeys, Group: "scripting", Since: "2.6.0",
-			Differs: "each server has its own script cache",
+			Differs: redis.NeedsOneTag,
 		},
 		plan: evalSum,
 	},
@@ -39,7 +38,7 @@ var scriptCommands = []command{
 	{
 		spec: spec{
 			Name: "evalsha_ro", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, Flags: redis.NoScript | redis.ReadOnly | redis.MovableKeys, Group: "scripting", Since: "7.0.0",
-			Differs: "each server has its own script cache",
+			Differs: redis.NeedsOneTag,
 		},
 		plan: evalSum,
 	},
@@ -49,7 +48,6 @@ var scriptCommands = []command{
 			{
 				spec: spec{
 					Name: "script|load", Syntax: "script", Arity: 3, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "each server has its own script cache",
 				},
 				serve: loadScript,
 			},
@@ -60,7 +58,7 @@ var scriptCommands = []command{
 			{
 				spec: spec{
 					Name: "script|flush", Syntax: "[ASYNC | SYNC]", Arity: -2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "in an encrypted ring, it requires write access to all keys",
+					Differs: "skips unreachable servers, and a script that is in use may survive. In an encrypted ring, it requires write access to all keys",
 				},
 				serve: flushScripts,
 			},
@@ -107,14 +105,16 @@ func loadScript(ctx context.Context, s *session, args [][]byte) {
 	s.Text(p.Sum)
 }
 
-func scriptsExist(_ context.Context, s *session, args [][]byte) {
+// scriptsExist fetches the scripts that only other servers have, because the client is about to run them.
+func scriptsExist(ctx context.Context, s *session, args [][]byte) {
 	s.Array(len(args) - 2)
-	for _, sum := range args[2:] {
-		s.Bool(s.door.scripts.Find(strings.ToLower(string(sum))) != nil)
+	for _, digest := range args[2:] {
+		_, _, err := s.findScript(ctx, digest)
+		s.Bool(err == nil)
 	}
 }
 
-func flushScripts(_ context.Context, s *session, args [][]byte) {
+func flushScripts(ctx context.Context, s *session, args [][]byte) {
 	if len(args) > 3 || len(args) == 3 && !bytes.EqualFold(args[2], []byte("sync")) && !bytes.EqualFold(args[2], []byte("async")) {
 		s.Fail(redis.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option"))
 		return
@@ -123,7 +123,10 @@ func flushScripts(_ context.Context, s *session, args [][]byte) {
 		s.Fail(redis.Error("NOPERM the script cache is shared by all clients, so flushing it requires write access to all keys"))
 		return
 	}
-	s.door.scripts.Flush()
+	if s.door.ringScripts != nil {
+		s.scriptSearch(ctx).Flush(ctx)
+	}
+	s.door.scripts.Flush() // even if the search has no time left
 	s.OK()
 }
 
@@ -136,17 +139,11 @@ func eval(ctx context.Context, s *session, args [][]byte) {
 }
 
 func evalSum(ctx context.Context, s *session, args [][]byte) {
-	const unknown redis.Error = "NOSCRIPT No matching script. Please use EVAL."
-	if len(args[1]) != 40 { // before the number of keys is looked at
-		s.pipeline.addError(unknown)
+	if len(args[1]) != lua.DigestBytes { // before the number of keys is looked at
+		s.pipeline.addError(errNoScript)
 		return
 	}
-	s.run(ctx, args, func(sum []byte) (*lua.Program, bool, error) {
-		if p := s.door.scripts.Find(strings.ToLower(string(sum))); p != nil {
-			return p, false, nil
-		}
-		return nil, false, unknown
-	})
+	s.run(ctx, args, func(digest []byte) (*lua.Program, bool, error) { return s.findScript(ctx, digest) })
 }
 
 // run adds a script to the pipeline. find returns the script, and whether this server has just compiled it.

@@ -147,7 +147,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	if s.client.inMulti.Load() != queued {
 		s.client.inMulti.Store(queued)
 	}
-	p.renewed = nil
+	p.renewed, p.scriptSearch = nil, nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
 		pipelines.Put(p) // but not after a panic

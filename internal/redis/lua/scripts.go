@@ -116,6 +116,26 @@ func (s *Scripts) Find(sum string) *Program {
 	return s.use(s.programs[sum])
 }
 
+// DigestBytes is the length of a script's SHA-1 in hexadecimal.
+const DigestBytes = 40
+
+// ByDigest is s.Find for a digest as a client sends it, in any case. It allocates nothing.
+func ByDigest(s *Scripts, digest []byte) *Program {
+	if len(digest) != DigestBytes {
+		return nil
+	}
+	var lower [DigestBytes]byte
+	for i, c := range digest {
+		if c >= 'A' && c <= 'F' {
+			c |= 0x20
+		}
+		lower[i] = c
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.use(s.programs[string(lower[:])])
+}
+
 // Cached reports whether s has compiled the script with the given source.
 func Cached(s *Scripts, source []byte) bool { return s.findSource(source) != nil }
 

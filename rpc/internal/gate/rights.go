@@ -59,6 +59,8 @@ var rights = map[string]roles{
 
 	chordv1.CountService_CountKeys_FullMethodName: processes,
 
+	chordv1.ScriptService_Script_FullMethodName: processes,
+
 	chordv1.BridgeService_Connect_FullMethodName: processes,
 
 	chordv1.ProgramService_Run_FullMethodName:   processes,

@@ -34,6 +34,8 @@ type remote struct {
 	pins     atomic.Int64                 // long-lived connections and streams, which keep the remote from being idle
 	lastUsed atomic.Int64                 // nanoseconds since 1970
 	ending   atomic.Pointer[reach.Ending] // set when the remote is replaced
+
+	deniesScripts atomic.Bool // see Script
 }
 
 // newRemote returns a remote that connects with its first call.
@@ -66,6 +68,7 @@ func (r *remote) watch(lost func(addr string)) {
 	for was := connectivity.Idle; was != connectivity.Shutdown; {
 		r.conn.WaitForStateChange(context.Background(), was) // close ends the wait
 		is := r.conn.GetState()
+		r.deniesScripts.Store(false) // the peer may have been upgraded
 		broke := was == connectivity.Ready && is != connectivity.Ready && is != connectivity.Shutdown
 		if broke && r.ending.Load() == nil {
 			lost(r.addr)

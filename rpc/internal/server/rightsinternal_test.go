@@ -34,7 +34,7 @@ var callable = map[string]string{
 	"chord.v1.AdminService/Status": "o", "chord.v1.AdminService/Ring": "o", "chord.v1.AdminService/Trace": "o", "chord.v1.AdminService/Repair": "o",
 	"chord.v1.AdminService/Dashboard": "o", "chord.v1.AdminService/Recover": "o",
 	"chord.v1.AdminService/Backup": "o", "chord.v1.AdminService/Leave": "o", "chord.v1.AdminService/Drain": "o",
-	"chord.v1.ProgramService/Run": "p", "chord.v1.ProgramService/Claim": "p",
+	"chord.v1.ProgramService/Run": "p", "chord.v1.ProgramService/Claim": "p", "chord.v1.ScriptService/Script": "p",
 	"chord.v1.ObserveService/Observe": "po", "chord.v1.BridgeService/Connect": "p",
 	"chord.v1.AccessService/Enter": "n", "chord.v1.AccessService/Login": "ocl", "chord.v1.AccessService/Access": "o", "chord.v1.AccessService/Revoke": "o",
 	"grpc.health.v1.Health/Check": "poc", "grpc.health.v1.Health/Watch": "poc", "grpc.health.v1.Health/List": "poc",
@@ -60,6 +60,7 @@ func TestRights(t *testing.T) {
 	local := &self.Local{Addr: lis.Addr().String(), Config: node.DefaultConfig()}
 	self.SetLinks(local, noRoutes{})
 	s := NewServer(local, nil, ServerOptions{Access: access.NewGuard(certificates(keys)), Admin: &AdminOptions{}, Observe: func(*chordv1.ObserveRequest) *chordv1.ObserveResponse { return nil }})
+	RegisterScripts(s, chordv1.UnimplementedScriptServiceServer{})
 	go func() { _ = s.Serve(lis) }()
 	defer s.Stop()
 
