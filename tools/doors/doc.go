@@ -3,5 +3,5 @@
 // under load, and exceed limits. The package is a separate module, so that the main module does not depend on client
 // libraries.
 //
-// Tests that need redis-server or memcached are skipped if that program is not installed.
+// Tests that need another program, such as redis-server, are skipped if it is not installed.
 package doors
