@@ -24,10 +24,16 @@ func startNode(t *testing.T, program string, packages []string, args ...string) 
 	if out, err := exec.Command("npm", append(install, packages...)...).CombinedOutput(); err != nil {
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
+	return startScript(t, []string{"NODE_PATH=" + filepath.Join(prefix, "node_modules")}, "node", program, args...)
+}
+
+// startScript is like startNode for any interpreter, but installs nothing. It adds env to the environment.
+func startScript(t *testing.T, env []string, interpreter, program string, args ...string) (ask func(line string) string) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a program that hangs
 	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, "node", append([]string{program}, args...)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "NODE_PATH="+filepath.Join(prefix, "node_modules")), t.Output()
+	cmd := exec.CommandContext(ctx, interpreter, append([]string{program}, args...)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), t.Output()
 	in, err := cmd.StdinPipe()
 	must(t, err)
 	out, err := cmd.StdoutPipe()
