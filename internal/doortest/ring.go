@@ -73,12 +73,21 @@ func Start(t testing.TB, n int) []*Process {
 func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Context, network, addr string) (net.Conn, error)) []*Process {
 	t.Helper()
 	processes := make([]*Process, len(listeners))
-	var members []ring.Ref
 	keys := access.NewKeys([]access.Secret{access.NewSecret()})
 	for i, l := range listeners {
 		addr := l.Addr().String()
-		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys, store.NewMemory())
-		processes[i], members = p, append(members, p.Core.Nodes()...)
+		processes[i] = start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys, store.NewMemory())
+	}
+	bootstrap(t, processes)
+	return processes
+}
+
+// bootstrap makes one ring of new servers.
+func bootstrap(t testing.TB, processes []*Process) {
+	t.Helper()
+	var members []ring.Ref
+	for _, p := range processes {
+		members = append(members, p.Core.Nodes()...)
 	}
 	all, err := node.NewMembership(members)
 	if err != nil {
@@ -90,12 +99,12 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 			t.Fatal(err)
 		}
 	}
-	return processes
 }
 
 // start returns a server that has not joined a ring yet. If keys is not nil, the server uses encryption.
 func start(
 	t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys, records node.Store,
+	peering ...rpc.PeersOption,
 ) *Process {
 	t.Helper()
 	identity := node.Identity{VNodes: 4, Incarnation: 1}
@@ -103,7 +112,6 @@ func start(
 	p := &Process{local: &rpc.Local{Identity: identity, Addr: addr, Config: node.DefaultConfig()}, live: node.NewLive()}
 	here := &rpc.Here{Addr: addr, Dial: dial}
 	options := rpc.ServerOptions{Go: p.live.Go}
-	var peering []rpc.PeersOption
 	if keys != nil {
 		certificates := access.NewCertificates(keys, access.CertificateOptions{
 			Process: identity.Process, Ring: func() string { return "" }, Now: time.Now,

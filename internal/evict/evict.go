@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/node"
 )
 
@@ -78,6 +79,7 @@ func (c *Cache) choose(d *database, sample []candidate, expected int, bytes int6
 			d.refresh(c.store, victim.place, key)
 		} else if d.unchanged(victim) {
 			deletes = append(deletes, node.Op{Kind: node.OpDelete, Key: key, If: node.IfVersion, Version: r.Version})
+			feed.Label(&deletes[len(deletes)-1], feed.Evicted)
 			bytes -= victim.size + d.pagesOf(victim.head)
 		}
 	}

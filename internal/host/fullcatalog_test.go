@@ -59,7 +59,7 @@ const keyCases = `append @str x; bitcount @str; bitfield @str set u8 0 7; bitfie
 // otherCases has a case for each remaining command. Some of them fail for reasons that have nothing to do with space.
 const otherCases = `acl whoami; asking; auth x; bgsave; client getname; client id; client info; client kill id 0; client list
 	client no-evict on; client no-touch on; client reply on; client setinfo lib-name x; client setname x
-	client tracking off; cluster countkeysinslot 1; cluster getkeysinslot 1 1; cluster info; cluster keyslot k
+	client caching yes; client tracking off; cluster countkeysinslot 1; cluster getkeysinslot 1 1; cluster info; cluster keyslot k
 	cluster myid; cluster nodes; cluster shards; cluster slots; command count; command docs get; command getkeys get k
 	command info get; command list; config get maxmemory; config resetstat; config set x y; dbsize; discard; echo x
 	eval return 0; eval_ro return 0; evalsha x 0; evalsha_ro x 0; exec; function flush; hello; info; keys none; lastsave

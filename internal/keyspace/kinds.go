@@ -15,6 +15,7 @@ const (
 	JournalPrefix   = Reserved + "journal\x00"
 	ReplyPrefix     = Reserved + "reply\x00"
 	AccessPrefix    = Reserved + "access."
+	SettingPrefix   = Reserved + "setting."
 )
 
 // minPageKey is the length of a page's key if its tag is empty.
@@ -32,6 +33,7 @@ const (
 	Journal
 	Reply
 	Access
+	Setting
 	Unknown // begins with Reserved, but is of none of the other kinds
 )
 
@@ -52,6 +54,8 @@ func KindOf(key []byte) Kind {
 		return Reply
 	case hasPrefix(key, AccessPrefix):
 		return Access
+	case hasPrefix(key, SettingPrefix):
+		return Setting
 	case DatabaseOf(key) > 0:
 		return User
 	}

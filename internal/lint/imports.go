@@ -33,6 +33,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/defaults", "ring node/kv"},
 	{"internal/census", "ring node/kv"},
 	{"internal/forced", "ring"},
+	{"internal/feed", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
@@ -66,7 +67,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
-	"internal/bulk", "internal/census", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

@@ -61,6 +61,7 @@ func bitField(readOnly bool) func([][]byte) (Change, error) {
 			return nil, errFieldReadOnly
 		}
 		return func(v *Value, w *Reply) {
+			defer v.notifyBits(v.Mark())
 			err := v.plain()
 			if lastWritten >= 0 { // as in Redis, the string grows even if all writes overflow and fail
 				err = v.growToBit(lastWritten)

@@ -49,9 +49,9 @@ func bitOp(args [][]byte) ([][]byte, Txn, error) {
 			size = max(size, len(v.bytes))
 		}
 		if size == 0 {
-			destination.remove()
+			destination.deleteKey()
 		} else if destination.charge(size) == nil {
-			destination.set(combineBits(name, sources, size))
+			destination.setString(combineBits(name, sources, size), expiry{})
 		}
 		w.Integer(int64(size))
 	}, nil

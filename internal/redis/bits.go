@@ -106,6 +106,7 @@ func setBit(args [][]byte) (Change, error) {
 		return nil, errBit
 	}
 	return func(v *Value, w *Reply) {
+		defer v.notifyBits(v.Mark())
 		if err := v.growToBit(at); err != nil {
 			w.Fail(err)
 			return

@@ -30,7 +30,7 @@ func popWaiting(at listEnd) func([][]byte) (*Blocking, error) {
 		last := len(args) - 1
 		timeout, err := parseTimeout(args[last])
 		return &Blocking{Keys: args[:last], Form: node.List, Timeout: timeout, Take: func(key []byte) Change {
-			return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+			return editCollection(node.List, at.popEvent(), func(list *collection.Collection, w *Reply) bool {
 				if list.Len() == 0 {
 					return false
 				}

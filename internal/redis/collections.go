@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -95,14 +96,14 @@ func readCollection(form node.Form, say func(c *collection.Collection, w *Reply)
 }
 
 // editCollection returns a change that may modify a collection. do writes the reply and reports whether it modified
-// anything.
-func editCollection(form node.Form, do func(c *collection.Collection, w *Reply) (changed bool)) Change {
-	return func(v *Value, w *Reply) { v.editCollection(form, w, do) }
+// anything. If so, the event is recorded.
+func editCollection(form node.Form, event feed.Event, do func(c *collection.Collection, w *Reply) (changed bool)) Change {
+	return func(v *Value, w *Reply) { v.editCollection(form, event, w, do) }
 }
 
 // editCollection runs the change that the function editCollection returns. Frequent commands call it directly, which
 // saves the allocation of do.
-func (v *Value) editCollection(form node.Form, w *Reply, do func(c *collection.Collection, w *Reply) (changed bool)) {
+func (v *Value) editCollection(form node.Form, event feed.Event, w *Reply, do func(c *collection.Collection, w *Reply) (changed bool)) {
 	c, err := v.collection(form)
 	if err != nil {
 		w.Fail(err)
@@ -110,6 +111,7 @@ func (v *Value) editCollection(form node.Form, w *Reply, do func(c *collection.C
 	}
 	if do(c, w) {
 		v.commit(form, c)
+		v.notify(event)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"strconv"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
 )
@@ -32,6 +33,7 @@ func incrementBy(sign int64) func([][]byte) (Change, error) {
 				w.Fail(ErrOverflow)
 			default:
 				v.edit(strconv.AppendInt(nil, old+n, 10))
+				v.notify(feed.IncrBy)
 				w.Integer(old + n)
 			}
 		}, nil
@@ -91,6 +93,7 @@ func addFloat(args [][]byte) (Change, error) {
 		default:
 			sum := redisfloat.Format(redisfloat.Sum(old, n))
 			v.edit(sum)
+			v.notify(feed.IncrByFloat)
 			w.Bulk(sum)
 		}
 	}, nil

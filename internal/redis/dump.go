@@ -3,6 +3,7 @@ package redis
 import (
 	"errors"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/node"
@@ -159,7 +160,7 @@ func (v *Value) restore(payload []byte, e expiry) error {
 		}
 	}
 	if e.past(v.now) {
-		v.remove()
+		v.deleteKey()
 		return nil
 	}
 	if decoded.Form == node.Plain {
@@ -168,6 +169,7 @@ func (v *Value) restore(payload []byte, e expiry) error {
 		v.replace(decoded.Form, decoded.Items)
 	}
 	v.expire(e)
+	v.notify(feed.Restore)
 	return nil
 }
 

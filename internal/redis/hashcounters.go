@@ -3,6 +3,7 @@ package redis
 import (
 	"strconv"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
@@ -10,8 +11,8 @@ import (
 
 // changeField returns a change that computes a field's new value from its old one, which is 0 for a missing field. next
 // writes the reply unless it returns an error.
-func changeField(field []byte, next func(old []byte, w *Reply) ([]byte, error)) Change {
-	return editCollection(node.Hash, func(hash *collection.Collection, w *Reply) bool {
+func changeField(field []byte, event feed.Event, next func(old []byte, w *Reply) ([]byte, error)) Change {
+	return editCollection(node.Hash, event, func(hash *collection.Collection, w *Reply) bool {
 		old, found := collection.Get(hash, field)
 		if !found {
 			old = []byte("0")
@@ -32,7 +33,7 @@ func addToField(args [][]byte) (Change, error) {
 	if !ok {
 		return nil, ErrInteger
 	}
-	return changeField(args[1], func(old []byte, w *Reply) ([]byte, error) {
+	return changeField(args[1], feed.HIncrBy, func(old []byte, w *Reply) ([]byte, error) {
 		before, ok := ParseInt(old)
 		sum := before + n
 		switch {
@@ -55,7 +56,7 @@ func addFloatToField(args [][]byte) (Change, error) {
 	case n.IsInf():
 		return nil, Error("ERR value is NaN or Infinity")
 	}
-	return changeField(args[1], func(old []byte, w *Reply) ([]byte, error) {
+	return changeField(args[1], feed.HIncrByFloat, func(old []byte, w *Reply) ([]byte, error) {
 		before, ok := redisfloat.Parse(old)
 		switch {
 		case !ok:

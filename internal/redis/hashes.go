@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -45,7 +46,7 @@ var hashCommands = []Command{
 	},
 	{
 		Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "hash", Since: "2.0.0",
-		ParseKey: removeNames(node.Hash),
+		ParseKey: removeNames(node.Hash, feed.HDel),
 	},
 	{
 		Name: "hexists", Syntax: "key field", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "hash", Since: "2.0.0",
@@ -95,7 +96,7 @@ func setFields(name string, say func(w *Reply, added int)) func([][]byte) (Chang
 			return nil, WrongArity(name)
 		}
 		return func(v *Value, w *Reply) {
-			v.editCollection(node.Hash, w, func(hash *collection.Collection, w *Reply) bool {
+			v.editCollection(node.Hash, feed.HSet, w, func(hash *collection.Collection, w *Reply) bool {
 				before := hash.Len()
 				hash.Put(fields)
 				say(w, hash.Len()-before)
@@ -108,7 +109,7 @@ func setFields(name string, say func(w *Reply, added int)) func([][]byte) (Chang
 func replyLen(c *collection.Collection, w *Reply) { w.Integer(int64(c.Len())) }
 
 func setNewField(args [][]byte) (Change, error) {
-	return editCollection(node.Hash, func(hash *collection.Collection, w *Reply) bool {
+	return editCollection(node.Hash, feed.HSet, func(hash *collection.Collection, w *Reply) bool {
 		fresh := hash.Find(args[1])[0] == nil
 		w.Bool(fresh)
 		if fresh {
@@ -155,9 +156,9 @@ func getFields(args [][]byte) (Change, error) {
 }
 
 // removeNames returns the ParseKey of HDEL, SREM or ZREM.
-func removeNames(form node.Form) func([][]byte) (Change, error) {
+func removeNames(form node.Form, event feed.Event) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
-		return editCollection(form, func(c *collection.Collection, w *Reply) bool {
+		return editCollection(form, event, func(c *collection.Collection, w *Reply) bool {
 			removed := c.Remove(args[1:]...)
 			w.Integer(int64(removed))
 			return removed > 0

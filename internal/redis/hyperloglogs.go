@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/chordkv/chord/internal/redis/hyperloglog"
+import (
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/redis/hyperloglog"
+)
 
 const (
 	errNotSketch     Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
@@ -53,6 +56,7 @@ func (v *Value) putSketch(s *hyperloglog.Sketch) error {
 	}
 	v.edit(s.Bytes())
 	v.private = s.Dense() // a sparse sketch may have written to its spare capacity
+	v.notify(feed.PFAdd)
 	return nil
 }
 

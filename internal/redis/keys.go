@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/chordkv/chord/node"
 )
@@ -70,7 +71,7 @@ var keyCommands = []Command{
 
 func del(v *Value, w *Reply) {
 	w.Bool(v.found)
-	v.remove()
+	v.deleteKey()
 }
 
 // quickDel deletes the key only if it exists, so that the count is right and a missing key leaves no tombstone.
@@ -111,7 +112,7 @@ func persist(v *Value, w *Reply) {
 	timed := v.found && !v.expiry.never()
 	w.Bool(timed)
 	if timed {
-		v.expire(expiry{})
+		v.setExpiry(expiry{})
 	}
 }
 
@@ -129,7 +130,7 @@ func expireCommand(name, unit, since string, s scale) Command {
 				done := v.found && when.allow(v, e)
 				w.Bool(done)
 				if done {
-					v.expire(e)
+					v.setExpiry(e)
 				}
 			}, nil
 		},
@@ -140,6 +141,8 @@ func expireCommand(name, unit, since string, s scale) Command {
 				return node.Op{}, nil
 			case e.in < 0 || e.at == 1:
 				return quickDel(nil)
+			case e.past(time.Now().UnixMilli()): // the owner's clock decides whether this deletes the key
+				return node.Op{}, nil
 			}
 			return node.Op{Kind: node.OpTouch, TTL: e.in, Expires: e.at}, answerDone
 		},

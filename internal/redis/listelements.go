@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -56,14 +57,19 @@ func listTrim(args [][]byte) (Change, error) {
 	if !ok || !ok2 {
 		return nil, ErrInteger
 	}
-	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-		before := list.Len()
-		from, to := indexRange(list, first, last)
-		list.Cut(to, before)
-		list.Cut(0, from)
-		w.OK()
-		return list.Len() < before
-	}), nil
+	return func(v *Value, w *Reply) {
+		v.editCollection(node.List, feed.LTrim, w, func(list *collection.Collection, w *Reply) bool {
+			before := list.Len()
+			from, to := indexRange(list, first, last)
+			list.Cut(to, before)
+			list.Cut(0, from)
+			w.OK()
+			if before > 0 && list.Len() == before { // Redis sends the event even if nothing is removed
+				v.notify(feed.LTrim)
+			}
+			return list.Len() < before
+		})
+	}, nil
 }
 
 func listIndex(args [][]byte) (Change, error) {
@@ -81,7 +87,7 @@ func listIndex(args [][]byte) (Change, error) {
 }
 
 func listSet(args [][]byte) (Change, error) {
-	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+	return editCollection(node.List, feed.LSet, func(list *collection.Collection, w *Reply) bool {
 		index, ok := ParseInt(args[1])
 		switch at, found := indexIn(list, index); {
 		case list.Len() == 0:
@@ -109,7 +115,7 @@ func listInsert(args [][]byte) (Change, error) {
 		return nil, ErrSyntax
 	}
 	pivot, element := search{element: args[2], rank: 1, count: 1}, args[3]
-	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+	return editCollection(node.List, feed.LInsert, func(list *collection.Collection, w *Reply) bool {
 		if list.Len() == 0 {
 			w.Integer(0)
 			return false
@@ -136,7 +142,7 @@ func listRemove(args [][]byte) (Change, error) {
 	if n == 0 {
 		limit = math.MaxInt
 	}
-	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+	return editCollection(node.List, feed.LRem, func(list *collection.Collection, w *Reply) bool {
 		removed := list.RemoveMatches(limit, n < 0, func(item []byte) bool { return bytes.Equal(item, element) })
 		w.Integer(int64(removed))
 		return removed > 0

@@ -81,7 +81,7 @@ func parseEnds(args [][]byte) (from, to listEnd, err error) {
 func push(at listEnd, there bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		return func(v *Value, w *Reply) {
-			v.editCollection(node.List, w, func(list *collection.Collection, w *Reply) bool {
+			v.editCollection(node.List, at.pushEvent(), w, func(list *collection.Collection, w *Reply) bool {
 				if there && list.Len() == 0 {
 					w.Integer(0)
 					return false
@@ -111,7 +111,7 @@ const errNegative Error = "ERR value is out of range, must be positive"
 
 // pop returns the ParseKey of LPOP or RPOP.
 func pop(name string, at listEnd) func([][]byte) (Change, error) {
-	popOne := orElse(editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+	popOne := orElse(editCollection(node.List, at.popEvent(), func(list *collection.Collection, w *Reply) bool {
 		return w.popped(takeFrom(list, at, 1))
 	}), (*Reply).Null)
 	return func(args [][]byte) (Change, error) {
@@ -126,7 +126,7 @@ func pop(name string, at listEnd) func([][]byte) (Change, error) {
 		if !ok || n < 0 {
 			return nil, errNegative
 		}
-		return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		return editCollection(node.List, at.popEvent(), func(list *collection.Collection, w *Reply) bool {
 			if list.Len() == 0 {
 				w.NullArray()
 				return false

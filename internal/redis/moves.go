@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/node"
 )
 
@@ -112,32 +112,28 @@ func orNull(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byt
 // the first list is empty.
 func move(from, to listEnd) Txn {
 	return func(v []*Value, w *Reply) {
-		var taken items
-		var source *collection.Collection
-		give := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-			list.Receive(source, func() { putAt(list, to, taken) })
-			return w.popped(taken)
-		})
-		take := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-			if list.Len() == 0 {
-				return false
-			}
-			if v[1] != v[0] {
-				if _, err := v[1].collection(node.List); err != nil {
-					w.Fail(err)
-					return false
-				}
-			}
-			source, taken = list, takeFrom(list, from, 1)
-			if v[1] == v[0] {
-				list.Receive(source, func() { putAt(list, to, taken) })
-				w.popped(taken)
-			}
-			return true
-		})
-		if take(v[0], w); len(taken) > 0 && v[1] != v[0] {
-			give(v[1], w)
+		source, err := v[0].collection(node.List)
+		if err == nil && source.Len() == 0 {
+			return
 		}
+		destination := source
+		if err == nil && v[1] != v[0] {
+			destination, err = v[1].collection(node.List)
+		}
+		if err != nil {
+			w.Fail(err)
+			return
+		}
+		taken := takeFrom(source, from, 1)
+		if len(taken) == 0 { // a page could not be read, which Value.Err reports
+			return
+		}
+		destination.Receive(source, func() { putAt(destination, to, taken) })
+		w.popped(taken)
+		v[0].commit(node.List, source)
+		v[1].commit(node.List, destination)
+		v[1].notify(to.pushEvent()) // in the order of Redis
+		v[0].notify(from.popEvent())
 	}
 }
 
@@ -165,8 +161,10 @@ func moveMember(args [][]byte) ([][]byte, Txn, error) {
 			return
 		}
 		v[0].commit(node.Set, from)
+		v[0].notify(feed.SRem)
 		if !there { // otherwise the key is unchanged, which matters to WATCH
 			v[1].commit(node.Set, to)
+			v[1].notify(feed.SAdd)
 		}
 	}, nil
 }
@@ -183,7 +181,7 @@ func setNone(args [][]byte) (keys [][]byte, do Txn, err error) {
 		none := !slices.ContainsFunc(v, func(v *Value) bool { return v.found })
 		for i := range v {
 			if none {
-				v[i].set(args[2+2*i])
+				v[i].setString(args[2+2*i], expiry{})
 			}
 		}
 		w.Bool(none)
@@ -204,6 +202,8 @@ func rename(none bool) func([][]byte) ([][]byte, Txn, error) {
 			default:
 				if v[0] != v[1] {
 					v[1].moveFrom(v[0])
+					v[0].notify(feed.RenameFrom)
+					v[1].notify(feed.RenameTo)
 				}
 				if none {
 					w.Bool(true)
@@ -226,6 +226,7 @@ func copyKey(args [][]byte) ([][]byte, Txn, error) {
 			w.Bool(false)
 		default:
 			v[1].CopyFrom(v[0])
+			v[1].notify(feed.CopyTo)
 			w.Bool(true)
 		}
 	}, err

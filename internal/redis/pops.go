@@ -74,7 +74,7 @@ func parsePopping(args [][]byte, ends [2]string) (keys [][]byte, last bool, coun
 
 // popElements pops from a list, and replies with the key and the elements.
 func popElements(key []byte, last bool, count int64) Change {
-	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+	return editCollection(node.List, listEnd(last).popEvent(), func(list *collection.Collection, w *Reply) bool {
 		taken := takeFrom(list, listEnd(last), count)
 		if len(taken) == 0 {
 			return false

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -150,7 +151,7 @@ func popMembers(args [][]byte) (Change, error) {
 	default:
 		return nil, ErrSyntax
 	}
-	return editCollection(node.Set, func(set *collection.Collection, w *Reply) bool {
+	return editCollection(node.Set, feed.SPop, func(set *collection.Collection, w *Reply) bool {
 		popped, _ := w.sample(set, count)
 		say(w, popped)
 		return len(popped) > 0 && set.Remove(popped...) > 0

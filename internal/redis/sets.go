@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -13,7 +14,7 @@ var setCommands = []Command{
 	},
 	{
 		Name: "srem", Syntax: "key member [member ...]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "set", Since: "1.0.0",
-		ParseKey: removeNames(node.Set),
+		ParseKey: removeNames(node.Set, feed.SRem),
 	},
 	{
 		Name: "sismember", Syntax: "key member", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "set", Since: "1.0.0",
@@ -56,7 +57,7 @@ var setCommands = []Command{
 }
 
 func addMembers(args [][]byte) (Change, error) {
-	return editCollection(node.Set, func(set *collection.Collection, w *Reply) bool {
+	return editCollection(node.Set, feed.SAdd, func(set *collection.Collection, w *Reply) bool {
 		before := set.Len()
 		set.Put(args[1:])
 		added := set.Len() - before

@@ -49,12 +49,9 @@ func parseSet(args [][]byte) (o options, e expiry, err error) {
 // put stores the value of a SET.
 func (v *Value) put(b []byte, o *options, e expiry) {
 	until, timed := v.expiry, v.timed
-	v.set(b)
-	switch {
-	case o.keep:
+	v.setString(b, e)
+	if o.keep {
 		v.expiry, v.timed = until, timed
-	case o.expires():
-		v.expire(e)
 	}
 }
 
@@ -83,7 +80,7 @@ func setNX(args [][]byte) (Change, error) {
 	return func(v *Value, w *Reply) {
 		w.Bool(!v.found)
 		if !v.found {
-			v.set(b)
+			v.setString(b, expiry{})
 		}
 	}, nil
 }
@@ -104,8 +101,7 @@ func setFor(name string, s scale) func([][]byte) (Change, error) {
 		}
 		b := args[2]
 		return func(v *Value, w *Reply) {
-			v.set(b)
-			v.expire(e)
+			v.setString(b, e)
 			w.OK()
 		}, nil
 	}
@@ -139,7 +135,7 @@ func deleteIf(args [][]byte) (Change, error) {
 		}
 		w.Bool(done)
 		if done {
-			v.remove()
+			v.deleteKey()
 		}
 	}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
@@ -45,8 +46,8 @@ func (s sorted) items() items {
 }
 
 // cutScored returns a change that removes a range of members and passes them to say, last first if reverse is set.
-func cutScored(find rankRange, reverse bool, say func(taken sorted, w *Reply)) Change {
-	return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
+func cutScored(event feed.Event, find rankRange, reverse bool, say func(taken sorted, w *Reply)) Change {
+	return editCollection(node.SortedSet, event, func(set *collection.Collection, w *Reply) bool {
 		from, to := find(set, false)
 		taken := scoredOf(set.Slice(from, to))
 		if reverse {

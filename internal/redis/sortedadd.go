@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
@@ -79,10 +80,17 @@ func (a *addition) option(word []byte) bool {
 	return true
 }
 
+func (a addition) event() feed.Event {
+	if a.by {
+		return feed.ZIncr
+	}
+	return feed.ZAdd
+}
+
 // one returns the change for a single member.
 func (a addition) one(m scored) Change {
 	return func(v *Value, w *Reply) {
-		v.editCollection(node.SortedSet, w, func(set *collection.Collection, w *Reply) bool {
+		v.editCollection(node.SortedSet, a.event(), w, func(set *collection.Collection, w *Reply) bool {
 			stored, there := collection.Get(set, m.member)
 			old, _ := collection.Score(stored)
 			score, allowed := a.next(old, there, m.score)
@@ -111,7 +119,7 @@ func (a addition) one(m scored) Change {
 
 // several returns the change for more than one member, which excludes INCR.
 func (a addition) several(members items, scores []float64) Change {
-	return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
+	return editCollection(node.SortedSet, feed.ZAdd, func(set *collection.Collection, w *Reply) bool {
 		var put sorted
 		counted := 0
 		now := make(map[string]float64) // the scores that this command has changed

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -35,7 +36,11 @@ func popScored(greatest bool) func([][]byte) (Change, error) {
 
 // popScores returns a change that pops the members with the highest or the lowest scores.
 func popScores(greatest bool, count int64, say func(taken sorted, w *Reply)) Change {
-	return cutScored(func(set *collection.Collection, _ bool) (from, to int) {
+	event := feed.ZPopMin
+	if greatest {
+		event = feed.ZPopMax
+	}
+	return cutScored(event, func(set *collection.Collection, _ bool) (from, to int) {
 		n := int(min(count, int64(set.Len())))
 		if greatest {
 			return set.Len() - n, set.Len()

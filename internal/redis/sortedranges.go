@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
@@ -280,13 +281,13 @@ func countBy(by order) func([][]byte) (Change, error) {
 }
 
 // removeBy returns the ParseKey of a command that removes a range.
-func removeBy(by order) func([][]byte) (Change, error) {
+func removeBy(by order, event feed.Event) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		find, err := by.parseRange(args[1], args[2])
 		if err != nil {
 			return nil, err
 		}
-		return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
+		return editCollection(node.SortedSet, event, func(set *collection.Collection, w *Reply) bool {
 			from, to := find(set, false)
 			set.Cut(from, to)
 			w.Integer(int64(to - from))

@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -20,7 +21,7 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zrem", Syntax: "key member [member ...]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", Since: "1.2.0",
-		ParseKey: removeNames(node.SortedSet),
+		ParseKey: removeNames(node.SortedSet, feed.ZRem),
 	},
 	{
 		Name: "zscore", Syntax: "key member", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "sorted-set", Since: "1.2.0",
@@ -79,15 +80,15 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zremrangebyrank", Syntax: "key start stop", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", Since: "2.0.0",
-		ParseKey: removeBy(byRank),
+		ParseKey: removeBy(byRank, feed.ZRemRangeByRank),
 	},
 	{
 		Name: "zremrangebyscore", Syntax: "key min max", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", Since: "1.2.0",
-		ParseKey: removeBy(byScore),
+		ParseKey: removeBy(byScore, feed.ZRemRangeByScore),
 	},
 	{
 		Name: "zremrangebylex", Syntax: "key min max", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", Since: "2.8.9",
-		ParseKey: removeBy(byName),
+		ParseKey: removeBy(byName, feed.ZRemRangeByLex),
 	},
 	{
 		Name: "zpopmin", Syntax: "key [count]", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", Since: "5.0.0",

@@ -5,19 +5,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
 
 // storeCommands are the commands that combine several keys and store the result in another.
 var storeCommands = []Command{
-	storing("sinterstore", "destination key [key ...]", "set", "1.0.0"),
-	storing("sunionstore", "destination key [key ...]", "set", "1.0.0"),
-	storing("sdiffstore", "destination key [key ...]", "set", "1.0.0"),
-	storing("zinterstore", "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
-	storing("zunionstore", "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
-	storing("zdiffstore", "destination numkeys key [key ...]", "sorted-set", "6.2.0"),
-	storing("zrangestore", "destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]", "sorted-set", "6.2.0"),
+	storing(feed.SInterStore, "destination key [key ...]", "set", "1.0.0"),
+	storing(feed.SUnionStore, "destination key [key ...]", "set", "1.0.0"),
+	storing(feed.SDiffStore, "destination key [key ...]", "set", "1.0.0"),
+	storing(feed.ZInterStore, "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
+	storing(feed.ZUnionStore, "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
+	storing(feed.ZDiffStore, "destination numkeys key [key ...]", "sorted-set", "6.2.0"),
+	storing(feed.ZRangeStore, "destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]", "sorted-set", "6.2.0"),
 }
 
 const joinSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]"
@@ -26,9 +27,12 @@ const joinSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]"
 // destination and then the sources, which it only reads.
 func (c *Command) Stores() bool { return c.stores }
 
-func storing(name, syntax, group, since string) Command {
+// storing returns the command that has the name of an event.
+func storing(event feed.Event, syntax, group, since string) Command {
+	name := event.Name()
+	parse := func(args [][]byte) ([][]byte, Txn, error) { return parseStore(event, args) }
 	c := Command{
-		Name: name, Syntax: syntax, Arity: -3, Flags: Write | DenyOOM, Keys: KeySpec{1, -1, 1}, Group: group, Since: since, ParseTxn: parseStore, stores: true,
+		Name: name, Syntax: syntax, Arity: -3, Flags: Write | DenyOOM, Keys: KeySpec{1, -1, 1}, Group: group, Since: since, ParseTxn: parse, stores: true,
 		Differs: NotAtomicAcrossTags,
 	}
 	switch {
@@ -41,14 +45,20 @@ func storing(name, syntax, group, since string) Command {
 }
 
 // parseStore is the ParseTxn of all storeCommands.
-func parseStore(args [][]byte) ([][]byte, Txn, error) {
+func parseStore(event feed.Event, args [][]byte) ([][]byte, Txn, error) {
 	sources, err := sourcesOf(args)
 	keys := append([][]byte{args[1]}, sources...)
 	return keys, func(values []*Value, w *Reply) {
+		existed := values[0].found
 		count, err := values[0].store(args, values[1:])
 		if values[0].dependOn(values[1:]...); err != nil {
 			w.Fail(err)
 			return
+		}
+		if count > 0 {
+			values[0].notify(event)
+		} else if existed {
+			values[0].notify(feed.Del)
 		}
 		w.Integer(int64(count))
 	}, err

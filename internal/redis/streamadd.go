@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 
@@ -152,10 +153,15 @@ func streamAdd(args [][]byte) (Change, error) {
 		if err != nil {
 			return err
 		}
+		trimmed := 0
 		if s.Add(stream.Entry{ID: id, Fields: rest[1:]}); o.trims {
-			o.apply(s)
+			trimmed = o.apply(s)
 		}
 		s.commit()
+		s.v.notify(feed.XAdd)
+		if trimmed > 0 {
+			s.v.notify(feed.XTrim)
+		}
 		w.streamID(id)
 		return nil
 	}), nil
@@ -170,15 +176,16 @@ func streamTrim(args [][]byte) (Change, error) {
 		return nil, ErrSyntax
 	}
 	return onStream(func(s openStream, w *Reply) error {
-		s.replyRemoved(w, o.apply(s))
+		s.replyRemoved(w, o.apply(s), feed.XTrim)
 		return nil
 	}), o.finish(false)
 }
 
-// replyRemoved ends a command that has removed n things from the stream.
-func (s openStream) replyRemoved(w *Reply, n int) {
+// replyRemoved ends a command that has removed n entries from the stream.
+func (s openStream) replyRemoved(w *Reply, n int, event feed.Event) {
 	if w.Integer(int64(n)); n > 0 {
 		s.commit()
+		s.v.notify(event)
 	}
 }
 
@@ -189,7 +196,7 @@ func streamDelete(args [][]byte) (Change, error) {
 		if err != nil && s.v.found {
 			return err
 		}
-		s.replyRemoved(w, s.Delete(ids))
+		s.replyRemoved(w, s.Delete(ids), feed.XDel)
 		return nil
 	}), nil
 }
@@ -234,6 +241,7 @@ func streamSetID(args [][]byte) (Change, error) {
 		}
 		s.SetCounters(last, next.Added, next.MaxDeleted)
 		s.commit()
+		s.v.notify(feed.XSetID)
 		w.OK()
 		return nil
 	}), err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 
@@ -124,6 +125,7 @@ func createGroup(args [][]byte) ([][]byte, Txn, error) {
 		}
 		s.CreateGroup(args[3], at)
 		s.commit()
+		s.v.notify(feed.XGroupCreate)
 		w.OK()
 		return nil
 	})
@@ -142,6 +144,7 @@ func moveGroup(args [][]byte) ([][]byte, Txn, error) {
 			}
 		}
 		g.Move(to)
+		s.v.notify(feed.XGroupSetID)
 		s.commit()
 		w.OK()
 		return nil
@@ -156,6 +159,7 @@ func destroyGroup(args [][]byte) ([][]byte, Txn, error) {
 		g := s.Group(args[3])
 		if w.Bool(g != nil); g != nil {
 			g.Destroy()
+			s.v.notify(feed.XGroupDestroy)
 			s.commit()
 		}
 		return nil
@@ -181,6 +185,7 @@ func (s openStream) see(g *stream.Group, name []byte) {
 	c, exists := g.Consumer(name)
 	if !exists {
 		c.Active = stream.NeverActive
+		s.v.notify(feed.XGroupCreateConsumer)
 	} else if since := s.v.now - c.Seen; since >= 0 && since < seenPrecision {
 		return
 	}
@@ -191,6 +196,11 @@ func (s openStream) see(g *stream.Group, name []byte) {
 
 // activate records that a consumer gets pending entries, and creates it if necessary.
 func (s openStream) activate(g *stream.Group, name []byte) {
+	if s.v.backing.Events != nil { // only the event needs this lookup
+		if _, exists := g.Consumer(name); !exists {
+			s.v.notify(feed.XGroupCreateConsumer)
+		}
+	}
 	if g.SetConsumer(stream.Consumer{Name: name, Seen: s.v.now, Active: s.v.now}) {
 		s.commit()
 	}
@@ -201,6 +211,7 @@ func deleteConsumer(args [][]byte) ([][]byte, Txn, error) {
 		pending := 0
 		if _, exists := g.Consumer(args[4]); exists {
 			pending = g.DeleteConsumer(args[4])
+			s.v.notify(feed.XGroupDelConsumer)
 			s.commit()
 		}
 		w.Integer(int64(pending))

@@ -29,7 +29,10 @@ func streamAck(args [][]byte) (Change, error) {
 		}
 		ids, err := parseStreamIDs(args[2:])
 		if err == nil {
-			s.replyRemoved(w, g.Acknowledge(ids...))
+			n := g.Acknowledge(ids...)
+			if w.Integer(int64(n)); n > 0 {
+				s.commit()
+			}
 		}
 		return err
 	}), nil

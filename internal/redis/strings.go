@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/chordkv/chord/node"
+import (
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/node"
+)
 
 var stringCommands = []Command{
 	{
@@ -132,14 +135,14 @@ func getSet(args [][]byte) (Change, error) {
 	b := args[1]
 	return func(v *Value, w *Reply) {
 		if get(v, w); v.plain() == nil {
-			v.set(b)
+			v.setString(b, expiry{})
 		}
 	}, nil
 }
 
 func getDel(v *Value, w *Reply) {
 	if get(v, w); v.plain() == nil {
-		v.remove()
+		v.deleteKey()
 	}
 }
 
@@ -160,7 +163,7 @@ func getEx(args [][]byte) (Change, error) {
 		}
 		get(v, w)
 		if o.expires() || o.persist && !v.expiry.never() {
-			v.expire(e)
+			v.setExpiry(e)
 		}
 	}, nil
 }
@@ -176,6 +179,7 @@ func appendTo(args [][]byte) (Change, error) {
 			w.Fail(err)
 			return
 		}
+		v.notify(feed.Append)
 		w.Integer(int64(v.size))
 	}, nil
 }

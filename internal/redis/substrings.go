@@ -1,5 +1,7 @@
 package redis
 
+import "github.com/chordkv/chord/internal/feed"
+
 const errOffset Error = "ERR offset is out of range"
 
 func getRange(args [][]byte) (Change, error) {
@@ -67,6 +69,7 @@ func setRange(args [][]byte) (Change, error) {
 				w.Fail(err)
 				return
 			}
+			v.notify(feed.SetRange)
 		}
 		w.Integer(int64(v.size))
 	}, nil

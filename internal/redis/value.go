@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -34,6 +35,9 @@ type Backing struct {
 
 	// Reserve limits the exemptions of fullstore.go. It may be nil.
 	Reserve Reserve
+
+	// Events receives the keyspace events of commands. It may be nil.
+	Events *feed.Events
 }
 
 // Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any

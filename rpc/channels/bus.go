@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/internal/follow"
 )
 
 const (
@@ -59,6 +60,9 @@ type Bus struct {
 	here    here
 	listing sync.Mutex // held while names are fetched in parts, to limit the memory of concurrent listings
 
+	feed     *follow.Server                  // nil without a server
+	follower atomic.Pointer[follow.Follower] // see follow.Bus.Supersede
+
 	life  context.Context
 	end   context.CancelFunc
 	tasks sync.WaitGroup
@@ -81,6 +85,7 @@ func New(s Setup) *Bus {
 	b := &Bus{setup: s, process: rand.Uint64(), peers: make(map[string]*peer), times: make(map[uint32]int), version: 1}
 	b.news.L = &b.mu
 	b.life, b.end = context.WithCancel(context.Background())
+	b.feed = b.newFeed()
 	return b
 }
 

@@ -7,4 +7,5 @@
 //
 // Keyspace notifications are delivered like other messages. When a key is deleted or expires, the server that owns the
 // key publishes the notification, provided that some client in the ring has subscribed to keyspace notifications.
+// If clients have enabled more events than those two, their server reads all events from the change feed instead.
 package channels

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -25,13 +26,28 @@ type events struct {
 	telling  bool // a task publishes them
 }
 
-// add queues both notifications of an event, for the ports that know the key's database as db.
-func (e *events) add(to Audience, db int, name []byte, event string) {
-	number := strconv.Itoa(db) + behindNumber
-	e.bytes += 2 * (len(name) + overhead)
-	e.messages = append(e.messages,
-		&Message{Channel: append([]byte(byKey+number), name...), Text: []byte(event), Audience: to},
-		&Message{Channel: []byte(byEvent + number + event), Text: name, Audience: to})
+// notifications returns the messages for a change, which refer to its key. Chord's internal keys have none.
+func notifications(c feed.Change, classes feed.Classes) (messages []*Message) {
+	db := door.DatabaseOf(c.Key)
+	ofKey, ofEvent := classes.Channels(c.Event)
+	if db < 0 || !ofKey && !ofEvent {
+		return nil
+	}
+	name, event := c.Key[len(door.DatabasePrefix(db)):], c.Event.Name()
+	add := func(to Audience, shownDB int) {
+		number := strconv.Itoa(shownDB) + behindNumber
+		if ofKey {
+			messages = append(messages, &Message{Channel: append([]byte(byKey+number), name...), Text: []byte(event), Audience: to})
+		}
+		if ofEvent {
+			messages = append(messages, &Message{Channel: []byte(byEvent + number + event), Text: name, Audience: to})
+		}
+	}
+	add(OrdinaryPorts, db)
+	if door.SingleShard(db) {
+		add(StandalonePort, db-door.Databases)
+	}
+	return messages
 }
 
 // Heeded reports whether any client in the ring has subscribed to keyspace notifications. The call is cheap, because it
@@ -51,24 +67,21 @@ func (b *Bus) heed() {
 // nothing for the keys that Chord uses internally. If more than 64 MiB of notifications are already queued, the new
 // notification is dropped.
 func (b *Bus) Gone(key []byte, expired bool) {
-	db := door.DatabaseOf(key)
-	if db < 0 {
+	change := feed.Change{Key: bytes.Clone(key), Event: feed.Del}
+	if expired {
+		change.Event = feed.Expired
+	}
+	messages := notifications(change, 0)
+	if len(messages) == 0 {
 		return
 	}
-	event := "del"
-	if expired {
-		event = "expired"
-	}
-	name := bytes.Clone(key[len(door.DatabasePrefix(db)):])
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.events.bytes > maxLate || b.life.Err() != nil {
 		return
 	}
-	b.events.add(OrdinaryPorts, db, name, event)
-	if door.SingleShard(db) {
-		b.events.add(StandalonePort, db-door.Databases, name, event)
-	}
+	b.events.messages = append(b.events.messages, messages...)
+	b.events.bytes += len(messages) * (len(key) + overhead)
 	if !b.events.telling {
 		b.events.telling = true
 		b.tasks.Go(b.tellEvents)

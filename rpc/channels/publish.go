@@ -34,7 +34,7 @@ func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	b.post(all, messages)
 	here := make([]int, len(messages))
 	for i, m := range messages {
-		here[i] = b.here.deliver(m)
+		here[i] = b.deliver(b.setup.Addr, m)
 	}
 	select {
 	case <-all.over:

@@ -34,7 +34,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	}
 	for _, m := range q.GetPublications() {
 		told := &Message{Channel: m.GetChannel(), Text: m.GetMessage(), Shard: m.GetShard(), Audience: Audience(m.GetAudience())}
-		receivers := b.here.deliver(told)
+		receivers := b.deliver(p.addr, told)
 		answer.Receivers = append(answer.Receivers, uint32(receivers))
 		if receivers == 0 {
 			b.unwanted(p, told)

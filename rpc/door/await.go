@@ -53,6 +53,7 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 	reply := wait(ctx)
 	quota.From(ctx).Force(cap(reply)) // so that it counts as unread
 	c.replies.send(&buffer{bytes: reply, ended: c.account.Settle(cap(reply))})
+	c.replied(true)
 	return ctx.Err() == nil || reply != nil && !w.broken.Load() && !c.closing()
 }
 

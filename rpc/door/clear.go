@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -48,6 +49,7 @@ func (k *Keys) ClearRanges(ctx context.Context, arcs []ring.Arc, match func(key 
 	collect := func(key []byte) bool {
 		if !node.IsJournal(key) && match(key) {
 			batch = append(batch, node.Op{Kind: node.OpDelete, Key: key})
+			feed.Label(&batch[len(batch)-1], feed.Flushed)
 		}
 		return false // the scan need not read a key that is about to be deleted
 	}

@@ -40,6 +40,8 @@ type conn struct {
 	latest  latestRun
 	stop    atomic.Bool
 
+	onReplied func(all bool) // see OnReplied
+
 	parking  parking
 	deferred deferredOps
 
@@ -320,6 +322,7 @@ func (c *conn) SendReplies(out []byte) (ctx context.Context, open bool) {
 	timedOut := Expired(c.latest.ctx)
 	c.latest.run.reads = minReads
 	c.replies.send(&buffer{bytes: out, ended: c.account.Settle(cap(out))})
+	c.replied(false)
 	open = c.ready()
 	if !timedOut { // as between runs; see work
 		c.renewDeadline(time.Now())
@@ -357,6 +360,7 @@ func (c *conn) work() (closes bool) {
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
 		renew = taken == len(in) || !Expired(c.latest.ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
 		c.replies.send(c.endRun(taken))
+		c.replied(run.Wait == nil)
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}

@@ -28,6 +28,17 @@ var _ Teller = (*conn)(nil)
 // Tell implements Teller.
 func (c *conn) Tell(n *Notice) { c.replies.tell(n) }
 
+// OnReplied sets a function that is called after replies have been sent or queued, so that a push message can follow
+// them. all says that every command so far has been answered. The function may be nil. It may call Tell, but must not
+// wait for anything that uses another connection; see finishRuns. Only the session may call OnReplied.
+func (c *conn) OnReplied(f func(all bool)) { c.onReplied = f }
+
+func (c *conn) replied(all bool) {
+	if c.onReplied != nil {
+		c.onReplied(all)
+	}
+}
+
 // perNotice is what it takes, besides its bytes, that a notice waits for a client. It does so for each.
 const perNotice = 100
 

@@ -225,6 +225,7 @@ func (c *conn) finishRun(replies *buffer) {
 
 // passOn leaves a connection whose run has ended to its event loop or, if input remains, to its goroutine.
 func (c *conn) passOn() {
+	c.replied(true)
 	if c.atRest() {
 		c.becomeIdle()
 	} else {

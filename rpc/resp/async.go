@@ -88,7 +88,7 @@ func (s *session) supportsTxn(ctx context.Context, key []byte) bool {
 func (s *session) takesAsync(cmd *command, args [][]byte, last bool) bool {
 	p := s.pipeline
 	switch {
-	case len(args) > maxAsyncArgs:
+	case len(args) > maxAsyncArgs, s.tracker.mayBlock(s.db):
 		return false
 	case s.tx.open && cmd.mode&immediate == 0: // it is only queued
 		return true

@@ -35,7 +35,7 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 		}
 	case !readOnly || cmd.SingleKey() || cmd.plan != nil:
 		return false
-	case !s.pipeline.atomic && (s.level != node.LevelQuorum || !s.door.atOwner()):
+	case !s.pipeline.atomic && (s.readLevel() != node.LevelQuorum || !s.door.atOwner()):
 		return false // READONLY asks for any replica, and compare-and-set would starve a read of busy keys
 	case cmd.ParseQuery != nil:
 		keys, _, err = cmd.ParseQuery(args)
@@ -55,7 +55,7 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 		s.pipeline.addError(err)
 		return true
 	}
-	if cmd.Cache != nil && len(keys) == 1 && s.level == node.LevelQuorum {
+	if cmd.Cache != nil && len(keys) == 1 && s.readLevel() == node.LevelQuorum {
 		readOnly = !s.door.keys.Changes(ctx, append([]byte(s.prefix()), keys[0]...))
 	}
 	whole := wholeCommand{readOnly: readOnly, Step: program.Step{Kind: program.Command, Args: s.pipeline.keep(args), ReadOnly: readOnly}}

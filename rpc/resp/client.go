@@ -57,10 +57,14 @@ var clientCommand = command{
 		},
 		{
 			spec: spec{
-				Name: "client|tracking", Syntax: "OFF", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
-				Differs: "`ON` is not supported",
+				Name: "client|tracking", Syntax: "ON | OFF [OPTIN | OPTOUT]", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
+				Differs: "[requires RESP3](#client-side-caching). `BCAST`, `PREFIX`, `REDIRECT` and `NOLOOP` are not supported",
 			},
 			serve: clientTracking,
+		},
+		{
+			spec:  spec{Name: "client|caching", Syntax: "YES | NO", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0"},
+			serve: clientCaching,
 		},
 	},
 }
@@ -185,17 +189,6 @@ func clientSwitch(_ context.Context, s *session, args [][]byte) {
 		return
 	}
 	s.OK()
-}
-
-func clientTracking(_ context.Context, s *session, args [][]byte) {
-	switch string(bytes.ToUpper(args[2])) {
-	case "OFF":
-		s.OK()
-	case "ON": // after OK, the client would rely on invalidation messages
-		s.Fail(redis.Error("ERR unknown subcommand or wrong number of arguments for 'tracking'. Try CLIENT HELP."))
-	default:
-		s.Fail(redis.ErrSyntax)
-	}
 }
 
 // clientKill closes the connection with an address, or all that match the filters.

@@ -42,7 +42,7 @@ type details struct {
 	who                   string // has logged in
 	db                    uint8  // as the client knows it
 	protocol              uint8
-	blocked               bool
+	blocked, tracks       bool
 	topics                [channels.Shard + 1]int32 // the number of subscriptions, by kind
 }
 
@@ -141,6 +141,9 @@ func (c *client) flags() (letters string) {
 	}
 	if c.get().blocked {
 		letters += "b"
+	}
+	if c.get().tracks {
+		letters += "t"
 	}
 	return cmp.Or(letters, "N")
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
@@ -27,7 +28,7 @@ var configCommand = command{
 		{
 			spec: spec{
 				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "changes only `slowlog-log-slower-than`, `slowlog-max-len` and `stream-node-max-entries`, on one server and until it restarts. For other parameters, it succeeds only if you set them to their current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
+				Differs: "stores [`notify-keyspace-events`](#keyspace-notifications) for the whole ring. It changes `slowlog-log-slower-than`, `slowlog-max-len` and `stream-node-max-entries` on one server and until it restarts. For other parameters, it succeeds only if you set them to their current value",
 			},
 			serve: configSet,
 		},
@@ -40,13 +41,6 @@ var configCommand = command{
 		},
 	},
 }
-
-// Clients use this parameter to choose keyspace notifications: keyspace channels (K), keyevent channels (E), del (g)
-// and expired (x). These are always sent to their subscribers, so setting the parameter has no effect.
-const (
-	notifyEvents = "notify-keyspace-events"
-	toldEvents   = "gxKE"
-)
 
 // nodeEntriesParameter applies to the commands of this server's clients, wherever their streams are.
 const nodeEntriesParameter = "stream-node-max-entries"
@@ -69,7 +63,7 @@ func (s *session) parameters() [][2]string {
 		{"maxclients", strconv.Itoa(d.maxClients())},
 		{"maxmemory", strconv.FormatInt(limit, 10)},
 		{"maxmemory-policy", policy},
-		{notifyEvents, toldEvents},
+		{notifyEvents, ""}, // read from the ring only if it is asked for
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},
 		{"stream-node-max-bytes", strconv.Itoa(stream.NodeBytes)},
@@ -81,7 +75,7 @@ func (s *session) parameters() [][2]string {
 // maxPatterns limits the bytes of the patterns in CONFIG GET and COMMAND LIST.
 const maxPatterns = 16 << 10
 
-func configGet(_ context.Context, s *session, args [][]byte) {
+func configGet(ctx context.Context, s *session, args [][]byte) {
 	if size := totalLen(args[2:]); size > maxPatterns {
 		s.Fail(redis.ErrPatternCost)
 		return
@@ -97,27 +91,31 @@ func configGet(_ context.Context, s *session, args [][]byte) {
 	}
 	s.Map(len(found))
 	for _, p := range found {
+		if p[0] == notifyEvents {
+			p[1] = s.door.keyEvents.get(ctx)
+		}
 		s.Text(p[0])
 		s.Text(p[1])
 	}
 }
 
-const errEvents redis.Error = "ERR CONFIG SET failed (possibly related to argument '" + notifyEvents + "') - only del and expired events are supported; use KEgx"
-
-func configSet(_ context.Context, s *session, args [][]byte) {
+func configSet(ctx context.Context, s *session, args [][]byte) {
 	args = args[2:]
 	if len(args)%2 != 0 {
 		s.Fail(redis.WrongArity("config|set"))
 		return
 	}
 	var changes []func() // applied only if all parameters are valid
+	var events *feed.Classes
 	for ; len(args) > 0; args = args[2:] {
 		name, value := strings.ToLower(string(args[0])), string(args[1])
-		if name == notifyEvents && strings.Trim(value, toldEvents) != "" {
-			s.Fail(errEvents)
-			return
-		}
 		if name == notifyEvents {
+			classes, ok := feed.ParseClasses(value)
+			if !ok {
+				s.Fail(errEvents)
+				return
+			}
+			events = &classes
 			continue
 		}
 		if set, err := s.numericSetting(name, args[1]); err != nil {
@@ -133,6 +131,12 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 			return
 		case now != value:
 			s.Fail(redis.Error("ERR CONFIG SET failed (possibly related to argument '" + name + "') - can't set immutable config"))
+			return
+		}
+	}
+	if events != nil {
+		if err := s.door.keyEvents.set(ctx, *events, s.visitor.Operates()); err != nil {
+			s.Fail(failureOf(err))
 			return
 		}
 	}

@@ -94,6 +94,7 @@ func quit(_ context.Context, s *session, _ [][]byte) {
 // reset returns the connection to its initial state, and logs the client out.
 func reset(_ context.Context, s *session, _ [][]byte) {
 	s.dropSubscriptions()
+	s.stopTracking()
 	s.visitor.Leave()
 	s.RESP3, s.db, s.level, s.silent = false, s.firstDB(), node.LevelQuorum, replies
 	s.noTouch = false
@@ -154,6 +155,7 @@ func (s *session) login(user, password []byte) error {
 		return redis.Error("WRONGPASS " + err.Error())
 	}
 	s.client.set(func(c *details) { c.who = s.visitor.Who() })
+	s.dropCache() // the new user may have no right to hear of those keys
 	return s.recheckSubscriptions()
 }
 
@@ -217,6 +219,10 @@ func hello(_ context.Context, s *session, args [][]byte) {
 	if !s.visitor.Known() {
 		s.Fail(errHelloAuth)
 		return
+	}
+	if protocol == 2 { // it has no push messages
+		s.dropCache()
+		s.stopTracking()
 	}
 	s.RESP3 = protocol == 3
 	s.subscriber.v3.Store(s.RESP3)

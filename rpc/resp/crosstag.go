@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -82,11 +83,14 @@ func (d *Door) copyTo(ctx context.Context, v *redis.Value, key []byte, moves boo
 	if v.Err() != nil {
 		return v.Err()
 	}
+	event := feed.CopyTo
 	if moves {
+		event = feed.RenameTo
 		to.Exempt()
 	}
 	put, err := to.Write()
 	if err == nil {
+		feed.Label(put, event)
 		err = store(v.Stored(), key, *put)
 	}
 	if err == nil {
@@ -139,10 +143,16 @@ func (s *session) updateHere(ctx context.Context, key []byte, change redis.Chang
 	d, v, w := s.door, new(redis.Value), redis.Reply{RESP3: s.RESP3}
 	r, err := d.keys.Update(ctx, key, func(old *node.Result) (*node.Op, error) {
 		d.discard(ctx, v) // in case an earlier attempt wrote pages
-		v.Load(d.backing(ctx, key), old, time.Now().UnixMilli())
+		backing := d.backing(ctx, key)
+		backing.Events = new(feed.Events)
+		v.Load(backing, old, time.Now().UnixMilli())
 		w.Truncate(0)
 		change(v, &w)
-		return v.Write()
+		op, err := v.Write()
+		if events := backing.Events.List; op != nil && len(events) > 0 {
+			feed.Label(op, events[0].Event)
+		}
+		return op, err
 	})
 	if err == nil {
 		d.commit(ctx, v)

@@ -15,6 +15,7 @@
 //     waitqueues.go, rounds.go). They are served before later commands (precedence.go, turns.go).
 //   - An event loop of the door.Server begins and ends the most common commands without blocking. The connection's
 //     goroutine continues whatever the loop cannot finish (async.go).
+//   - Keyspace notifications (keyevents.go) and CLIENT TRACKING (tracking.go) read the owners' change feeds.
 //
 // The supported commands are listed at https://github.com/chordkv/chord/blob/main/docs/redis.md#commands. That list is
 // generated from the table in command.go.

@@ -16,14 +16,16 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/follow"
 	"github.com/chordkv/chord/rpc/internal/keylock"
 	"github.com/chordkv/chord/rpc/internal/scriptsearch"
+	"github.com/chordkv/chord/rpc/internal/tracking"
 )
 
 // Config configures a [Door].
 type Config struct {
 	Keys       *door.Keys    // access to the ring; required
-	Channels   *channels.Bus // if nil, subscribers receive only messages published on this server
+	Channels   *channels.Bus // if nil, subscribers receive only messages published on this server, and clients cannot track keys
 	MaxValue   int           // the size limit for a value, in bytes
 	AllowFlush bool          // enables FLUSHALL, and FLUSHDB in databases without an allkeys eviction policy
 	Version    string        // the server version that INFO reports
@@ -54,14 +56,16 @@ type Config struct {
 
 // Door is the Redis frontend of one server. It holds the state that connections share, and is safe for concurrent use.
 type Door struct {
-	cfg      Config
-	keys     *door.Keys
-	commands commands
-	clients  clients
-	stats    stats
-	slowlog  slowlog
-	activity *activity.Tracker
-	sizes    sizes
+	cfg       Config
+	keys      *door.Keys
+	commands  commands
+	clients   clients
+	stats     stats
+	slowlog   slowlog
+	activity  *activity.Tracker
+	sizes     sizes
+	keyEvents keyEvents
+	tracked   tracking.Table
 
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
@@ -116,6 +120,10 @@ func New(cfg Config) *Door {
 		d.activity = door.NewActivity()
 	}
 	d.slowlog.init()
+	d.keyEvents.keys = cfg.Keys
+	if bus := follow.OfBus(cfg.Channels); bus != nil {
+		d.keyEvents.bus, d.tracked.Server = bus, bus.Server()
+	}
 	local := d.runnerConfig()
 	local.AllowStreams = d.allowStreams // a program reaches its owner only if every server is upgraded
 	d.local = program.NewRunner(local)

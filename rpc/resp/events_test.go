@@ -42,7 +42,7 @@ func TestEvents(t *testing.T) {
 			}
 		}
 		c.say("config set notify-keyspace-events Ex", "+OK")
-		c.say("config set notify-keyspace-events KEA", "-"+string(errEvents))
+		c.say("config set notify-keyspace-events KEm", "-"+string(errEvents))
 		hears.say("subscribe __keyevent@0__:del", "*3 $9 subscribe $18 __keyevent@0__:del :1")
 		event := func(what, key string) {
 			t.Helper()

@@ -160,7 +160,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	var op node.Op
 	var err error
 	if cmd.Flags&redis.ReadOnly != 0 {
-		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.level}
+		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.readLevel()}
 		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0 || s.noTouch && cmd.Name != "touch"
 	} else if cmd.ParseOp != nil {
 		op, st.answer = cmd.ParseOp(args)

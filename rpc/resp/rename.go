@@ -8,6 +8,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -165,6 +166,7 @@ func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
 	}
 	removal := newSentWrite(node.OpDelete, r.from)
 	op := node.Op{Kind: node.OpDelete, Key: r.from, If: node.IfVersion, Version: r.version, Request: removal.request}
+	feed.Label(&op, feed.RenameFrom)
 	_, err = r.keys.Do(ctx, op)
 	switch door.FailureOf(err) {
 	case door.Refused:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -200,7 +201,11 @@ func (d *Door) runRename(t node.Tag, code []byte, runner *program.Runner, pool *
 	}
 	args := [][]byte{[]byte("del"), bytes.TrimPrefix(q.From, q.Prefix)}
 	removal := program.Program{Steps: []program.Step{{Kind: program.Command, Prefix: string(q.Prefix), Args: args}}}
-	return runner.Run(t, [][]byte{removal.Encode()})
+	batch, err := runner.Run(t, [][]byte{removal.Encode()})
+	if events := feed.EventsOf(t); events != nil && len(events.List) > 0 {
+		events.List[0].Event = feed.RenameFrom
+	}
+	return batch, err
 }
 
 // copyHeld writes the destination, while the caller holds the queue of the source.

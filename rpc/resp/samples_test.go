@@ -236,6 +236,7 @@ client no-touch on
 client reply on
 client setinfo lib-name BIG
 client setname BIG
+client caching yes
 client tracking off ( # )
 cluster countkeysinslot 15891
 cluster getkeysinslot 15891 MAX

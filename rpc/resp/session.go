@@ -29,6 +29,7 @@ type session struct {
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
 	subscriber subscriber
+	tracker    *tracker                         // nil unless CLIENT TRACKING is on
 	slots      *slots                           // on the cluster port: the slot assignment for the current run
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
@@ -42,6 +43,8 @@ type session struct {
 	noTouch    bool // CLIENT NO-TOUCH
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
+
+	eventTopics int32 // the number of subscriptions to keyspace notifications
 }
 
 // silence is what CLIENT REPLY asks for.
@@ -153,6 +156,9 @@ func (s *session) endRun(r *door.Run) (taken int) {
 		pipelines.Put(p) // but not after a panic
 	}
 	s.parser.Release()
+	if s.tracker != nil {
+		s.tracker.Replying()
+	}
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
@@ -174,6 +180,7 @@ func (s *session) replyBytes() int { return len(s.Out) + s.pipeline.buffered }
 // Close implements door.Session.
 func (s *session) Close() {
 	s.dropSubscriptions()
+	s.stopTracking()
 	s.tx.end(s.door)
 	if s.pipeline != nil { // a command has panicked
 		s.pipeline.execution.tx.end(s.door)
@@ -217,6 +224,9 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 			return
 		}
 		ctx = s.current(ctx)
+	}
+	if s.tracker != nil {
+		s.trackKeys(cmd, args, err == nil && !put)
 	}
 	before := len(s.pipeline.calls)
 	switch {

@@ -93,7 +93,7 @@ func (p *pipeline) inOrder(s *session) bool {
 			return true
 		}
 	}
-	return p.atomic || s.level == node.LevelQuorum // READONLY asks for any replica
+	return p.atomic || s.readLevel() == node.LevelQuorum // READONLY asks for any replica
 }
 
 // checkWatchedShard is checkWatched for a transaction that involves a single-shard database.

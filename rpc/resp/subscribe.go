@@ -175,7 +175,14 @@ func (s *session) subscribe(name string, kind channels.Kind, names [][]byte) {
 		if s.subscriber.topics[kind] == nil {
 			s.subscriber.topics[kind] = make(map[string]struct{})
 		}
+		if slices.ContainsFunc(topics, channels.Topic.Events) { // the feed must run before the first confirmation
+			s.countEventTopics(1)
+			defer s.countEventTopics(-1)
+		}
 		err := s.door.cfg.Channels.Subscribe(&s.subscriber, topics, func(t channels.Topic) {
+			if _, has := s.subscriber.topics[kind][t.Name]; !has && t.Events() {
+				s.countEventTopics(1)
+			}
 			s.subscriber.topics[kind][t.Name] = struct{}{}
 			s.confirm(name, kind, &t.Name)
 		})
@@ -233,7 +240,11 @@ func (s *session) recheckSubscriptions() error {
 // dropSubscription ends a subscription, if there is one.
 func (s *session) dropSubscription(kind channels.Kind, name string) {
 	if _, has := s.subscriber.topics[kind][name]; has {
-		s.door.cfg.Channels.Unsubscribe(&s.subscriber, channels.Topic{Kind: kind, Name: name})
+		topic := channels.Topic{Kind: kind, Name: name}
+		s.door.cfg.Channels.Unsubscribe(&s.subscriber, topic)
+		if topic.Events() {
+			s.countEventTopics(-1)
+		}
 		delete(s.subscriber.topics[kind], name)
 	}
 }

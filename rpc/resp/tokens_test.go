@@ -33,7 +33,7 @@ func withTokens(t *testing.T) (d *Door, login func(access.Grant) string) {
 // belongs to another client. Every other command must refuse a token for another prefix.
 var openToAll = strings.Fields(`
 	acl|whoami asking auth bgsave client|getname client|id client|info client|kill client|list client|no-evict client|no-touch
-	client|reply client|setinfo client|setname client|tracking cluster|info cluster|keyslot cluster|myid cluster|nodes
+	client|caching client|reply client|setinfo client|setname client|tracking cluster|info cluster|keyslot cluster|myid cluster|nodes
 	cluster|shards cluster|slots command command|count command|docs command|getkeys command|info command|list config|get
 	discard echo exec function|flush hello info lastsave latency|latest latency|reset module|list multi ping
 	pubsub|channels pubsub|shardchannels punsubscribe quit readonly readwrite reset role save script|exists script|kill

@@ -96,7 +96,7 @@ func (s *session) gets(keys [][]byte) ([]node.Op, error) {
 		if err := s.checkKey(key); err != nil {
 			return nil, err
 		}
-		ops[i] = node.Op{Kind: node.OpGet, Key: append([]byte(s.prefix()), key...), Level: s.level, Peek: s.noTouch}
+		ops[i] = node.Op{Kind: node.OpGet, Key: append([]byte(s.prefix()), key...), Level: s.readLevel(), Peek: s.noTouch}
 	}
 	return ops, nil
 }

@@ -23,17 +23,7 @@ var allSizes = flag.Bool("allsizes", false, "run every size on every path in Tes
 // so the scenarios in testdata/catalog run in each combination of those.
 func TestCatalog(t *testing.T) {
 	reference, scenarios, sizes := redisServer(t), readScenarios(t), scales(t)
-	// Redis has no timeout for commands, so a busy machine must not make Chord reach its own.
-	ring := startRing(t, "--resp-single", "127.0.0.1:0", "--allow-flush", "--resp-timeout", "50s", "--max-value-bytes", fmt.Sprint(maxValue))
-	for _, server := range ring {
-		eventually(t, func() error {
-			out, err := runChord("status", "--server", server.Listen)
-			if !strings.Contains(string(out), "all replicas are in sync") {
-				return fmt.Errorf("the ring has not settled: %v\n%s", err, out)
-			}
-			return nil
-		})
-	}
+	ring := startCatalogRing(t)
 	t.Run("complete", func(t *testing.T) { testComplete(t, ring[0], scenarios) })
 	for i, l := range []layout{singleShard, tagged, untagged} {
 		for j, route := range []string{"owner", "forwarded"} {
@@ -58,6 +48,21 @@ func TestCatalog(t *testing.T) {
 			}
 		})
 	}
+}
+
+func startCatalogRing(t *testing.T) []*servers.Chordd {
+	// Redis has no timeout for commands, so a busy machine must not make Chord reach its own.
+	ring := startRing(t, "--resp-single", "127.0.0.1:0", "--allow-flush", "--resp-timeout", "50s", "--max-value-bytes", fmt.Sprint(maxValue))
+	for _, server := range ring {
+		eventually(t, func() error {
+			out, err := runChord("status", "--server", server.Listen)
+			if !strings.Contains(string(out), "all replicas are in sync") {
+				return fmt.Errorf("the ring has not settled: %v\n%s", err, out)
+			}
+			return nil
+		})
+	}
+	return ring
 }
 
 func testPath(t *testing.T, ring []*servers.Chordd, p path, scenarios []*scenario, sizes map[string][]size) {

@@ -10,12 +10,11 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// TestRueidis configures the client as its documentation recommends for servers without client-side caching, which
-// Chord does not support.
+// TestRueidis runs the client with its default settings.
 func TestRueidis(t *testing.T) {
 	eachRedis(t, func(t *testing.T, at endpoint) {
 		c, err := rueidis.NewClient(rueidis.ClientOption{
-			InitAddress: []string{at.address}, DisableCache: true,
+			InitAddress: []string{at.address},
 			DialCtxFn: func(ctx context.Context, _ string, d *net.Dialer, _ *tls.Config) (net.Conn, error) {
 				return d.DialContext(ctx, at.network, at.address)
 			},

@@ -21,8 +21,11 @@ const (
 var clientCommands = map[string]command{
 	"id":      {run: func(c *session, _ []string) { c.Integer(c.id) }},
 	"setinfo": {minArgs: 2, maxArgs: 2, run: func(c *session, _ []string) { c.OK() }}, // only CLIENT LIST would show it
-	"setname": {minArgs: 1, maxArgs: 1, run: (*session).setName},
-	"getname": {run: (*session).getName},
+
+	// valkey-go and rueidis enable tracking on every connection. A Sentinel has no keys to invalidate.
+	"tracking": {minArgs: 1, maxArgs: 2, run: func(c *session, _ []string) { c.OK() }},
+	"setname":  {minArgs: 1, maxArgs: 1, run: (*session).setName},
+	"getname":  {run: (*session).getName},
 }
 
 func (c *session) setName(args []string) {

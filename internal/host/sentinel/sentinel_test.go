@@ -150,6 +150,7 @@ func TestReplies(t *testing.T) {
 			{"INFO Sentinel", "$165 # Sentinel sentinel_masters:2 master0:name=jobs,status=ok,address=::3:6479,slaves=2,sentinels=2 " +
 				"master1:name=db0,status=ok,address=::3:6479,slaves=2,sentinels=2"},
 			{"CLIENT SETINFO lib-name x\r\nCLIENT SETNAME app\r\nCLIENT GETNAME\r\nPING", "+OK +OK $3 app +PONG"},
+			{"CLIENT TRACKING ON OPTIN", "+OK"},
 			{"SUBSCRIBE x y\r\nPING", "*3 $9 subscribe $1 x :1 *3 $9 subscribe $1 y :2 *2 $4 pong $0"},
 			{"ROLE", "-ERR Can't execute 'role': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT are allowed in this context"},
 			{"UNSUBSCRIBE\r\nPUNSUBSCRIBE", "*3 $11 unsubscribe $1 x :1 *3 $11 unsubscribe $1 y :0 *3 $12 punsubscribe $-1 :0"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/keyindex"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -68,6 +69,7 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
 	b.backing.Sizes.Runtime, b.backing.Arena = t, b.arena
 	b.backing.Reserve, _ = t.(redis.Reserve)
+	b.backing.Events = feed.EventsOf(t)
 	b.charge(ctx, quota.From(ctx))
 	return b
 }
@@ -220,6 +222,7 @@ func (b *batch) replies(failed []byte) []node.Reply {
 // discard drops all results and changes, and releases their memory.
 func (b *batch) discard() {
 	b.discardValues()
+	b.backing.Events.Reset()
 	b.out.Free()
 	b.results = b.results[:0]
 	b.memory.Release()

@@ -40,6 +40,7 @@ var ErrTooLarge = errors.New(strings.TrimPrefix(string(redis.ErrStringTooLong), 
 type Parser struct {
 	MaxBulk  int  // bytes of an argument
 	Restores bool // MaxBulk does not apply to the payload of RESTORE, which holds a whole collection
+	dropped  bool // an argument was too large, so the current command ends with ErrTooLarge
 
 	Args [][]byte // of the last command, valid until the next call
 	Need int      // for an incomplete command: how many bytes the next call needs, if known
@@ -49,7 +50,6 @@ type Parser struct {
 	spans   []span
 	missing int
 	at      int
-	dropped bool // an argument was too large, so the command ends with ErrTooLarge
 }
 
 // span is the position of an argument in its command.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/ring/peertable"
@@ -28,6 +29,7 @@ type Env struct {
 	Pace            pace
 	Identity        kv.Identity
 	Events          *kv.Events
+	Sink            atomic.Pointer[feed.Sink] // of the change feed; nil while that has no readers
 	Began           time.Time
 	RecordDeadlines deadlines    // shared contexts for data RPCs to replicas
 	verifying       atomic.Bool  // JudgeRecords is checking whether a peer is alive

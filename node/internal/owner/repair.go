@@ -112,6 +112,9 @@ func (n *Node) Doubt(unknown bool) {
 // Doubts reports whether Doubt has been called since the start of the last repair that completed.
 func (n *Node) Doubts() bool { return n.syncStatus.doubts.Load() != n.syncStatus.settled.Load() }
 
+// DoubtCount returns how often Doubt has been called.
+func (n *Node) DoubtCount() uint32 { return n.syncStatus.doubts.Load() }
+
 // maintainGroup performs one repair of the node's ranges. It synchronizes every replica with this server, completes any
 // unfinished change of a replica set, and then starts the next change if the ring wants a different set. If a replica
 // is down, left is how much longer it may stay in its set. The argument of type state describes the conditions under

@@ -36,19 +36,29 @@ func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err er
 
 // Expire removes the values of expired records from the store. It waits Config.MaxClockAhead beyond the expiry time, so
 // that the records have also expired on every server whose clock is within the tolerated skew.
-func (r *Replica) Expire(ctx context.Context) {
+// It reports whether it has removed them all.
+func (r *Replica) Expire(ctx context.Context) (complete bool) {
 	// Bound: the store holds a finite number of expired records.
-	for more := true; more && ctx.Err() == nil; {
-		more = r.ExpireSome()
+	for ctx.Err() == nil {
+		more, err := r.expireBatch()
+		if !more {
+			return err == nil
+		}
 	}
+	return false
 }
 
 // ExpireSome runs one batch of Expire, and reports whether more records may have expired. It does nothing while this
 // server's clock cannot be trusted.
 func (r *Replica) ExpireSome() (more bool) {
+	more, _ = r.expireBatch() // the next sweep tries again
+	return more
+}
+
+func (r *Replica) expireBatch() (more bool, err error) {
 	now := r.Runtime.Now()
-	if r.Clock.Known(now) != nil {
-		return false
+	if err := r.Clock.Known(now); err != nil {
+		return false, err
 	}
 	keys, err := r.Store.Expire(now.Add(-r.Config.MaxClockAhead).UnixMilli(), r.Config.BatchRecords)
 	r.stirExpired(keys)
@@ -56,7 +66,7 @@ func (r *Replica) ExpireSome() (more bool) {
 	if len(keys) > 0 && r.Events.Expired != nil {
 		r.Events.Expired(len(keys))
 	}
-	return err == nil && len(keys) == r.Config.BatchRecords
+	return err == nil && len(keys) == r.Config.BatchRecords, err
 }
 
 // mayPurge reports whether this server may drop a record at the owner's request. The stored record must have exactly

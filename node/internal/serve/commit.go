@@ -80,7 +80,7 @@ func (c *commit) setLevel(level kv.Level) {
 // noteGone arranges for a notification if next deletes a key, or is its first write after it has expired.
 func (c *commit) noteGone(previous, next *kv.Record) {
 	s := c.turn.server
-	if !previous.Exists() || !s.Events.TellsGone() {
+	if !previous.Exists() || !s.Events.TellsGone() && !s.Sink.Load().WantsEvents() {
 		return
 	}
 	expired := s.replica.Lapsed(*previous).Tombstone
@@ -125,8 +125,8 @@ func (c *commit) end(out *outbox, err error) {
 	c.done(c, out, err)
 }
 
-// publish undoes begin. If the records have been stored, it also reports them to the watches, to learners and to
-// Events.Gone.
+// publish undoes begin. If the records have been stored, it also reports them to the watches, to learners, to the
+// change feed and to Events.Gone.
 func (c *commit) publish(stored, quorum bool) {
 	s := c.turn.server
 	underway, watched := &s.replica.Requests().Underway, s.replica.Watched.Load() != nil
@@ -142,7 +142,10 @@ func (c *commit) publish(stored, quorum bool) {
 	if stored || mutant.FeedUncommitted.On() {
 		s.owner.Forward(c.records)
 	}
-	if stored {
+	if sink := s.Sink.Load(); sink != nil && stored {
+		c.report(sink)
+	}
+	if stored && len(c.gone) > 0 && s.Events.TellsGone() {
 		for _, g := range c.gone {
 			s.Events.Gone(g.key, g.expired)
 		}
@@ -177,6 +180,7 @@ func (c *commit) failure() error {
 	if !absent || c.duplicate || c.uncertain {
 		// Until repair has synchronized the replicas, reads must not trust the local store. See trusts.
 		keyRange.Node.Doubt(true)
+		s.reportUnknown()
 		return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w",
 			kv.ErrUnknown, kv.ErrConsistency, c.acks, c.need, failed)
 	}

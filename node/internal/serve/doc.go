@@ -117,6 +117,7 @@
 //	deadline.go        write deadlines
 //	capacity.go        full stores
 //	cache.go           databases with a size bound
+//	changefeed.go      reporting changes, for keyspace notifications and client tracking
 //
 // Transactions and programs:
 //

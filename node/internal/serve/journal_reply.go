@@ -25,6 +25,7 @@ import (
 //   - A read from a single replica does not look for journals. Level one allows stale values. But a read quorum
 //     below a majority makes every read such a read, and a large write quorum may have been chosen to keep those reads
 //     current. The reply then waits for all keys.
+//   - The change feed reports all keys before the reply, so that no client keeps serving one from its cache.
 //   - The owner's backup contains the journal and its segments, so the restored ring completes the transaction.
 //   - A prefix watch reports each key when it is written. After a failure, the next operation on the tag completes
 //     the transaction. If no client sends one, finishLater or the background sweep of package host does.
@@ -74,8 +75,8 @@ func (c *cell) mayBeUnlisted() bool {
 // replyAndCommit commits the keys that divideKeys has not found urgent, and answers the turn's jobs as early as it may.
 // announcement is the commit of the journal's first record.
 func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
-	s, replicas := t.server, len(t.keyRange.Group)
-	readsOne := replicas > 1 && s.Need(kv.LevelQuorum, s.Config.ReadQuorum, replicas) == 1
+	s := t.server
+	readsOne := s.readsOneReplica(t.keyRange)
 	mayReply := func() bool { return !readsOne && (announcement.reachedAll() || mutant.ReplyBeforeAnnounced.On()) }
 	for len(keys) > 0 && !mayReply() {
 		if keys, err = t.commitSomeKeys(t, keys, true); err != nil {
@@ -89,6 +90,9 @@ func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
 		}
 	}
 	s.noteLogs(t.records)
+	if len(keys) > 0 {
+		reportWritten(s.Sink.Load(), t.records)
+	}
 	results := t.resultsForRetries()
 	t.reply(t.out, nil)
 	t.answerRetries(results)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
@@ -36,6 +37,8 @@ type atomicChange struct {
 	oneKey  bool     // the turn commits without the journal
 	blob    blob     // holds the turn's large replies
 	unused  []blob   // the blobs that no receipt will refer to after the commit
+
+	events *feed.Events // of the programs; nil if nobody wanted them when the programs ran
 
 	journalState
 }
@@ -122,6 +125,9 @@ func (t *turn) execute() (err error) {
 	programs := make([][]byte, len(t.jobs))
 	for i, j := range t.jobs {
 		programs[i] = j.Value
+	}
+	if t.server.Sink.Load().WantsEvents() {
+		t.events = new(feed.Events)
 	}
 	if t.batch, err = t.server.runner.Load().run(view{t}, programs); err != nil {
 		if conflicts(err) && t.queue.conflicts >= maxConflicts {
@@ -258,6 +264,9 @@ func (t *turn) reply(out *outbox, err error) {
 	acks := s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.keyRange.Group))
 	t.leave()
 	t.outcome = err
+	if sink := s.Sink.Load(); sink.WantsEvents() {
+		t.reportEvents(sink, err)
+	}
 	if !t.ended && t.needsEnd() {
 		q.unended = t // end may block, and so must wait for the next round
 	}

@@ -56,7 +56,7 @@ type prefixWatch struct {
 	send   func(kv.Stored) error
 	at     kv.Cursor // position of the listing in the store
 	listed bool      // the listing is complete
-	around []string  // the result of Server.around that was sent last
+	around []string  // the result of Server.Around that was sent last
 	quiet  bool      // the last wait ended after RepairInterval without a change
 }
 
@@ -64,7 +64,7 @@ type prefixWatch struct {
 // watch is not woken for every change of the neighbors, so sendChanges also checks them after a quiet interval.
 func (t *prefixWatch) sendChanges(entries []kv.Entry, moved bool) error {
 	if moved || t.quiet {
-		if now := t.server.around(); !slices.Equal(now, t.around) {
+		if now := t.server.Around(); !slices.Equal(now, t.around) {
 			t.around = now
 			if err := t.send(kv.Stored{Around: now}); err != nil {
 				return err
@@ -115,9 +115,9 @@ func (t *prefixWatch) page(ctx context.Context) error {
 	return nil
 }
 
-// around returns the addresses of this server, of the predecessors and successors of its virtual nodes, and of their
+// Around returns the addresses of this server, of the predecessors and successors of its virtual nodes, and of their
 // replica sets. A client that follows these addresses from server to server discovers the whole ring.
-func (s *Server) around() []string {
+func (s *Server) Around() []string {
 	addrs := []string{s.Address}
 	for _, n := range s.ring.Nodes {
 		snap := n.Snap.Load()

@@ -801,6 +801,7 @@ type DeleteRequest struct {
 	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	DeadlineMs    int64                  `protobuf:"varint,7,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
 	IssuedMs      int64                  `protobuf:"varint,8,opt,name=issued_ms,json=issuedMs,proto3" json:"issued_ms,omitempty"`
+	Event         uint32                 `protobuf:"varint,9,opt,name=event,proto3" json:"event,omitempty"` // only between servers: the keyspace event that replaces del
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,6 +888,13 @@ func (x *DeleteRequest) GetDeadlineMs() int64 {
 func (x *DeleteRequest) GetIssuedMs() int64 {
 	if x != nil {
 		return x.IssuedMs
+	}
+	return 0
+}
+
+func (x *DeleteRequest) GetEvent() uint32 {
+	if x != nil {
+		return x.Event
 	}
 	return 0
 }
@@ -1789,7 +1797,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xe5\x01\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xfb\x01\n" +
 	"\rDeleteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12%\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x0f.chord.v1.LevelR\x05level\x12\x16\n" +
@@ -1799,7 +1807,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06age_ms\x18\x06 \x01(\rR\x05ageMs\x12\x1f\n" +
 	"\vdeadline_ms\x18\a \x01(\x03R\n" +
 	"deadlineMs\x12\x1b\n" +
-	"\tissued_ms\x18\b \x01(\x03R\bissuedMs\"\xc7\x01\n" +
+	"\tissued_ms\x18\b \x01(\x03R\bissuedMs\x12\x14\n" +
+	"\x05event\x18\t \x01(\rR\x05event\"\xc7\x01\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +

@@ -604,6 +604,11 @@ func (m *DeleteRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Event != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Event))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.IssuedMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IssuedMs))
 		i--
@@ -1748,6 +1753,9 @@ func (m *DeleteRequest) SizeVT() (n int) {
 	}
 	if m.IssuedMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.IssuedMs))
+	}
+	if m.Event != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Event))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3747,6 +3755,25 @@ func (m *DeleteRequest) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.IssuedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Event", wireType)
+			}
+			m.Event = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Event |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -58,6 +58,7 @@ var rights = map[string]roles{
 	chordv1.RedisService_Connect_FullMethodName: users,
 
 	chordv1.CountService_CountKeys_FullMethodName: processes,
+	chordv1.FeedService_ReadFeed_FullMethodName:   processes,
 
 	chordv1.ScriptService_Script_FullMethodName: processes,
 

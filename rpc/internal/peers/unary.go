@@ -293,6 +293,11 @@ func (p *Peers) Observe(ctx context.Context, addr string, request *chordv1.Obser
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewObserveServiceClient, chordv1.ObserveServiceClient.Observe, request)
 }
 
+// ReadFeed calls FeedService.ReadFeed on the server at addr. It is not a method, because those of Peers are public.
+func ReadFeed(ctx context.Context, p *Peers, addr string, request *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
+	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewFeedServiceClient, chordv1.FeedServiceClient.ReadFeed, request)
+}
+
 // Relay calls ChannelService.Relay on the server at addr.
 func (p *Peers) Relay(ctx context.Context, addr string, request *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewChannelServiceClient, chordv1.ChannelServiceClient.Relay, request)

@@ -1,0 +1,81 @@
+package node_test
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+)
+
+// recordFeed turns on a server's change feed. The result reports whether a key has had an event.
+func recordFeed(p *process) (has func(key string, e feed.Event) bool) {
+	type change struct {
+		key   string
+		event feed.Event
+	}
+	var seen sync.Map
+	feed.OfProcess(p.Process).SetSink(&feed.Sink{Databases: census.AllDatabases, Events: true, Append: func(changes ...feed.Change) {
+		for _, c := range changes {
+			seen.Store(change{string(c.Key), c.Event}, true)
+		}
+	}})
+	return func(key string, e feed.Event) bool {
+		_, ok := seen.Load(change{key, e})
+		return ok
+	}
+}
+
+// Repair can commit a write whose outcome was unknown, and that is not reported as a change. The key range must show it.
+func TestFeedShowsUnknownOutcomes(t *testing.T) {
+	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
+		network := c.meddle()
+		c.bootstrap(3, 1)
+		c.converge(time.Minute)
+		owner := ownerOf(c, []byte("k"))
+		has := recordFeed(owner)
+		confirm := func() []feed.Range { return feed.OfProcess(owner.Process).ConfirmOwned(c.t.Context(), ring.FullArc()) }
+		before := confirm()
+		network.apply.Store(new(func() error { return node.ErrUnreachable }))
+		_, _ = owner.Do(c.t.Context(), put("k", "v", node.Always)) // only the owner stores it
+		if during := confirm(); len(during) != 1 || !during[0].Doubted || has("k", feed.Set) || !has("", feed.Unknown) {
+			c.t.Errorf("got the ranges %+v; set: %v, unknown: %v", during, has("k", feed.Set), has("", feed.Unknown))
+		}
+		network.apply.Store(nil)
+		time.Sleep(time.Minute)
+		if after := confirm(); len(after) != 1 || after[0].Doubted || slices.Equal(after, before) {
+			c.t.Errorf("the ranges were %+v, and are %+v after the repair", before, after)
+		}
+	})
+}
+
+// An owner that cannot reach a quorum may have been replaced without knowing it.
+func TestFeedNeedsAQuorum(t *testing.T) {
+	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
+		procs := c.bootstrap(3, 1)
+		c.converge(time.Minute)
+		for i, want := range []int{1, 0} {
+			c.setFar(procs[i+1].addr, time.Minute)
+			if got := feed.OfProcess(procs[0].Process).ConfirmOwned(c.t.Context(), ring.FullArc()); len(got) != want {
+				c.t.Errorf("with %d silent replicas, got the ranges %+v, want %d", i+1, got, want)
+			}
+		}
+	})
+}
+
+func TestFeedReportsLargeTransactionBeforeItsReply(t *testing.T) {
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}0")
+		r.putAll(owner, largeKeys, "old", 0)
+		r.hearAll()
+		r.filter.Store(new(slowLastKey))
+		has := recordFeed(owner)
+		if waited := r.waited(owner, r.begin(largeProgram("{t}"))); waited || !has("{t}2", feed.Written) {
+			r.t.Errorf("the reply waited for the last key: %v; that key was reported: %v", waited, has("{t}2", feed.Written))
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// The owner reports a change to the feed's sink after the change has committed, and before any client is answered. A
+// read that begins after the report therefore sees the change, and a write that was acknowledged before a call of
+// ConfirmOwned has been reported when that call returns.
+
+var _ feed.Owner = (*Server)(nil)
+
+// SetSink implements feed.Owner.
+func (s *Server) SetSink(sink *feed.Sink) { s.Sink.Store(sink) }
+
+// Events returns the result of feed.EventsOf.
+func (v view) Events() *feed.Events { return v.events }
+
+// report passes a commit that has succeeded to the sink. The events of programs and transactions follow later, in
+// turn.reportEvents.
+func (c *commit) report(sink *feed.Sink) {
+	reportWritten(sink, c.records)
+	if !sink.Events || c.duplicate {
+		return
+	}
+	var events feed.Events
+	for _, g := range c.gone {
+		if g.expired {
+			events.Add(g.key, feed.Expired)
+		}
+	}
+	for _, j := range c.jobs {
+		events.AddWrite(j.Op, j.outcome.Existed)
+	}
+	sink.Append(events.List...)
+}
+
+// reportWritten reports the keys of committed records. The sink may be nil.
+func reportWritten(sink *feed.Sink, records []kv.Record) {
+	if sink == nil {
+		return
+	}
+	var changes []feed.Change
+	for i := range records {
+		if key := records[i].Key; sink.Databases.HasKey(key) {
+			changes = append(changes, feed.Change{Key: key, Event: feed.Written})
+		}
+	}
+	sink.Append(changes...)
+}
+
+// reportUnknown reports that a write may take effect without its events.
+func (s *Server) reportUnknown() {
+	if sink := s.Sink.Load(); sink.WantsEvents() {
+		sink.Append(feed.Change{Event: feed.Unknown})
+	}
+}
+
+// reportEvents reports the events of an atomicChange whose commit has ended with err.
+func (t *turn) reportEvents(sink *feed.Sink, err error) {
+	switch {
+	case errors.Is(err, kv.ErrUnknown):
+		t.server.reportUnknown()
+	case err != nil:
+	case t.events != nil:
+		sink.Append(t.events.List...)
+	case len(t.batch.Writes) > 0: // the programs ran before events were wanted
+		t.server.reportUnknown()
+	default:
+		var events feed.Events
+		for _, c := range t.cells {
+			if c.write != nil {
+				events.AddWrite(c.write, c.found())
+			}
+		}
+		sink.Append(events.List...)
+	}
+}
+
+const (
+	// expireTime is how long ConfirmOwned keeps removing expired values.
+	expireTime = 200 * time.Millisecond
+	// confirmTime limits each of the two ways in which ConfirmOwned asks the replicas.
+	confirmTime = 500 * time.Millisecond
+)
+
+// ConfirmOwned implements feed.Owner.
+func (s *Server) ConfirmOwned(ctx context.Context, arc ring.Arc) (confirmed []feed.Range) {
+	arcs := []ring.Arc{arc}
+	ranges, _ := s.ownedParts(arcs)
+	if len(ranges) == 0 || s.Present() != nil {
+		return nil
+	}
+	// The periodic sweep would report an expiry several seconds late.
+	brief, cancel := s.Runtime.WithTimeout(ctx, expireTime)
+	defer cancel()
+	allExpired := s.replica.Expire(brief)
+
+	current := s.currentRanges(ctx, ranges)
+	owned, _ := s.ownedParts(arcs) // this server's own vote
+	for _, keyRange := range owned {
+		if !slices.ContainsFunc(current, func(r *owner.Range) bool { return rangeOf(r) == rangeOf(keyRange) }) {
+			continue
+		}
+		// The count is read first, so that it includes no doubt that is not yet settled unless Doubted is set.
+		r := feed.Range{Arc: keyRange.Arc, Epoch: keyRange.Ballot.Epoch, Since: keyRange.Since, Doubts: keyRange.Node.DoubtCount()}
+		r.Doubted = keyRange.Node.Doubts() || !allExpired || s.readsOneReplica(keyRange)
+		confirmed = append(confirmed, r)
+	}
+	return confirmed
+}
+
+// currentRanges returns those of the ranges that a quorum confirms.
+func (s *Server) currentRanges(ctx context.Context, ranges []*owner.Range) (current []*owner.Range) {
+	together, cancel := s.Runtime.WithTimeout(ctx, confirmTime)
+	defer cancel()
+	if err := s.confirmRanges(together, ranges); err == nil {
+		return ranges
+	}
+	// One range without a quorum must not affect the others.
+	separately, cancel := s.Runtime.WithTimeout(ctx, confirmTime)
+	defer cancel()
+	s.Runtime.Gather(len(ranges), func(i int) error {
+		if ok := ranges[i].Current(separately); !ok {
+			return errUnconfirmed
+		}
+		return nil
+	}, nil, func(i int, err error) (enough bool) {
+		if err == nil {
+			current = append(current, ranges[i])
+		}
+		return false
+	})
+	return current
+}
+
+// readsOneReplica reports whether the configured read quorum lets ordinary reads return stale values.
+func (s *Server) readsOneReplica(keyRange *owner.Range) bool {
+	replicas := len(keyRange.Group)
+	return replicas > 1 && s.Need(kv.LevelQuorum, s.Config.ReadQuorum, replicas) == 1
+}

@@ -1,0 +1,62 @@
+package channels
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/feed"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/follow"
+	"github.com/chordkv/chord/rpc/internal/peers"
+)
+
+func init() {
+	follow.OfBus = func(bus any) follow.Bus {
+		if b, _ := bus.(*Bus); b != nil && b.feed != nil {
+			return feedBus{b}
+		}
+		return nil
+	}
+}
+
+// newFeed returns the server's side of the change feed, or nil if the Bus does not belong to a real server.
+func (b *Bus) newFeed() *follow.Server {
+	owner := feed.OfProcess(b.setup.Process)
+	others, _ := b.setup.Peers.(*peers.Peers)
+	if owner == nil || others == nil {
+		return nil
+	}
+	return &follow.Server{
+		Addr: b.setup.Addr, Log: follow.NewLog(owner), Context: b.life,
+		Read: func(ctx context.Context, addr string, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
+			return peers.ReadFeed(ctx, others, addr, q)
+		},
+		Go: func(task func()) {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			if b.life.Err() == nil {
+				b.tasks.Go(task)
+			}
+		},
+	}
+}
+
+// feedBus implements follow.Bus.
+type feedBus struct{ *Bus }
+
+func (b feedBus) Server() *follow.Server { return b.feed }
+
+func (b feedBus) Supersede(f *follow.Follower) { b.follower.Store(f) }
+
+func (b feedBus) Notify(c feed.Change, classes feed.Classes) {
+	for _, m := range notifications(c, classes) {
+		b.here.deliver(m)
+	}
+}
+
+// deliver is here.deliver for a message from the server at addr. It skips a notification that the feed carries too.
+func (b *Bus) deliver(addr string, m *Message) (receivers int) {
+	if f := b.follower.Load(); f != nil && m.Audience != AllPorts && f.Reads(addr) {
+		return 0
+	}
+	return b.here.deliver(m)
+}

@@ -1,0 +1,132 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/raced"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+)
+
+type fakeOwner struct {
+	sink  atomic.Pointer[feed.Sink]
+	owned atomic.Pointer[feed.Range]
+}
+
+func (o *fakeOwner) SetSink(sink *feed.Sink) { o.sink.Store(sink) }
+func (*fakeOwner) Around() []string          { return []string{"local", "remote"} }
+func (*fakeOwner) Placement() ring.Placement { return ring.BySlot }
+
+func (o *fakeOwner) ConfirmOwned(context.Context, ring.Arc) []feed.Range {
+	if r := o.owned.Load(); r != nil {
+		return []feed.Range{*r}
+	}
+	return nil
+}
+
+// pair is a Follower of all events, and another server that owns all keys.
+type pair struct {
+	*Follower
+	fakeOwner
+	deaf                atomic.Bool // responses get lost
+	wasLost, wasResumed atomic.Bool // Handler.Lost and Handler.Resumed have been called
+
+	received sync.Mutex
+	keys     []string
+}
+
+func inPair(t *testing.T, test func(t *testing.T, p *pair)) {
+	raced.Bubble(t, func(t *testing.T) {
+		p := new(pair)
+		p.owned.Store(&feed.Range{Epoch: 1})
+		remote := NewLog(&p.fakeOwner)
+		s := &Server{Addr: "local", Log: NewLog(new(fakeOwner)), Context: t.Context(), Go: func(task func()) { go task() }}
+		s.Read = func(ctx context.Context, _ string, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
+			response, err := remote.ReadFeed(ctx, q)
+			if p.deaf.Load() {
+				return nil, errors.New("lost")
+			}
+			return response, err
+		}
+		p.Follower = s.Follow(AllEvents, Handler{
+			Lost:    func([]ring.Arc) { p.wasLost.Store(true) },
+			Resumed: func() { p.wasResumed.Store(true) },
+			Changes: func(changes []feed.Change) {
+				p.received.Lock()
+				defer p.received.Unlock()
+				for _, c := range changes {
+					p.keys = append(p.keys, string(c.Key))
+				}
+			},
+		})
+		p.Await()
+		test(t, p)
+		p.Stop()
+		time.Sleep(2 * readerLifetime)
+		remote.mu.Lock()
+		defer remote.mu.Unlock()
+		if p.sink.Load() != nil || remote.bytes != 0 {
+			t.Errorf("without followers, the owner has the sink %v and %d queued bytes", p.sink.Load(), remote.bytes)
+		}
+	})
+}
+
+func TestLostResponsesLoseNoChanges(t *testing.T) {
+	inPair(t, func(t *testing.T, p *pair) {
+		var want []string
+		for round := range 4 {
+			p.deaf.Store(round%2 == 0)
+			for range 1000 { // more than one response holds
+				key := fmt.Sprintf("%01000d", len(want))
+				want = append(want, key)
+				p.sink.Load().Append(feed.Change{Key: []byte(key), Event: feed.Set})
+			}
+			time.Sleep(heartbeat)
+		}
+		p.received.Lock()
+		defer p.received.Unlock()
+		if !slices.Equal(p.keys, want) || p.wasLost.Load() || p.wasResumed.Load() {
+			t.Errorf("got %d changes, want %d in order; lost: %v, resumed: %v", len(p.keys), len(want), p.wasLost.Load(), p.wasResumed.Load())
+		}
+	})
+}
+
+// The Handler hears of everything that can hide a change, and of nothing else.
+func TestGaps(t *testing.T) {
+	becomes := func(r *feed.Range) func(*pair) { return func(p *pair) { p.owned.Store(r) } }
+	for name, test := range map[string]struct {
+		fault                  func(p *pair)
+		lost, resumed, covered bool
+	}{
+		"nothing":         {func(*pair) {}, false, false, true},
+		"silence":         {func(p *pair) { p.deaf.Store(true) }, true, false, false},
+		"no quorum":       {becomes(nil), true, false, false},
+		"reelection":      {becomes(&feed.Range{Epoch: 2}), true, false, true},
+		"another owner":   {becomes(&feed.Range{Epoch: 3, Since: 1}), true, true, true},
+		"doubt":           {becomes(&feed.Range{Epoch: 1, Doubts: 1, Doubted: true}), true, false, false},
+		"settled doubt":   {becomes(&feed.Range{Epoch: 1, Doubts: 1}), true, false, true},
+		"unknown outcome": {func(p *pair) { p.sink.Load().Append(feed.Change{Event: feed.Unknown}) }, false, true, true},
+		"overflow": {func(p *pair) {
+			p.sink.Load().Append(slices.Repeat([]feed.Change{{Key: make([]byte, 1<<20), Event: feed.Set}}, maxQueuedBytes>>20)...)
+		}, true, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, func(t *testing.T, p *pair) {
+				test.fault(p)
+				time.Sleep(leaseTime + leaseCheck)
+				got := [...]bool{p.wasLost.Load(), p.wasResumed.Load(), p.Covers(ring.ID{1})}
+				if want := [...]bool{test.lost, test.resumed, test.covered}; got != want {
+					t.Errorf("lost, resumed and covered are %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,165 @@
+package tracking
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/rpc/internal/follow"
+)
+
+// The push messages of RESP3.
+const (
+	invalidateKey = ">2\r\n$10\r\ninvalidate\r\n*1\r\n$%d\r\n%s\r\n"
+	invalidateAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n"
+)
+
+// Client is a connection that has tracking on. Only one goroutine at a time may call its methods.
+type Client struct {
+	table   *Table
+	tell    func(messages []byte)
+	follows census.Set
+
+	// These fields are protected by Table.mu.
+	keys   map[*entry]uint64 // the run that has last read each key
+	peak   int               // the largest size of that map
+	unsent []byte
+
+	// Replied must not wait for Table.mu. An event loop calls it while it holds the locks of other connections, and the
+	// holder of Table.mu may be writing to those.
+	mu       sync.Mutex
+	run      uint64 // counts the groups of commands whose replies have been sent
+	repeat   []byte // the messages about keys of the current run
+	replying bool   // between Replying and Replied
+}
+
+// NewClient returns a client without keys, which the caller must close. tell sends push messages without blocking. It
+// may keep them, but must not modify them.
+func (t *Table) NewClient(tell func(messages []byte)) *Client { return &Client{table: t, tell: tell} }
+
+// Follows reports whether Track can be called for a database without blocking.
+func (c *Client) Follows(db int) bool { return c.follows&census.Database(db) != 0 }
+
+// Track must be called before a stored key is read from a quorum. The first call for a database may wait for a second.
+func (c *Client) Track(db int, key []byte) {
+	if !c.Follows(db) {
+		c.follows |= census.Database(db)
+		c.table.acquire(db).Await()
+	}
+	c.table.mu.Lock()
+	defer c.table.unlock()
+	c.table.add(c, db, key)
+}
+
+// Invalidate removes a stored key from this client's cache, if it is there.
+func (c *Client) Invalidate(key []byte) {
+	c.table.mu.Lock()
+	defer c.table.unlock()
+	e := c.table.entries[string(key)]
+	if _, holds := c.keys[e]; holds {
+		c.invalidate(e)
+	}
+}
+
+// InvalidateAll empties this client's cache.
+func (c *Client) InvalidateAll() {
+	c.table.mu.Lock()
+	defer c.table.unlock()
+	c.invalidateAll()
+}
+
+// Replying says that replies are about to be sent. Until Replied, messages about their keys wait. Otherwise a write that
+// the client makes in response could be reported twice.
+func (c *Client) Replying() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.replying = true
+}
+
+// Replied must be called after replies have been sent. all says that no tracked read is still waiting for its reply.
+func (c *Client) Replied(all bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.replying = false
+	if len(c.repeat) > 0 {
+		c.tell(c.repeat)
+	}
+	if all {
+		c.run, c.repeat = c.run+1, nil
+	}
+}
+
+// Close forgets the client's keys, and sends nothing.
+func (c *Client) Close() {
+	t := c.table
+	t.mu.Lock()
+	defer t.unlock()
+	c.forget()
+	for db := range t.databases {
+		if c.Follows(db) {
+			time.AfterFunc(follow.Linger, func() { t.release(db) })
+		}
+	}
+}
+
+// The caller of the remaining methods holds Table.mu.
+
+func (c *Client) hold(e *entry) {
+	if c.keys == nil {
+		c.keys = make(map[*entry]uint64)
+	}
+	c.keys[e] = c.run
+	c.peak = max(c.peak, len(c.keys))
+}
+
+func (c *Client) invalidate(e *entry) {
+	name := e.key[len(keyspace.DatabasePrefix(e.db)):]
+	c.queue(fmt.Sprintf(invalidateKey, len(name), name), c.keys[e])
+	c.table.removeHolder(e, c)
+	delete(c.keys, e)
+	if len(c.keys) < c.peak/4 { // otherwise each client could keep a map as large as the whole table
+		c.keys, c.peak = maps.Collect(maps.All(c.keys)), len(c.keys)
+	}
+}
+
+func (c *Client) invalidateAll() {
+	if len(c.keys) > 0 {
+		latest := c.forget()
+		c.queue(invalidateAll, latest)
+	}
+}
+
+// forget drops all keys, and returns the latest run that has read one.
+func (c *Client) forget() (latest uint64) {
+	for e, run := range c.keys {
+		c.table.removeHolder(e, c)
+		latest = max(latest, run)
+	}
+	c.keys, c.peak = nil, 0
+	return latest
+}
+
+// queue adds a message about keys that a run has read. The message does not wait for the replies of that run, which can
+// take seconds, because the client may still hold a value from an earlier one.
+func (c *Client) queue(message string, run uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if run == c.run {
+		c.repeat = append(c.repeat, message...)
+		if c.replying {
+			return
+		}
+	}
+	if len(c.unsent) == 0 {
+		c.table.told = append(c.table.told, c)
+	}
+	c.unsent = append(c.unsent, message...)
+}
+
+func (c *Client) send() {
+	c.tell(c.unsent)
+	c.unsent = nil
+}

@@ -1,0 +1,172 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/tracking"
+)
+
+// trackingMode says which reads are tracked.
+type trackingMode uint8
+
+const (
+	trackAll trackingMode = iota
+	optIn                 // those after CLIENT CACHING YES
+	optOut                // all but those after CLIENT CACHING NO
+)
+
+// tracker is the state of a connection after CLIENT TRACKING ON.
+type tracker struct {
+	*tracking.Client
+	conn trackedConn
+	mode trackingMode
+	// CLIENT CACHING concerns the next command or, if that is MULTI, the whole transaction.
+	marked, marksNext bool
+}
+
+// trackedConn is what tracking needs of a connection. All connections of a door.Server implement it.
+type trackedConn interface {
+	door.Teller
+	OnReplied(func(all bool))
+}
+
+const (
+	errTrackingRESP2 redis.Error = "ERR client tracking requires RESP3; send HELLO 3 first"
+	errNoTracking    redis.Error = "ERR client tracking is not available on this server"
+	errBothModes     redis.Error = "ERR You can't use both OPTIN and OPTOUT"
+	errOtherMode     redis.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
+	errNotTracking   redis.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+)
+
+func clientTracking(_ context.Context, s *session, args [][]byte) {
+	var err error
+	switch string(bytes.ToUpper(args[2])) {
+	case "OFF":
+		s.stopTracking()
+	case "ON":
+		err = s.startTracking(args[3:])
+	default:
+		err = redis.ErrSyntax
+	}
+	if err != nil {
+		s.Fail(err)
+		return
+	}
+	s.OK()
+}
+
+func (s *session) startTracking(options [][]byte) error {
+	mode := trackAll
+	for _, option := range options {
+		switch word := string(bytes.ToUpper(option)); word {
+		case "OPTIN":
+			mode |= optIn
+		case "OPTOUT":
+			mode |= optOut
+		case "BCAST", "PREFIX", "REDIRECT", "NOLOOP":
+			return redis.Error("ERR CLIENT TRACKING does not support " + word + "; use the default mode, OPTIN or OPTOUT, with RESP3")
+		default:
+			return redis.ErrSyntax
+		}
+	}
+	conn, _ := s.client.conn.(trackedConn)
+	switch {
+	case mode == optIn|optOut:
+		return errBothModes
+	case !s.RESP3: // Redis accepts the command, but never sends such a client an invalidation
+		return errTrackingRESP2
+	case conn == nil || s.door.tracked.Server == nil:
+		return errNoTracking
+	case s.tracker == nil:
+		client := s.door.tracked.NewClient(func(messages []byte) { conn.Tell(door.NewNotice(messages)) })
+		conn.OnReplied(client.Replied)
+		s.tracker = &tracker{Client: client, conn: conn}
+		s.client.set(func(d *details) { d.tracks = true })
+	case mode|s.tracker.mode == optIn|optOut:
+		return errOtherMode
+	}
+	s.tracker.mode = mode
+	return nil
+}
+
+func (s *session) stopTracking() {
+	if t := s.tracker; t != nil {
+		t.Close()
+		t.conn.OnReplied(nil)
+		s.tracker = nil
+		s.client.set(func(d *details) { d.tracks = false })
+	}
+}
+
+func clientCaching(_ context.Context, s *session, args [][]byte) {
+	switch t, word := s.tracker, string(bytes.ToUpper(args[2])); {
+	case t == nil:
+		s.Fail(errNotTracking)
+	case word != "YES" && word != "NO":
+		s.Fail(redis.ErrSyntax)
+	case word == "YES" && t.mode != optIn:
+		s.Fail(redis.Error("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."))
+	case word == "NO" && t.mode != optOut:
+		s.Fail(redis.Error("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."))
+	default:
+		t.marked, t.marksNext = true, s.pipeline.exec == nil
+		s.OK()
+	}
+}
+
+// trackKeys must be called for each command of a tracking client, before the command uses its keys. runs is false if
+// the command has been rejected or queued.
+func (s *session) trackKeys(cmd *command, args [][]byte, runs bool) {
+	t := s.tracker
+	keepsMark := s.tx.open || s.pipeline.exec != nil || runs && strings.HasPrefix(cmd.Name, "client|")
+	if !keepsMark {
+		t.marked, t.marksNext = t.marksNext, false
+	}
+	if !runs {
+		return
+	}
+	reads := cmd.Flags&redis.ReadOnly != 0 || cmd.Group == "scripting"
+	switch {
+	case cmd.Name == "flushdb", cmd.Name == "flushall":
+		t.InvalidateAll()
+	case cmd.Flags&redis.Write != 0 && t.Follows(s.db):
+		// The feed could report the write after its reply, and the client would then not see its own write.
+		for _, name := range cmd.keysIn(args) {
+			t.Invalidate(append([]byte(s.prefix()), name...))
+		}
+	case reads && (t.mode == trackAll || t.marked == (t.mode == optIn)):
+		rights := s.visitor.Rights()
+		for _, name := range cmd.keysIn(args) {
+			key := append([]byte(s.prefix()), name...)
+			if s.checkKey(name) == nil && (rights == nil || rights.MayRead(key)) {
+				t.Track(s.db, key)
+			}
+		}
+	}
+}
+
+// mayBlock reports whether trackKeys may have to wait for the feed of a database. t may be nil.
+func (t *tracker) mayBlock(db int) bool {
+	return t != nil && !t.Follows(db) && (t.mode != optIn || t.marked || t.marksNext)
+}
+
+// dropCache tells a tracking client to empty its cache.
+func (s *session) dropCache() {
+	if s.tracker != nil {
+		s.tracker.InvalidateAll()
+	}
+}
+
+// readLevel returns the consistency level of reads. Tracking overrides READONLY, because one replica may return the
+// value from before the latest invalidation, which the client would then keep.
+func (s *session) readLevel() node.Level {
+	if s.tracker != nil {
+		return node.LevelQuorum
+	}
+	return s.level
+}
