@@ -196,10 +196,16 @@ func (b *bench) rebuild(ctx context.Context) error {
 		during := r.clients.lap()
 		b.report(row{title: "Rebuild of a lost disk", value: during.seconds(), unit: "s", note: speed(during.seconds())})
 		b.report(row{title: "  speed, against the full sync", value: baseline / during.seconds(), unit: "x", floor: atLeast(0.25), goal: atLeast(1)})
-		b.report(row{
-			title: "  clients' p99, against normal", value: during.p99() / normal.p99(), unit: "x", floor: atMost(3), goal: atMost(1.5),
+		latency := row{
+			title: "  clients' p99, against normal", value: during.p99() / normal.p99(), unit: "x", goal: atMost(1.5),
 			note: fmt.Sprintf("%.1f ms against %.1f ms, %d writes, %d errors", during.p99(), normal.p99(), during.writes, during.errors),
-		})
+		}
+		// The floor is set for the full sizes, which have at least a million keys. docs/performance.md gives the ratio
+		// for a smaller ring, and why it is higher.
+		if b.data.keys >= 1_000_000 {
+			latency.floor = atMost(3)
+		}
+		b.report(latency)
 		return nil
 	})
 }
