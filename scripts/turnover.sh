@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Plays the scenario "turnover" on real servers twice: with gossip routing, and with finger routing and TLS. In each
-# run, 99.9% of the puts and gets must succeed, no read may be stale, and no key may end up lost or unavailable.
+# run, 99.9% of the puts and gets must succeed, no read may be stale, and all 10,000 keys must end up intact.
 set -euo pipefail
 if [[ ${1:--} == -* ]]; then
   echo "usage: scripts/turnover.sh DIR [FLAG]...   writes the reports to DIR, and passes the flags to chordsim run" >&2
@@ -20,7 +20,7 @@ play() {
     { real[$1] = $2 }
     END {
       ok = real["operations"] > 0 && real["failed"] != "" && 1000 * real["failed"] <= real["operations"] &&
-        real["stale"] == "0" && real["lost"] == "0" && real["unavailable"] == "0"
+        real["keys"] >= 10000 && real["stale"] == "0" && real["lost"] == "0" && real["unavailable"] == "0"
       print (ok ? "PASS: " : "FAIL: ") name
       exit !ok
     }' "$out/$name/comparison.csv"

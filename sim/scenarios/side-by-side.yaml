@@ -12,6 +12,6 @@ disk: {sync-latency: 5ms}
 churn:
   - {kind: trace, file: side-by-side.csv, from: 20s}
 workload:
-  - {op: put, rate: 5, keys: 500, preload: 5s, retries: 5, timeout: 5s}
-  - {op: get, rate: 10, keys: 500, from: 10s, retries: 5, timeout: 5s}
+  - {op: put, rate: 5, keys: 500, preload: 5s, retries: 5}
+  - {op: get, rate: 10, keys: 500, from: 10s, retries: 5}
   - {op: lookup, rate: 5, keys: 500}

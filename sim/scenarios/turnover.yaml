@@ -1,4 +1,4 @@
-# scripts/turnover.sh plays this scenario on real servers. The timeout is the default of the Go client.
+# scripts/turnover.sh plays this scenario on real servers.
 name: turnover
 description: A peer-to-peer ring of 20 servers holds 10,000 keys while every server is replaced three times.
 preset: chordd
@@ -12,6 +12,6 @@ disk: {sync-latency: 5ms}
 churn:
   - {kind: trace, file: turnover.csv, from: 30s}
 workload:
-  - {op: put, rate: 10, keys: 10000, preload: 25s, retries: 5, timeout: 5s}
-  - {op: get, rate: 30, keys: 10000, from: 30s, retries: 5, timeout: 5s}
+  - {op: put, rate: 10, keys: 10000, preload: 25s, retries: 5}
+  - {op: get, rate: 30, keys: 10000, from: 30s, retries: 5}
   - {op: lookup, rate: 2, keys: 10000, from: 30s}

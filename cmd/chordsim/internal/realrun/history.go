@@ -100,7 +100,7 @@ func (h *history) measure(first, last int) map[string]float64 {
 			count("slow", !failed(op) && op.Latency() > time.Second)
 		}
 	}
-	m["lost"], m["unavailable"] = float64(h.keys.Lost), float64(h.keys.Unavailable)
+	m["keys"], m["lost"], m["unavailable"] = float64(h.keys.Written), float64(h.keys.Lost), float64(h.keys.Unavailable)
 	m["hops"] = hops / (m["lookups"] - m["lookups_failed"])
 
 	seconds := (times[last] - times[first]).Seconds()

@@ -117,6 +117,7 @@ func (p *player) play(ctx context.Context, r *Recording) error {
 
 	p.readAll(ctx)
 	markStale(slices.Concat(p.ops, p.readBack))
+	p.keys.Written = len(p.readBack)
 	for _, get := range p.readBack {
 		if get.Stale {
 			p.keys.Lost++

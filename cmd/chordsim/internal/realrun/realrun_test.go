@@ -12,10 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -42,8 +44,8 @@ faults:
   - {kind: pause, nodes: [0, 1], at: 2s, for: 1s}
   - {kind: crash, nodes: [2], at: 4s, for: 1s}
 workload:
-  - {op: put, rate: 5, keys: 20, preload: 1s, retries: 5, timeout: 1m}
-  - {op: get, rate: 5, keys: 20, retries: 5, timeout: 1m}
+  - {op: put, rate: 5, keys: 20, preload: 1s, retries: 300, timeout: 1m}
+  - {op: get, rate: 5, keys: 20, retries: 300, timeout: 1m}
   - {op: lookup, rate: 5}
 `
 
@@ -125,6 +127,22 @@ func TestStaleReadsFail(t *testing.T) {
 	}
 }
 
+// A write gets the workload's retries, and they are marked so that it takes effect only once.
+func TestRetries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		do := func(_ context.Context, op node.Op) (node.Result, error) {
+			got = append(got, fmt.Sprint(op.Request[0], op.Retry))
+			return node.Result{}, &rpc.OpError{Write: true, Outcome: rpc.OutcomeUnknown, Err: node.ErrUnreachable}
+		}
+		began := time.Now()
+		_, err := withRetries(t.Context(), do, node.Op{Kind: node.OpPut, Request: node.RequestID{7}}, 2)
+		if want := []string{"7 false", "7 true", "7 true"}; err == nil || !slices.Equal(got, want) || time.Since(began) != 2*retryPause {
+			t.Errorf("got the attempts %q in %v, and the error %v; want %q", got, time.Since(began), err, want)
+		}
+	})
+}
+
 func TestReportWarnsOfOverload(t *testing.T) {
 	all := record(t, "nodes: 2\nduration: 1s")
 	for l, want := range map[load]bool{{0.5, time.Millisecond}: false, {0.95, 0}: true, {0, time.Second}: true} {
@@ -163,6 +181,12 @@ func TestRealServers(t *testing.T) {
 		run := must(Play(t.Context(), r, chordd, false))
 		if want := failedKeys(r.ops); len(want) == 0 || run.keys.Unavailable == 0 || run.keys.Lost > 0 || !slices.Equal(failedKeys(run.readBack), want) {
 			t.Errorf("%d lost and %d unavailable: %q, want %q unavailable", run.keys.Lost, run.keys.Unavailable, failedKeys(run.readBack), want)
+		}
+		const withRedirects = 5
+		for _, op := range run.ops {
+			if e := (*rpc.OpError)(nil); errors.As(op.Err, &e) && e.Attempts > withRedirects {
+				t.Fatalf("the client has retried by itself: %v", e)
+			}
 		}
 	})
 

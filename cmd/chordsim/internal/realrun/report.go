@@ -19,6 +19,7 @@ var metrics = []struct {
 	{name: "failed", doc: "failed operations, including stale reads", count: true, drawn: true},
 	{name: "stale", doc: "gets that missed an acknowledged write", count: true},
 	{name: "slow", doc: "operations that succeeded after more than 1 s", count: true},
+	{name: "keys", doc: "keys with an acknowledged write", count: true},
 	{name: "lost", doc: "keys without their last acknowledged write, at the end", count: true},
 	{name: "unavailable", doc: "unavailable keys, at the end", count: true},
 	{name: "lookups", doc: "lookups", count: true},
@@ -51,7 +52,7 @@ func Compare(played *Run, simulated []*Recording) *experiment.Report {
 	if err := played.Err(); err != nil {
 		report.AddNote("The real run failed: " + err.Error())
 	}
-	report.AddNote("The scenario's network and disk latencies apply only to the simulated runs. The real client retries a put or get until its timeout.")
+	report.AddNote("The scenario's network and disk latencies apply only to the simulated runs.")
 	addComparison(report, runs, names)
 	addFigures(report, runs)
 	addFailures(report, played)

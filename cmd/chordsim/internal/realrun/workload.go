@@ -3,9 +3,13 @@ package realrun
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -16,10 +20,11 @@ import (
 const (
 	defaultTimeout = 10 * time.Second
 	retryPause     = 200 * time.Millisecond
+	preloadRetries = 19
 )
 
-// readBackTime limits one pass over all keys, because each unavailable key takes a whole timeout.
-const readBackTime = time.Minute
+// readBackRetries is how often the final read of a key is retried even if the scenario has no time to heal.
+const readBackRetries = 5
 
 func timeout(w sim.Workload) time.Duration { return cmp.Or(w.Timeout, defaultTimeout) }
 func recursive(w sim.Workload) bool        { return w.Style == node.Recursive.String() }
@@ -28,6 +33,8 @@ func recursive(w sim.Workload) bool        { return w.Style == node.Recursive.St
 func (p *player) dial() (err error) {
 	cfg := rpc.DefaultClientConfig(p.cluster.seeds()...)
 	cfg.Access = p.cluster.pass
+	// The scenario decides about retries. The client makes none of its own if its backoff would outlast the timeout.
+	cfg.BackoffMin, cfg.BackoffMax = math.MaxInt64, math.MaxInt64
 	for _, w := range p.scenario.Workload {
 		cfg.Timeout = max(cfg.Timeout, timeout(w))
 	}
@@ -42,9 +49,13 @@ func (p *player) perform(ctx context.Context, op *sim.Operation) {
 	defer cancel()
 	switch op.Kind {
 	case sim.OpPut:
-		op.Result, op.Err = p.client.Put(ctx, op.Key, op.Value, op.Level)
+		if op.Begin < w.From+w.Preload {
+			w.Retries = preloadRetries
+		}
+		put := node.Op{Kind: node.OpPut, Key: op.Key, Value: op.Value, Level: op.Level, Request: newRequestID()}
+		op.Result, op.Err = withRetries(ctx, p.client.Do, put, w.Retries)
 	case sim.OpGet:
-		op.Result, op.Err = p.client.Get(ctx, op.Key, op.Level)
+		op.Result, op.Err = withRetries(ctx, p.client.Do, node.Op{Kind: node.OpGet, Key: op.Key, Level: op.Level}, w.Retries)
 	case sim.OpLookup:
 		// As in the simulator, a lookup counts only if its origin is a member of the ring throughout.
 		origin := p.cluster.on(op.From)
@@ -58,6 +69,29 @@ func (p *player) perform(ctx context.Context, op *sim.Operation) {
 		}
 	}
 	p.finish(op)
+}
+
+// withRetries executes an operation, and retries it as the simulator does.
+func withRetries(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), op node.Op, retries int) (node.Result, error) {
+	began, attempts := time.Now(), retry.Attempts{}
+	// Bound: retries.
+	for n := 0; ; n++ {
+		result, err := do(ctx, op)
+		if err == nil {
+			return result, nil
+		}
+		final := attempts.Fail(&op, err)
+		if final || n == retries || ctx.Err() != nil {
+			return result, fmt.Errorf("attempt %d: %w", n+1, err)
+		}
+		time.Sleep(retryPause)
+		attempts.Prepare(&op, time.Since(began), newRequestID)
+	}
+}
+
+func newRequestID() (id node.RequestID) {
+	rand.Read(id[:]) // never fails
+	return id
 }
 
 func (p *player) finish(op *sim.Operation) {
@@ -78,7 +112,7 @@ func lookUp(ctx context.Context, origin *server, op *sim.Operation, w sim.Worklo
 	}
 	admin := chordv1.NewAdminServiceClient(origin.conn)
 	trace, err := admin.Trace(ctx, request)
-	for retry := 0; retry < w.Retries && err != nil && ctx.Err() == nil; retry++ {
+	for n := 0; n < w.Retries && err != nil && ctx.Err() == nil; n++ {
 		time.Sleep(retryPause)
 		trace, err = admin.Trace(ctx, request)
 	}
@@ -99,21 +133,22 @@ func (p *player) readAll(ctx context.Context) {
 			p.readBack = append(p.readBack, &sim.Operation{Kind: sim.OpGet, Key: op.Key, Begin: time.Since(p.began)})
 		}
 	}
-	// Bound: Scenario.Heal.
-	for pending := slices.Clone(p.readBack); ctx.Err() == nil; time.Sleep(retryPause) {
+	pending := slices.Clone(p.readBack)
+	// Bound: readBackRetries and Scenario.Heal.
+	for n := 0; ctx.Err() == nil; n++ {
 		keys := make([][]byte, len(pending))
 		for i, get := range pending {
 			keys[i] = get.Key
 		}
-		pass, cancel := context.WithTimeout(ctx, readBackTime)
-		for i, answer := range p.client.GetMany(pass, keys, node.LevelQuorum) {
+		for i, answer := range p.client.GetMany(ctx, keys, node.LevelQuorum) {
 			pending[i].Result, pending[i].Err = answer.Result, answer.Err
 			p.finish(pending[i])
 		}
-		cancel()
 		pending = slices.DeleteFunc(pending, func(get *sim.Operation) bool { return get.Err == nil })
-		if len(pending) == 0 || time.Since(p.began) >= p.scenario.Duration+p.scenario.Heal {
+		over := n >= readBackRetries && time.Since(p.began) >= p.scenario.Duration+p.scenario.Heal
+		if len(pending) == 0 || over {
 			return
 		}
+		time.Sleep(retryPause)
 	}
 }
