@@ -15,6 +15,9 @@ import (
 // may be nil if they are no longer available.
 func (s *session) finish(cmd *command, args [][]byte, took time.Duration, how door.Failure, reply []byte) {
 	s.door.stats.count(cmd, took, how, reply)
+	if isErrorReply(reply) && cmd.countsAsWrite() {
+		s.acks = unreplicated
+	}
 	now := time.Now()
 	batch := s.door.activity.Finished(activity.Redis, activity.One(cmd.countsAsWrite(), isErrorReply(reply)), took, now)
 	use := func(name []byte) {

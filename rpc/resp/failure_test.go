@@ -226,6 +226,22 @@ func TestFailedWriteHasOneReply(t *testing.T) {
 	}
 }
 
+// WAIT reports no replica after a write whose outcome is unknown, whatever it would have reported before.
+func TestWaitAfterFailedWrite(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, healthy := withFaults(t, failWrites(fmt.Errorf("%w: %w", node.ErrUnknown, node.ErrForgotten))) // not retried
+		healthy.ask("sadd", "s", "m")
+		for line, want := range map[string]string{
+			"set bad 1": ":0", "rpush bad x": ":0", "sunionstore bad s": ":0", "multi\r\nincr bad\r\nexec": ":0", "get s": ":2",
+		} {
+			c.s.acks = 3
+			if got := c.say(line + "\r\nwait 1 0\r\n"); !strings.HasSuffix(got, " "+want) {
+				t.Errorf("%q and WAIT: got %s, want %s at the end", line, got, want)
+			}
+		}
+	})
+}
+
 // hanging is a ring in which deletes of some keys fail without effect when their deadline has passed.
 type hanging struct {
 	door.Ring

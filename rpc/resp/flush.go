@@ -149,6 +149,9 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 		if c.cmd != nil {
 			commands.Add(c.cmd.countsAsWrite(), isErrorReply(w.Out[from:]))
 		}
+		if p.failed != 0 && c.cmd != nil && c.cmd.countsAsWrite() {
+			s.acks = unreplicated
+		}
 		p.failed = 0
 		if s.silent != replies {
 			s.suppress(from)

@@ -113,6 +113,9 @@ const errNoSnapshot redis.Error = "ERR Chord writes no RDB file; use 'chord back
 
 func save(_ context.Context, s *session, _ [][]byte) { s.Fail(errNoSnapshot) }
 
+// unreplicated is the value of session.acks after a write has failed. A pipelined WAIT must not vouch for that write.
+const unreplicated = 1
+
 func wait(_ context.Context, s *session, args [][]byte) {
 	_, ok := redis.ParseInt(args[1])
 	timeout, ok2 := redis.ParseInt(args[2])
