@@ -112,6 +112,9 @@ func (m Member) meta() ([]byte, error) {
 	}
 	b = append(b, stops)
 	room := memberlist.MetaMaxSize - len(b) - binary.MaxVarintLen16
+	if len(m.metaTail()) > room { // the optional port must not keep the server from being a master or a Sentinel
+		m.Standalone.replica = ""
+	}
 	if len(m.metaTail()) > room {
 		m.Standalone = Standalone{}
 	}

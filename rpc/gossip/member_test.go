@@ -29,7 +29,12 @@ func TestStandaloneMetadata(t *testing.T) {
 	if got := read(m); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	m.Addr, m.Version, m.Door.Addr = strings.Repeat("a", maxAddrBytes), strings.Repeat("v", maxVersionBytes), strings.Repeat("d", MaxDoorBytes)
+	m.Addr, m.Version = strings.Repeat("a", maxAddrBytes), strings.Repeat("v", maxVersionBytes)
+	m.Standalone.replica, want.Standalone.replica = strings.Repeat("r", MaxDoorBytes), ""
+	if got := read(m); got.Standalone != want.Standalone {
+		t.Errorf("got %+v, want all but the replica port", got.Standalone)
+	}
+	m.Door.Addr = strings.Repeat("d", MaxDoorBytes)
 	if got := read(m); got.Standalone != (Standalone{}) || got.Door != m.Door {
 		t.Errorf("got %+v, want the Door and no Standalone", got)
 	}
