@@ -47,6 +47,8 @@ ringSecret:
 # Answer the Redis Sentinel protocol on port 26379.
 sentinel:
   enabled: false
+  # Also open port 6480 on each pod, for Sentinel clients that read from replicas.
+  replicaReads: false
 redis:
   masterGroupName: mymaster
 

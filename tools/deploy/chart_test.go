@@ -64,6 +64,7 @@ func TestChartRefuses(t *testing.T) {
 		"auth.password=a,auth.existingSecret=b": "not both",
 		"config.listen=:1":                      "config.listen cannot be set",
 		"service.aliases={chord-redis}":         "already creates",
+		"sentinel.replicaReads=true":            "requires sentinel.enabled",
 		"fullnameOverride=1st":                  "must begin with a letter",
 		"terminationGracePeriodSeconds=30":      "terminationGracePeriodSeconds",
 	} {
@@ -105,6 +106,7 @@ func TestChartOptions(t *testing.T) {
 		"allow-flush":        "true",
 		"max-value-bytes":    "4194304",
 		"evict":              "17=512MiB",
+		"resp-replica":       ":6480",
 		"resp-sentinel-name": "argocd=0",
 		"tls-names":          "redis-master.shop.svc.example.org",
 	} {

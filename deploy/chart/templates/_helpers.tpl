@@ -55,12 +55,15 @@ securityContext:
 {{- if and .Values.auth.password .Values.auth.existingSecret }}
 {{- fail "set either auth.password or auth.existingSecret, but not both" }}
 {{- end }}
+{{- if and .Values.sentinel.replicaReads (not .Values.sentinel.enabled) }}
+{{- fail "sentinel.replicaReads requires sentinel.enabled" }}
+{{- end }}
 {{- range .Values.service.aliases }}
 {{- if has . (list $name (printf "%s-redis" $name)) }}
 {{- fail (printf "service.aliases: the chart already creates the Service %s" .) }}
 {{- end }}
 {{- end }}
-{{- range splitList " " "admin advertise bootstrap-expect data dev gossip gossip-advertise insecure join leave-on-stop listen resp resp-password-file resp-sentinel resp-single secret-file" }}
+{{- range splitList " " "admin advertise bootstrap-expect data dev gossip gossip-advertise insecure join leave-on-stop listen resp resp-password-file resp-replica resp-sentinel resp-single secret-file" }}
 {{- if hasKey $.Values.config . }}
 {{- fail (printf "config.%s cannot be set, because the chart depends on this setting" .) }}
 {{- end }}

@@ -21,6 +21,9 @@ spec:
         {{- if .Values.sentinel.enabled }}
         - port: 26379
         {{- end }}
+        {{- if .Values.sentinel.replicaReads }}
+        - port: 6480
+        {{- end }}
     - from:
         {{- toYaml .Values.networkPolicy.monitors | nindent 8 }}
       ports:

@@ -17,6 +17,9 @@ spec:
     {{- if .Values.sentinel.enabled }}
     - {name: sentinel, port: 26379}
     {{- end }}
+    {{- if .Values.sentinel.replicaReads }}
+    - {name: redis-replica, port: 6480}
+    {{- end }}
 {{- range splitList " " (include "chord.services" .) }}
 ---
 apiVersion: v1

@@ -76,6 +76,9 @@ spec:
             - --resp-sentinel=:26379
             - --resp-sentinel-name={{ .Values.redis.masterGroupName }}=0
             {{- end }}
+            {{- if .Values.sentinel.replicaReads }}
+            - --resp-replica=:6480
+            {{- end }}
             {{- range $key, $value := .Values.config }}
             {{- range kindIs "slice" $value | ternary $value (list $value) }}
             {{- /* toJson prints large numbers without an exponent. */}}
@@ -101,6 +104,9 @@ spec:
             - {name: redis-sharded, containerPort: 6379}
             {{- if .Values.sentinel.enabled }}
             - {name: sentinel, containerPort: 26379}
+            {{- end }}
+            {{- if .Values.sentinel.replicaReads }}
+            - {name: redis-replica, containerPort: 6480}
             {{- end }}
           lifecycle:
             preStop: # leaves the ring when scaling down, and otherwise waits until the ring can do without this pod

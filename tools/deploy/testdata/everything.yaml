@@ -7,7 +7,7 @@ priorityClassName: high
 podAnnotations: {team: shop}
 persistentVolume: {size: 50Gi, storageClass: fast}
 auth: {password: "open: sesame"}
-sentinel: {enabled: true}
+sentinel: {enabled: true, replicaReads: true}
 redis: {masterGroupName: argocd}
 service: {aliases: [redis-master]}
 networkPolicy: {enabled: true}
