@@ -9,6 +9,12 @@ func init() {
 		}
 		return 0
 	}
+	replication.Replicas = func(process any) []string {
+		if p, ok := process.(*Process); ok && p.owner != nil {
+			return p.owner.ReplicaAddrs()
+		}
+		return nil
+	}
 	replication.Of = func(process any) *replication.Status {
 		if p, ok := process.(*Process); ok && p.owner != nil {
 			return p.owner.Replication()

@@ -161,5 +161,30 @@ func TestRolesFollowTheRing(t *testing.T) {
 		awaitReply(t, sentinel, `port 37425 runid \w+ flags s_down,sentinel`, "SENTINEL", "sentinels", "mymaster")
 		awaitReply(t, sentinel, `port 37426 runid \w+ flags s_down,slave`, "SENTINEL", "replicas", "mymaster")
 		awaitReply(t, sentinel, `num-other-sentinels 2`, "SENTINEL", "master", "mymaster")
+		w.servers[0].directory.Sentinel.Forget(w.servers[2].directory.Identity.String()) // as a restart does
+		awaitReply(t, sentinel, `num-slaves 3 num-other-sentinels 2`, "SENTINEL", "master", "mymaster")
+	})
+}
+
+// A healthy server that owns no keys must not look like a master that has lost its replicas, because that raises alerts.
+func TestServerWithoutRangesHasReplicas(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, withSentinel)
+		d := w.servers[0].directory
+		await := func(want int) {
+			eventually(t, func() error {
+				if got := d.InSyncReplicas(); got != want || len(d.Replicas()) > 0 {
+					return fmt.Errorf("got %d replicas and ranges on %v, want %d and no ranges", got, d.Replicas(), want)
+				}
+				return nil
+			})
+		}
+		if err := d.Core.StepAside(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		await(2)
+		w.servers[1].crash()
+		w.servers[2].crash()
+		await(0)
 	})
 }

@@ -86,6 +86,9 @@ func serverOf(m gossip.Member) sentinel.Server {
 	}
 }
 
+// Replicas implements sentinel.Ring.
+func (d *Directory) Replicas() []string { return replication.Replicas(d.Core) }
+
 // keyIn returns a key of a database of the stand-alone port. All its keys have the same owner.
 func keyIn(db int) []byte { return []byte(door.DatabasePrefix(door.Databases+db) + "sentinel") }
 

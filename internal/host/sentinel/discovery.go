@@ -60,19 +60,23 @@ func (c *session) masterAddress(args []string) {
 
 func (c *session) masters([]string) {
 	members := c.sentinel.members()
+	sentinels := c.sentinel.countSentinels(members)
 	c.Array(len(c.sentinel.cfg.Names))
 	for _, name := range c.sentinel.cfg.Names {
-		c.describeMaster(name, members)
+		c.describeMaster(name, members, sentinels)
 	}
 }
 
-func (c *session) master(name Name) { c.describeMaster(name, c.sentinel.members()) }
+func (c *session) master(name Name) {
+	members := c.sentinel.members()
+	c.describeMaster(name, members, c.sentinel.countSentinels(members))
+}
 
-func (c *session) describeMaster(name Name, members []member) {
-	m, others := c.sentinel.master(name.Database), len(otherSentinels(members))
+func (c *session) describeMaster(name Name, members []member, sentinels int) {
+	m := c.sentinel.master(name.Database)
 	c.record(name.Text, m.Single, m.ID, "master", "role-reported", "master", "config-epoch", strconv.Itoa(m.epoch),
 		"num-slaves", strconv.Itoa(len(replicasOf(m.Server, members))),
-		"num-other-sentinels", strconv.Itoa(others), "quorum", strconv.Itoa(majority(others+1)))
+		"num-other-sentinels", strconv.Itoa(sentinels-1), "quorum", strconv.Itoa(majority(sentinels)))
 }
 
 func majority(n int) int { return n/2 + 1 }
@@ -88,9 +92,9 @@ func (c *session) sentinels(Name) {
 
 // checkQuorum reports whether a majority of the known Sentinels is up.
 func (c *session) checkQuorum(Name) {
-	others := otherSentinels(c.sentinel.members())
-	known := len(others) + 1
-	usable := len(slices.DeleteFunc(others, member.down)) + 1
+	members := c.sentinel.members()
+	known := c.sentinel.countSentinels(members)
+	usable := len(slices.DeleteFunc(otherSentinels(members), member.down)) + 1
 	if usable < majority(known) {
 		c.Fail(redis.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. That is not a majority of the %d known Sentinels", usable, known)))
 		return
@@ -148,7 +152,7 @@ func (s *Sentinel) infoSection() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\n", len(s.cfg.Names))
 	members := s.members()
-	sentinels := len(otherSentinels(members)) + 1
+	sentinels := s.countSentinels(members)
 	for i, name := range s.cfg.Names {
 		master := s.master(name.Database).Server
 		host, port := split(master.Single)

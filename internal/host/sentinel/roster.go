@@ -11,7 +11,7 @@ const (
 	forgetAfter = 24 * time.Hour
 	// minUp is how many servers must be up before another is forgotten. Clients may insist on three Sentinels.
 	minUp = 3
-	// maxDown limits the list in a ring whose servers are replaced often.
+	// maxDown limits the list in a large ring that has lost many servers.
 	maxDown = 16
 )
 
@@ -44,13 +44,16 @@ func (s *Sentinel) members() []member {
 		}
 	}
 	up, now := len(list), time.Now()
+	// A new server takes the place of the one that has been down longest. Otherwise replaced servers would accumulate,
+	// and would soon outnumber those of a healthy ring in CKQUORUM.
+	limit := min(len(s.roster.members), up+maxDown)
 	for _, m := range s.roster.members {
 		if !m.down() {
 			m.downSince = now
 		}
 		superseded := taken[m.ID] || taken[m.Addr] || taken[m.Single]
 		expired := up >= minUp && now.Sub(m.downSince) >= forgetAfter
-		if !superseded && !expired && len(list) < up+maxDown {
+		if !superseded && !expired && len(list) < limit {
 			list = append(list, m)
 		}
 	}
@@ -68,4 +71,22 @@ func (s *Sentinel) Forget(id string) {
 // otherSentinels returns the members that have a Sentinel port, except the local server.
 func otherSentinels(members []member) []member {
 	return slices.DeleteFunc(slices.Clone(members[1:]), func(m member) bool { return m.Sentinel == "" })
+}
+
+// countSentinels returns the number of Sentinels, including the local one and those that are down.
+//
+// The roster lacks a server that was already down when this one started, but the replica sets still name it. Its ports
+// are unknown, so it is counted but not listed.
+func (s *Sentinel) countSentinels(members []member) int {
+	unknown := make(map[string]bool)
+	for _, addr := range s.cfg.Ring.Replicas() {
+		unknown[addr] = true
+	}
+	for _, server := range s.cfg.Ring.Servers() {
+		delete(unknown, server.Addr)
+	}
+	for _, m := range members {
+		delete(unknown, m.Addr)
+	}
+	return 1 + len(otherSentinels(members)) + len(unknown)
 }

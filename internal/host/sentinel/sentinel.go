@@ -30,6 +30,8 @@ type Ring interface {
 	Servers() []Server
 	// Changes returns a number that changes whenever the result of Servers may have changed.
 	Changes() uint64
+	// Replicas returns the Server.Addr of the other replicas of the local server's keys, even of those that are down.
+	Replicas() []string
 	// Owners returns the Server.Addr of a database's owner, followed by those of the owner's successors.
 	Owners(ctx context.Context, db int) ([]string, error)
 	// Available reports whether the local server can read a database from a quorum.

@@ -26,6 +26,7 @@ var (
 type view struct {
 	servers     []Server
 	owners      []Server // nil makes lookups fail
+	replicas    []string
 	unavailable bool
 }
 
@@ -53,6 +54,11 @@ func (r *fakeRing) get() (view, uint64) {
 func (r *fakeRing) Servers() []Server {
 	v, _ := r.get()
 	return v.servers
+}
+
+func (r *fakeRing) Replicas() []string {
+	v, _ := r.get()
+	return v.replicas
 }
 
 func (r *fakeRing) Changes() uint64 {

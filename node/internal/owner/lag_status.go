@@ -63,9 +63,40 @@ func (o *Owner) InSyncReplicas() int {
 		}
 	}
 	if len(counts) == 0 {
-		return 0
+		return o.assignedReplicasUp()
 	}
 	return slices.Min(counts)
+}
+
+// assignedReplicasUp returns the lowest number of other replicas that are up, among the replica sets that the ring
+// assigns to this server's virtual nodes. It is 0 if one of them has lost its quorum.
+func (o *Owner) assignedReplicasUp() int {
+	lowest := o.Config.Replicas - 1
+	for _, n := range o.Nodes {
+		if len(n.ClosedArcs()) > 0 {
+			return 0
+		}
+		up := 0
+		for _, r := range n.Snap.Load().Group {
+			if r.Addr != o.Address && !o.Suspected(r) {
+				up++
+			}
+		}
+		lowest = min(lowest, up)
+	}
+	return lowest
+}
+
+// ReplicaAddrs implements replication.Replicas.
+func (o *Owner) ReplicaAddrs() []string {
+	var members []kv.Member
+	now := o.Steady()
+	for _, n := range o.Nodes {
+		for _, rng := range n.serving(now) {
+			members = append(members, rng.Group...)
+		}
+	}
+	return addressesOf(members, []string{o.Address})
 }
 
 // upToDate reports whether a member of a range's replica set is up and in sync.
