@@ -3,6 +3,9 @@
 # Every Chord server reports role:master, so the common rule RedisTooManyMasters always fires. This file replaces that
 # rule. It counts only masters without a replica that is in sync, which is how a second master looks in Redis. The cause
 # is a server that is cut off, or one that has formed a ring of its own.
+#
+# Do not use the rule with --replicas 1, because no server has a replica then. It does not detect two rings that both
+# have several servers.
 groups:
   - name: chord-redis-exporter
     rules:
