@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,6 +16,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // This file exports and discards the records that a server has set aside after a forced election.
@@ -89,7 +91,10 @@ func (a *app) discardSetAside(ctx context.Context, yes bool, wait time.Duration)
 }
 
 func explainSetAside(c adminConn, err error) error {
-	if status.Code(err) != codes.Unimplemented {
+	// An encrypted server denies a method that it does not know. It names the method only in that case, and not if the
+	// caller lacks a permission.
+	unknown := errors.Is(err, access.ErrDenied) && strings.Contains(err.Error(), chordv1.SetAsideService_ServiceDesc.ServiceName)
+	if status.Code(err) != codes.Unimplemented && !unknown {
 		return err
 	}
 	return &cli.Failure{Exit: cli.ExitPrecondition, Code: codeTooOld, Message: c.addr + " runs an older version, which does not set records aside"}
