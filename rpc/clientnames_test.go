@@ -119,3 +119,79 @@ func TestServerUnderAnotherName(t *testing.T) {
 		}
 	})
 }
+
+// A stream that the wrong server has accepted does not tie later watches to that server.
+func TestWatchLeavesASharedConnection(t *testing.T) {
+	for _, kind := range []string{"key", "prefix"} {
+		runBubble(t, kind, func(t *testing.T) {
+			var reached atomic.Bool
+			accept := func(ctx context.Context) error {
+				reached.Store(true)
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			a := &stub{watch: func(ctx context.Context, key []byte, _ node.Version, _ func(node.Result) error) error {
+				if string(key) == "accepted" {
+					<-ctx.Done()
+				}
+				return &node.NotOwnerError{}
+			}}
+			b := &stub{
+				watch: func(ctx context.Context, _ []byte, _ node.Version, _ func(node.Result) error) error {
+					return accept(ctx)
+				},
+				prefixes: func(ctx context.Context, _ []byte, _ func(node.Stored) error) error { return accept(ctx) },
+			}
+			b.alone("b.test:7400")
+			dns, correct := serveNamed(t, a, b)
+			correct()
+			c := newClient(t, "b.test:7400", nil)
+			if _, err := c.Hello(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			dns.Set("b.test", "127.0.0.1")
+			go func() { _ = c.Watch(t.Context(), []byte("accepted"), node.Version{}, nil) }()
+			time.Sleep(time.Second)
+			correct()
+			var err error
+			if kind == "key" {
+				err = c.Watch(within(t, 5*time.Second), key(1), node.Version{}, nil)
+			} else {
+				err = c.WatchPrefix(within(t, 5*time.Second), nil, rpc.PrefixOptions{}, nil)
+			}
+			if !reached.Load() {
+				t.Errorf("the watch has not reached b.test: %v", err)
+			}
+		})
+	}
+}
+
+// A client inside a server leaves the wrong peer, even if the server's own calls reach the right one.
+func TestEmbeddedClientChecksWhoAnswers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		answering := func(err error) *stub {
+			return &stub{do: func(context.Context, node.Op) (node.Result, error) { return node.Result{}, err }}
+		}
+		dns, correct := serveNamed(t, answering(node.ErrNoNode), answering(nil))
+		correct()
+		peers := newPeers(t)
+		if _, err := peers.Hello(t.Context(), "b.test:7400"); err != nil {
+			t.Fatal(err)
+		}
+		dns.Set("b.test", "127.0.0.1")
+		dns.Set("a.test", "127.0.0.3") // so that the client cannot turn to the server that it discovers
+		cfg := rpc.DefaultClientConfig("b.test:7400")
+		cfg.Here = &rpc.Here{Addr: "127.0.0.1:1", Peers: func() *rpc.Peers { return peers }}
+		c, err := rpc.NewClient(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		reached := func() bool { return second(c.Get(t.Context(), key(1), node.LevelQuorum)) == nil }
+		if reached() {
+			t.Fatal("reached b.test although DNS is stale")
+		}
+		correct()
+		eventually(t, "the right server", reached)
+	})
+}

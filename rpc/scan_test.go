@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	ringclient "github.com/chordkv/chord/rpc/internal/client"
@@ -411,6 +413,32 @@ func TestCountKeysOnOlderServers(t *testing.T) {
 		_, err := ringclient.CountKeys(ctx, newFakeRing(t, 3).client(nil), []ring.Arc{ring.FullArc()}, census.AllDatabases)
 		if !errors.Is(err, census.ErrUncounted) {
 			t.Errorf("got %v, want %v", err, census.ErrUncounted)
+		}
+	})
+}
+
+// An encrypted server of an earlier release denies and logs CountKeys, as a current server does if a client asks.
+func TestDeniedCountIsRarelyRepeated(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		proc, calls := new(stub), 0
+		s := serveSecure(t, proc)
+		proc.alone(s.addr)
+		count := func(ctx context.Context, method string, q, a any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if method == chordv1.CountService_CountKeys_FullMethodName {
+				calls++
+			}
+			return invoke(ctx, method, q, a, conn, opts...)
+		}
+		c := newClient(t, s.addr, passOf(t, ringKeys, everything), grpc.WithChainUnaryInterceptor(count))
+		for range 30 {
+			_, err := ringclient.CountKeys(within(t, time.Second), c, []ring.Arc{ring.FullArc()}, census.AllDatabases)
+			if !errors.Is(err, census.ErrUncounted) {
+				t.Fatalf("got %v, want %v", err, census.ErrUncounted)
+			}
+			time.Sleep(3 * time.Second)
+		}
+		if calls != 2 {
+			t.Errorf("got %d calls in 90 s, want 2", calls)
 		}
 	})
 }

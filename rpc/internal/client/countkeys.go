@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -44,7 +45,7 @@ func (c *Client) countKeys(ctx context.Context, arcs []ring.Arc, databases censu
 	for retries := 0; len(arcs) > 0; {
 		counted, sizes, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], databases)
 		switch {
-		case err == nil && len(counted) == 0, errors.Is(err, access.ErrDenied): // only servers may ask
+		case err == nil && len(counted) == 0, errors.Is(err, access.ErrDenied): // see deniedPause
 			return total, census.ErrUncounted
 		case err == nil:
 			total.Add(&sizes, 1)
@@ -73,6 +74,9 @@ func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, databases ce
 	request := &chordv1.CountKeysRequest{Arcs: wire.ArcsToProto(arcs), Databases: uint32(databases)}
 	addr := trace.Owner.Self.Addr
 	for range 1 + maxCountRedirects {
+		if s := c.servers.get(addr); s != nil && s.deniesCounts() {
+			return nil, sizes, access.ErrDenied
+		}
 		err = c.withServer(ctx, addr, func(ctx context.Context, s *server) (err error) {
 			counted, sizes, err = askCount(ctx, s, request)
 			return err
@@ -86,6 +90,16 @@ func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, databases ce
 	return counted, sizes, err
 }
 
+// deniedPause is how long a server that has denied CountKeys is not asked again. Only servers may ask, and an encrypted
+// server of an earlier release denies every method that it does not know. It records those calls in its audit log, and
+// closes a connection that keeps making them.
+const deniedPause = time.Minute
+
+func (s *server) deniesCounts() bool {
+	at := s.countDenied.Load()
+	return at != nil && time.Since(*at) < deniedPause
+}
+
 func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest) (counted []ring.Arc, sizes census.Sizes, err error) {
 	call := func(ctx context.Context, request *chordv1.CountKeysRequest, opts ...grpc.CallOption) (*chordv1.CountKeysResponse, error) {
 		m, err := chordv1.NewCountServiceClient(s.conn).CountKeys(ctx, request, opts...)
@@ -95,6 +109,10 @@ func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest)
 		return m, err
 	}
 	m, err := link.Invoke(ctx, s.addr, call, request)
+	if errors.Is(err, access.ErrDenied) {
+		now := time.Now()
+		s.countDenied.Store(&now)
+	}
 	if err != nil || len(m.GetArcs()) == 0 {
 		return nil, sizes, err
 	}

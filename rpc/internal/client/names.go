@@ -2,10 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -41,17 +44,29 @@ func (c *Client) learnSpare(addr string) {
 	}
 }
 
-// checkName returns an error if addr is an advertised name, and conn leads to a server that advertises another address.
-// It is for streams that the wrong server would accept.
+var errWrongServer = errors.New("the name leads to another server")
+
+// checkName returns errWrongServer if addr is an advertised name, and conn leads to a server that advertises another
+// address. It is for streams that the wrong server would accept.
 func checkName(ctx context.Context, addr string, conn *grpc.ClientConn) error {
 	if network.NameOf(addr) == "" {
 		return nil
 	}
 	hello, err := link.Greeting(ctx, addr, conn)
 	if actual := hello.GetSelf().GetAddr(); err == nil && actual != addr {
-		return wire.Unreachable(addr, "the name leads to the server "+actual, false)
+		return errlike.New(errWrongServer, "%w", wire.Unreachable(addr, "the name leads to the server "+actual, false))
 	}
 	return err
+}
+
+// reachedWrongServer reports whether a stream has failed with err because conn does not lead to the server at addr.
+func (c *Client) reachedWrongServer(ctx context.Context, addr string, conn *grpc.ClientConn, err error) bool {
+	if errors.Is(err, node.ErrNotOwner) { // the right server also says so, after a failover
+		ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
+		defer cancel()
+		err = checkName(ctx, addr, conn)
+	}
+	return errors.Is(err, errWrongServer) || errors.Is(err, wire.ErrWrongCluster)
 }
 
 // recheck makes the links to the given servers check who answers.

@@ -168,6 +168,11 @@ func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	err = call(callCtx, conn.ClientConn)
+	// Other streams can keep a connection to the wrong server open for good, because any server accepts DialRedis.
+	wrong := c.reachedWrongServer(callCtx, addr, conn.ClientConn, err)
+	if wrong {
+		s.watches.retire(conn)
+	}
 	c.recordHealth(ctx, s, err)
 	return err
 }

@@ -52,6 +52,13 @@ func (s *streamConns) take() (*streamConn, error) {
 	return s.conns[i], nil
 }
 
+// retire keeps new streams off a connection. Its open streams continue.
+func (s *streamConns) retire(c *streamConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns = slices.DeleteFunc(s.conns, func(other *streamConn) bool { return other == c })
+}
+
 // release returns a stream's slot on a connection, and closes the connection if it has no streams left.
 func (s *streamConns) release(c *streamConn) {
 	s.mu.Lock()

@@ -21,6 +21,8 @@ type Link struct {
 	liveness *liveness
 	frames   *Frames // nil if all traffic uses gRPC
 
+	recheckInstead func() // see RecheckWith
+
 	rechecking    atomic.Bool
 	takesParts    atomic.Bool
 	maxValueBytes atomic.Uint32

@@ -45,6 +45,10 @@ func (l *Link) Recheck() {
 	if l.name == "" {
 		return
 	}
+	if l.recheckInstead != nil {
+		l.recheckInstead()
+		return
+	}
 	idle := l.rechecking.CompareAndSwap(false, true)
 	if !idle {
 		return
@@ -54,6 +58,10 @@ func (l *Link) Recheck() {
 		time.AfterFunc(recheckInterval, func() { l.rechecking.Store(false) })
 	}()
 }
+
+// RecheckWith makes Recheck call f instead. It is for a link whose connections another link opens and tracks, and must
+// be called before the link is used.
+func (l *Link) RecheckWith(f func()) { l.recheckInstead = f }
 
 func (l *Link) recheck() {
 	if !l.liveness.connected() {

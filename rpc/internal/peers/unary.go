@@ -72,10 +72,16 @@ func (p *Peers) checkResponder(addr, advertised string) error {
 	if advertised == addr || advertised == "" || network.NameOf(addr) == "" {
 		return nil
 	}
+	Recheck(p, addr)
+	return errlike.New(node.ErrNoNode, "%s leads to the server %s, perhaps because DNS is stale", addr, advertised)
+}
+
+// Recheck closes the connections that a host name has led to the wrong server, including those that Connect has opened.
+// It does not block.
+func Recheck(p *Peers, addr string) {
 	if r := p.find(addr); r != nil {
 		r.conn.Recheck()
 	}
-	return errlike.New(node.ErrNoNode, "%s leads to the server %s, perhaps because DNS is stale", addr, advertised)
 }
 
 // Hello exchanges server descriptions with the server at addr.
