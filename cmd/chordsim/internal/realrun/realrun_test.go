@@ -12,9 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -129,7 +129,7 @@ func TestStaleReadsFail(t *testing.T) {
 
 // A write gets the workload's retries, and they are marked so that it takes effect only once.
 func TestRetries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		var got []string
 		do := func(_ context.Context, op node.Op) (node.Result, error) {
 			got = append(got, fmt.Sprint(op.Request[0], op.Retry))
