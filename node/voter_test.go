@@ -31,16 +31,18 @@ func (w promiseHook) Grant(ctx context.Context, to node.Member, ballot node.Ball
 // The candidate has missed a write. The former owner votes for it, and restarts without that write before the candidate
 // has copied it. The write survives on the third replica, which has not voted.
 func TestVoterLosesItsDiskDuringAnElection(t *testing.T) {
-	for name, rolledBack := range map[string]bool{"empty disk": false, "old snapshot": true} {
+	for name, voter := range map[string]struct{ rolledBack, votesAgain bool }{
+		"empty disk": {}, "old snapshot": {rolledBack: true}, "old snapshot and a newer promise": {rolledBack: true, votesAgain: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := node.DefaultConfig()
 			cfg.SettleDelay = time.Minute // Repair must not deliver the write first.
-			inCluster(t, 741, cfg, func(c *cluster) { loseVotersDisk(c, rolledBack) })
+			inCluster(t, 741, cfg, func(c *cluster) { loseVotersDisk(c, voter.rolledBack, voter.votesAgain) })
 		})
 	}
 }
 
-func loseVotersDisk(c *cluster, rolledBack bool) {
+func loseVotersDisk(c *cluster, rolledBack, votesAgain bool) {
 	var owner, candidate, third *process
 	var armed atomic.Bool
 	var votes atomic.Int32
@@ -82,7 +84,17 @@ func loseVotersDisk(c *cluster, rolledBack bool) {
 	<-voted
 	cancel()
 	c.kill(owner)
-	c.restart(owner.id, owner.addr, disk)
+	again := c.restart(owner.id, owner.addr, disk)
+	if votesAgain {
+		own, err := candidate.Grant(c.t.Context(), node.Member{}, node.Ballot{}, []ring.Arc{arc})
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		rival := node.Ballot{Epoch: own.Holdings[0].Deed.Promised.Epoch + 1}
+		if _, err := again.Grant(c.t.Context(), node.Member{}, rival, []ring.Arc{arc}); err != nil {
+			c.t.Fatal(err)
+		}
+	}
 	close(restarted)
 	time.Sleep(10 * time.Second)
 	c.wantValue(third, key, "acknowledged")

@@ -146,7 +146,8 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 
 // checkVoter verifies that a voter still has the store with which it promised. A comparison reads hashes from whichever
 // server is at the voter's address. If that server has restarted with an empty or older disk, the comparison finds
-// nothing to copy, and the merge would miss the voter's writes (mutant VoterUnchecked).
+// nothing to copy, and the merge would miss the voter's writes (mutant VoterUnchecked). A newer promise fails the check
+// too, because the voter may have made it after such a restart.
 func (e *Election) checkVoter(ctx context.Context, v *Voter, arc ring.Arc) error {
 	if mutant.VoterUnchecked.On() {
 		return nil
@@ -155,8 +156,14 @@ func (e *Election) checkVoter(ctx context.Context, v *Voter, arc ring.Arc) error
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(now.Holdings, func(h kv.Holding) bool { return e.Ballot.Newer(h.Deed.Promised) }) {
-		return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, arc)
+	for _, h := range now.Holdings {
+		switch {
+		case h.Deed.Promised.Newer(e.Ballot):
+			e.Node.owner.replica.Promises.Observe(h.Deed.Promised.Epoch)
+			return kv.Superseded(h.Deed.Promised)
+		case h.Deed.Promised != e.Ballot:
+			return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, arc)
+		}
 	}
 	return nil
 }
