@@ -266,6 +266,63 @@ func TestWaitRestartsAfterPowerFailure(t *testing.T) {
 	})
 }
 
+// A stopped ring starts again slowly, and the machines refuse connections until their servers run. A server must not
+// declare the ring empty if it is the only one, or if it had handed off its data.
+func TestSlowStartOfARingLosesNothing(t *testing.T) {
+	for name, start := range map[string]struct{ left, early int }{"alone": {0, 1}, "after handoffs": {2, 2}} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 8, givingUp(1, true), func(c *cluster) {
+				procs := c.bootstrap(3, 2)
+				keys := c.putMany(30)
+				for _, p := range procs[:start.left] {
+					if err := p.Leave(c.t.Context()); err != nil {
+						c.t.Fatal(err)
+					}
+					c.kill(p)
+					c.converge(time.Minute)
+				}
+				for _, p := range procs[start.left:] {
+					c.kill(p)
+				}
+				for i, p := range procs {
+					if i == start.early {
+						time.Sleep(5 * giveUpTime)
+					}
+					procs[i] = c.restart(p.id, p.addr, p.store)
+					procs[i].Recall(p.Known())
+					var err error
+					if i == 0 {
+						err = procs[i].Create()
+					} else {
+						err = procs[i].Join(c.t.Context(), []string{procs[0].addr})
+					}
+					if err != nil {
+						c.t.Fatal(err)
+					}
+				}
+				c.converge(time.Minute)
+				c.wantAll(keys)
+			})
+		})
+	}
+}
+
+// Replicas that have restarted and found each other do give up on a server that never returns.
+func TestRestartedServersGiveUp(t *testing.T) {
+	inCluster(t, 9, givingUp(1, true), func(c *cluster) {
+		procs := c.bootstrap(3, 2)
+		for _, p := range procs {
+			c.kill(p)
+		}
+		for _, p := range procs[:2] {
+			c.restart(p.id, p.addr, p.store).Recall(p.Known())
+		}
+		c.assemble(c.all())
+		c.converge(time.Minute)
+		c.putMany(30)
+	})
+}
+
 // A machine that was suspended sees only a jump of its wall clock. The ring may have given up on it meanwhile.
 func TestSuspendedServerIsElectedAgain(t *testing.T) {
 	inCluster(t, 7, givingUp(1, true), func(c *cluster) {

@@ -37,7 +37,10 @@ func (o *Owner) WatchNeighbors() {
 			}
 		}
 	}
-	o.neighbors.begin(distinct(known))
+	isReplica := slices.ContainsFunc(o.replica.Promises.Within(ring.FullArc()), func(promise kv.Promise) bool {
+		return kv.Has(promise.Group, o.replica.Self())
+	})
+	o.neighbors.begin(distinct(known), isReplica && o.replica.Promises.Restored())
 	o.checkNeighborsSoon()
 	// RingChanged does not report the changes of a successor list beyond the replica set.
 	o.Every(o.Config.HealInterval/2, func(context.Context) time.Duration {

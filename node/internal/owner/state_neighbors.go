@@ -21,10 +21,14 @@ type neighborhood struct {
 	// established is false for a new server until its neighbors have vouched for their side. It may have joined an
 	// isolated server, and would then reach everything that it has ever known (mutant NewcomerUnvouched).
 	established bool
-	polled      time.Time // when the last poll began
-	judged      time.Time // when the poll behind the verdict began
-	cutOff      time.Time // since when the server has been in the minority; zero if it is not
-	last        verdict
+	// returning is true if the server has restarted as a replica. It is established once it reaches another server.
+	// Until then, it may be the first of a stopped ring, whose other machines all refuse connections. A server that had
+	// handed off its data counts as new.
+	returning bool
+	polled    time.Time // when the last poll began
+	judged    time.Time // when the poll behind the verdict began
+	cutOff    time.Time // since when the server has been in the minority; zero if it is not
+	last      verdict
 }
 
 type neighbor struct {
@@ -66,9 +70,10 @@ func (h *neighborhood) establish() {
 	h.established = true
 }
 
-func (h *neighborhood) begin(addrs []string) {
+func (h *neighborhood) begin(addrs []string, returning bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.returning = returning
 	for _, addr := range addrs {
 		h.known = append(h.known, neighbor{addr: addr})
 	}
@@ -199,7 +204,8 @@ func (h *neighborhood) judge(p *poll) {
 	if mutant.NewcomerUnvouched.On() {
 		vouching = denying + 1
 	}
-	h.established = h.established || intact || vouching > denying
+	accompanied := slices.ContainsFunc(p.responses, func(r response) bool { return r.reached })
+	h.established = h.established || intact || vouching > denying || (h.returning && accompanied)
 	holds := majority && h.established && vouching >= denying
 	if holds && !h.last.holds && !h.judged.IsZero() {
 		h.last.regained = p.began
