@@ -83,11 +83,15 @@ tests:
               summary: The self-check is not working for b
               description: 'Upgrade any servers that are too old to run the check. If there are none, report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers'
 
-  # One server is down. Both remaining servers report it, which must yield one alert.
+  # One server is down. Both remaining servers report it, which must yield one alert. Ring p expects departures.
   - interval: 30s
     input_series:
       - {series: 'chord_gossip_dead{job="c",instance="a"}', values: '0x10 1x20'}
       - {series: 'chord_gossip_dead{job="c",instance="b"}', values: '0x10 1x20'}
+      - {series: 'chord_peer_to_peer{job="c",instance="a"}', values: '0x30'}
+      - {series: 'chord_peer_to_peer{job="c",instance="b"}', values: '0x30'}
+      - {series: 'chord_gossip_dead{job="p",instance="a"}', values: '1x30'}
+      - {series: 'chord_peer_to_peer{job="p",instance="a"}', values: '1x30'}
     alert_rule_test:
       - {eval_time: 5m, alertname: ChordProcessAway, exp_alerts: []}
       - eval_time: 10m

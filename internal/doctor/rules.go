@@ -188,7 +188,7 @@ func Rules() []Rule {
 			Do:      "Restart the server, or repair the network. If the server is permanently lost, run `chord repair` on each remaining server to re-replicate now.",
 			Section: "operations.md#a-machine-is-lost",
 			Alerts: []Alert{{
-				Name: "ChordProcessAway", Expr: "max by (job) (chord_gossip_dead) > 0", For: "1m",
+				Name: "ChordProcessAway", Expr: "max by (job) (chord_gossip_dead unless chord_peer_to_peer == 1) > 0", For: "1m",
 				Summary: "Servers not responding: {{ $value }}",
 			}, {
 				Name: "ChordCopiesWait", Expr: "max by (job) (chord_repair_arcs_held) > 0", For: "1m",

@@ -41,7 +41,14 @@ func newForcedElections(e *env, d *data, registry *prometheus.Registry) *forcedE
 		Name: "chord_forced_elections_total",
 		Help: "Elections in which this server gave up on a majority of the replicas, by outcome: continued (with a surviving replica) or reopened (some keys started empty).",
 	}, []string{"outcome"})
-	registry.MustRegister(total, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	peerToPeer := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "chord_peer_to_peer",
+		Help: "1 if the server runs with --peer-to-peer, and so does not expect failed servers to return; otherwise 0.",
+	})
+	if e.cfg.PeerToPeer {
+		peerToPeer.Set(1)
+	}
+	registry.MustRegister(total, peerToPeer, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chord_set_aside_records",
 		Help: "Records that this server has set aside, because a forced election continued without it.",
 	}, func() float64 { return float64(d.aside.Records()) }))

@@ -91,7 +91,7 @@ groups:
           summary: '{{ $labels.instance }} has hit a bug or a malicious peer'
           description: 'Report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#alerts'
       - alert: ChordProcessAway
-        expr: 'max by (job) (chord_gossip_dead) > 0'
+        expr: 'max by (job) (chord_gossip_dead unless chord_peer_to_peer == 1) > 0'
         for: 1m
         labels: {severity: soon}
         annotations:
