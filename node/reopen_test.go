@@ -267,12 +267,14 @@ func TestWaitRestartsAfterPowerFailure(t *testing.T) {
 }
 
 // A stopped ring starts again slowly, and the machines refuse connections until their servers run. A server must not
-// declare the ring empty if it is the only one, or if it had handed off its data.
+// declare the ring empty while most servers are missing, or if it had handed off its data.
 func TestSlowStartOfARingLosesNothing(t *testing.T) {
-	for name, start := range map[string]struct{ left, early int }{"alone": {0, 1}, "after handoffs": {2, 2}} {
+	for name, start := range map[string]struct{ servers, left, early int }{
+		"alone": {3, 0, 1}, "minority": {5, 0, 2}, "after handoffs": {3, 2, 2},
+	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 8, givingUp(1, true), func(c *cluster) {
-				procs := c.bootstrap(3, 2)
+				procs := c.bootstrap(start.servers, 2)
 				keys := c.putMany(30)
 				for _, p := range procs[:start.left] {
 					if err := p.Leave(c.t.Context()); err != nil {

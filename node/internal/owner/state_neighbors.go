@@ -21,14 +21,14 @@ type neighborhood struct {
 	// established is false for a new server until its neighbors have vouched for their side. It may have joined an
 	// isolated server, and would then reach everything that it has ever known (mutant NewcomerUnvouched).
 	established bool
-	// returning is true if the server has restarted as a replica. It is established once it reaches another server.
-	// Until then, it may be the first of a stopped ring, whose other machines all refuse connections. A server that had
-	// handed off its data counts as new.
-	returning bool
-	polled    time.Time // when the last poll began
-	judged    time.Time // when the poll behind the verdict began
-	cutOff    time.Time // since when the server has been in the minority; zero if it is not
-	last      verdict
+	// awaited is half the number of servers that a restarted replica remembers. It is established once it reaches that
+	// many. Until then, it may be among the first of a stopped ring, whose other machines all refuse connections. The
+	// value is zero for a new server, and for one that had handed off its data.
+	awaited int
+	polled  time.Time // when the last poll began
+	judged  time.Time // when the poll behind the verdict began
+	cutOff  time.Time // since when the server has been in the minority; zero if it is not
+	last    verdict
 }
 
 type neighbor struct {
@@ -73,7 +73,9 @@ func (h *neighborhood) establish() {
 func (h *neighborhood) begin(addrs []string, returning bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.returning = returning
+	if returning {
+		h.awaited = max((len(addrs)+1)/2, 1)
+	}
 	for _, addr := range addrs {
 		h.known = append(h.known, neighbor{addr: addr})
 	}
@@ -174,7 +176,7 @@ func (h *neighborhood) judge(p *poll) {
 	if p.began.Before(h.judged) {
 		return
 	}
-	var reached, silent, vouching, denying int
+	var running, reached, silent, vouching, denying int
 	intact := !p.repairing // no key near this server lacks a quorum, so it is not in a fragment of the ring
 	for _, r := range p.responses {
 		switch n := h.find(r.addr); {
@@ -185,6 +187,9 @@ func (h *neighborhood) judge(p *poll) {
 		default:
 			silent++
 			n.silent = true
+		}
+		if r.reached {
+			running++
 		}
 		switch r.side {
 		case forced.Majority:
@@ -204,8 +209,7 @@ func (h *neighborhood) judge(p *poll) {
 	if mutant.NewcomerUnvouched.On() {
 		vouching = denying + 1
 	}
-	accompanied := slices.ContainsFunc(p.responses, func(r response) bool { return r.reached })
-	h.established = h.established || intact || vouching > denying || (h.returning && accompanied)
+	h.established = h.established || intact || vouching > denying || (h.awaited > 0 && running >= h.awaited)
 	holds := majority && h.established && vouching >= denying
 	if holds && !h.last.holds && !h.judged.IsZero() {
 		h.last.regained = p.began
