@@ -183,7 +183,7 @@ func TestExamine(t *testing.T) {
 		}, "The ring is healthy.", "forced note : ", "less than a minute ago"},
 		{
 			"set aside", func(v *View) { v.Processes[0].SetAside = 12 }, "The ring is healthy.",
-			"set-aside note id1: chord export set-aside.jsonl --set-aside --server 10.0.0.1:7400; chord recover --discard-set-aside --server 10.0.0.1:7400", "does not merge",
+			"set-aside note id1: chord export set-aside-id1.jsonl --set-aside --server 10.0.0.1:7400; chord recover --discard-set-aside --server 10.0.0.1:7400", "does not merge",
 		},
 		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 key ranges"},
 		{

@@ -173,6 +173,13 @@ func fewCopies(x *exam) []Finding {
 		if x.replicas.smallest == 0 || filling { // the rule "behind" reports the new replica
 			return nil
 		}
+		if x.replicas.smallest >= least.Replicas {
+			most := slices.MaxFunc(x.members, func(a, b *Process) int { return a.Replicas - b.Replicas })
+			return []Finding{{
+				What: DescribeShortSet(x.replicas.smallest, most.Replicas), Why: least.Addr + " is configured for fewer replicas than " + most.Addr,
+				Do: []Step{{Text: "give all servers the same --replicas and --peer-to-peer"}},
+			}}
+		}
 		return []Finding{{
 			What: DescribeShortSet(x.replicas.smallest, least.Replicas), Why: "their owners have not added another replica yet",
 			Do: []Step{{Text: waitForSync}},

@@ -45,9 +45,9 @@ func setAside(x *exam) (found []Finding) {
 		found = append(found, Finding{
 			Process: p.ID, Addr: p.Addr,
 			What: fmt.Sprintf("%s has set %s aside", p.Addr, count(int(p.SetAside), "record")),
-			Why:  "the ring continued without this server's replicas while it was away, and does not merge their records",
+			Why:  "the ring continued without this server's replicas, and does not merge their records",
 			Do: []Step{
-				p.chord("export the records if you need them", "export set-aside.jsonl --set-aside"),
+				p.chord("export the records if you need them", fmt.Sprintf("export set-aside-%.8s.jsonl --set-aside", p.ID)),
 				p.chord("then discard them to free their space", "recover --discard-set-aside"),
 			},
 		})
