@@ -10,7 +10,7 @@ import (
 // table, so COMMAND does not list them.
 var alternatives = []struct{ commands, advice string }{
 	{"monitor", "use 'chord top' to see hot keys and slow commands, or 'chord watch' to follow changes"},
-	{"sync psync replconf", "Chord has no replication stream; use 'chord export dump.rdb' to get a snapshot for Redis"},
+	{"sync psync replconf", "Chord has no replication stream; use 'chord export dump.rdb', with --single-shard for those databases, to get a snapshot for Redis"},
 	{"replicaof slaveof", "use 'chordd --join' to add a server, or 'chord import' to load a snapshot of Redis"},
 	{"failover cluster|failover client|pause client|unpause", "failover is automatic; use 'chord drain' before maintenance"},
 	{"shutdown", "send SIGTERM to stop chordd, or use 'chord leave' to remove a server from the ring"},

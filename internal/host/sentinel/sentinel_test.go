@@ -149,7 +149,7 @@ func TestReplies(t *testing.T) {
 			{"SENTINEL get-primary-addr-by-name jobs", "*2 $3 ::3 $4 6479"},
 			{"SENTINEL sentinels other", "-ERR No such master with that name"},
 			{"SENTINEL master", "-ERR wrong number of arguments for 'sentinel|master' command"},
-			{"SENTINEL failover jobs", "-ERR unknown subcommand 'failover'"},
+			{"SENTINEL failover jobs", "-ERR unknown subcommand 'failover'; failover is automatic; use 'chord drain' before maintenance"},
 			{"PUBLISH +sdown x", "-ERR unknown command 'PUBLISH'; this is a Sentinel port, and data is served on the --resp-single port"},
 			{"ROLE", "*2 $8 sentinel *2 $4 jobs $3 db0"},
 			{"INFO server", "$62 # Server redis_version:" + redisVersion + " redis_mode:sentinel run_id:1"},

@@ -167,7 +167,11 @@ func withSubcommands(parent string, table map[string]command) func(*session, []s
 		name := strings.ToLower(args[0])
 		cmd, known := table[name]
 		if !known {
-			c.Fail(redis.Error("ERR unknown subcommand '" + excerpt(args[0]) + "'"))
+			text := "ERR unknown subcommand '" + excerpt(args[0]) + "'"
+			if name == "failover" {
+				text += "; failover is automatic; use 'chord drain' before maintenance"
+			}
+			c.Fail(redis.Error(text))
 			return
 		}
 		cmd.call(c, parent+"|"+name, args[1:])
