@@ -97,8 +97,10 @@ func (s *Ranges) take(by *replica.Promises, added ...*Range) {
 // withoutSuperseded returns the parts of the range for which no newer ballot has been promised.
 func (rng *Range) withoutSuperseded(promised []kv.Promise) []*Range {
 	left := []*Range{rng}
-	for _, promise := range promised {
-		if promise.Promised.Newer(rng.Ballot) {
+	for i := range promised {
+		promise := &promised[i]
+		overlaps := rng.Arc.Contains(promise.Arc.Through) || promise.Arc.Contains(rng.Arc.Through)
+		if overlaps && promise.Promised.Newer(rng.Ballot) {
 			left = without(left, promise.Arc)
 		}
 	}

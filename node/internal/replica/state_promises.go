@@ -96,16 +96,29 @@ func (d *Promises) Within(arc ring.Arc) []kv.Promise {
 	if table == nil || len(*table) == 0 {
 		return []kv.Promise{{Arc: arc}}
 	}
-	var parts []kv.Promise
-	for _, promise := range *table {
-		for _, part := range arc.Overlap(promise.Arc) {
-			promise.Arc = part
-			parts = append(parts, promise)
-		}
+	all := *table
+	if len(all) == 1 {
+		only := all[0]
+		only.Arc = arc
+		return []kv.Promise{only}
 	}
-	slices.SortFunc(parts, func(a, b kv.Promise) int {
-		return ring.Distance(arc.After, a.Arc.After).Compare(ring.Distance(arc.After, b.Arc.After))
-	})
+	first, found := find(all, arc.After)
+	if arc.IsFull() { // No promise is split, so the one that straddles the start comes last.
+		first = first%len(all) + 1
+		return slices.Concat(all[first:], all[:first])
+	}
+	if found {
+		first++
+	}
+	count := 1
+	for count <= len(all) && ring.Between(arc.After, all[(first+count-1)%len(all)].Arc.Through, arc.Through) {
+		count++
+	}
+	parts := make([]kv.Promise, count)
+	for i := range parts {
+		parts[i] = all[(first+i)%len(all)]
+	}
+	parts[0].Arc.After, parts[count-1].Arc.Through = arc.After, arc.Through
 	return parts
 }
 
@@ -115,7 +128,7 @@ func (d *Promises) Within(arc ring.Arc) []kv.Promise {
 func (d *Promises) Change(arcs []ring.Arc, check func(*kv.Promise) error, f func(*kv.Promise)) (change uint64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	table := d.next
+	table := append(make([]kv.Promise, 0, len(d.next)+2), d.next...) // with room to split two promises
 	for _, arc := range arcs {
 		table = withChange(table, arc, func(old *kv.Promise) {
 			if check != nil && err == nil {
@@ -202,9 +215,9 @@ func find(table []kv.Promise, through ring.ID) (i int, found bool) {
 	return i, i < len(table) && table[i].Arc.Through == through
 }
 
-// withChange returns a copy of a table in which f has been applied to the promises for exactly the given key range.
+// withChange applies f to the promises for exactly the given key range. It modifies the table, and returns it.
 func withChange(table []kv.Promise, arc ring.Arc, f func(*kv.Promise)) []kv.Promise {
-	table = cut(cut(slices.Clone(table), arc.After), arc.Through)
+	table = cut(cut(table, arc.After), arc.Through)
 	for i := range table {
 		if arc.Contains(table[i].Arc.Through) {
 			f(&table[i])
@@ -228,9 +241,10 @@ func cut(table []kv.Promise, at ring.ID) []kv.Promise {
 	return slices.Insert(table, i, before)
 }
 
-// mergeAdjacent merges adjacent promises that differ only in their key ranges, which keeps the table small.
+// mergeAdjacent merges adjacent promises that differ only in their key ranges, which keeps the table small. It works
+// in place.
 func mergeAdjacent(table []kv.Promise) []kv.Promise {
-	kept := make([]kv.Promise, 0, len(table))
+	kept := table[:0] // The last promise is compared with table[0], which only a promise that is alike can overwrite.
 	for i := range table {
 		next := &table[(i+1)%len(table)]
 		allAlike := i == len(table)-1 && len(kept) == 0
