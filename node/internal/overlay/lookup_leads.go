@@ -41,13 +41,16 @@ func (w *Walk) findLeads() (candidates []ring.Ref, err error) {
 // routeLocally takes the first step of a lookup, which needs no RPC. It returns the candidates for the owner if a local
 // successor list or the routing table names them. Otherwise it adds the closest known nodes before w.ID to the leads.
 func (w *Walk) routeLocally() (candidates []ring.Ref) {
-	step := w.overlay.localStep(w.ID, w.avoid)
+	step := w.overlay.coveringStep(w.ID, w.avoid)
 	if step.Covered && !w.overlay.listsMaySkip() {
 		return step.Nodes
 	}
 	candidates = w.ownersByGossip()
 	if len(candidates) > 0 {
 		return candidates
+	}
+	if !step.Covered {
+		step = w.overlay.localStep(w.ID, w.avoid)
 	}
 	if step.Covered {
 		return step.Nodes

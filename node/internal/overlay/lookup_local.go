@@ -9,14 +9,29 @@ import (
 
 // localStep performs one routing step toward id for the whole server. It returns the best step that any local node
 // offers; see closer.
+func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
+	return o.bestStep(id, avoid, (*Snapshot).placed)
+}
+
+// coveringStep is like localStep, but its result is valid only if Step.Covered is set. It skips the nodes that cannot
+// name the owner, because ranking their next hops is the most expensive part of a lookup.
+func (o *Overlay) coveringStep(id ring.ID, avoid []ring.ID) ring.Step {
+	return o.bestStep(id, avoid, func(s *Snapshot) bool {
+		succs := s.View.Succs
+		mayCover := len(succs) == 0 || s.Arc.Contains(id) || ring.Arc{After: s.View.Self.ID, Through: succs[len(succs)-1].ID}.Contains(id)
+		return mayCover && s.placed()
+	})
+}
+
+// bestStep returns the best step toward id that the eligible local nodes offer.
 //
 // A new node enters the successor lists of the nodes before it one list at a time, so it may be a local node's
 // predecessor before any local list contains it. If such a predecessor follows id more closely than the owner that the
 // lists name, it becomes the first candidate.
-func (o *Overlay) localStep(id ring.ID, avoid []ring.ID) ring.Step {
+func (o *Overlay) bestStep(id ring.ID, avoid []ring.ID, eligible func(*Snapshot) bool) ring.Step {
 	var best ring.Step
 	for _, n := range o.Nodes {
-		if !n.Snap.Load().placed() {
+		if !eligible(n.Snap.Load()) {
 			continue
 		}
 		step := n.route(id, kv.Avoiding(avoid))
