@@ -108,7 +108,7 @@ func (f *Figure) addMean(name string, mark Mark, x float64, y Estimate) {
 var mainMetrics = []string{
 	"lookup_failures", "maintenance", "lookups_rerouted", "hops", "lookup_p99",
 	"puts_done", "put_p99", "gets_done", "gets_stale", "get_p99", "deletes_done", "changes_done", "commands_done", "command_p99",
-	"keys_unavailable", "keys_lost", "messages", "healed",
+	"ops_succeeded", "keys_unavailable", "keys_lost", "messages", "healed",
 }
 
 // briefMeans selects the main metrics from the table of means, and shortens the headings of the swept fields.
