@@ -1,8 +1,10 @@
 package node_test
 
 import (
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,6 +78,39 @@ func TestFeedReportsLargeTransactionBeforeItsReply(t *testing.T) {
 		has := recordFeed(owner)
 		if waited := r.waited(owner, r.begin(largeProgram("{t}"))); waited || !has("{t}2", feed.Written) {
 			r.t.Errorf("the reply waited for the last key: %v; that key was reported: %v", waited, has("{t}2", feed.Written))
+		}
+	})
+}
+
+// A write at level all is reported when a majority has it. The last replica's response must not end it in the meantime.
+func TestFeedReportsWriteToAllBeforeItsReply(t *testing.T) {
+	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
+		network := c.meddle()
+		c.bootstrap(3, 1)
+		c.converge(time.Minute)
+		owner := ownerOf(c, []byte("k"))
+		var applies, sets atomic.Int32
+		reporting := make(chan struct{})
+		network.apply.Store(new(func() error {
+			if applies.Add(1) == 2 {
+				<-reporting
+			}
+			return nil
+		}))
+		letLastRespond := sync.OnceFunc(func() {
+			close(reporting)
+			for range 100_000 { // a sink must not sleep
+				runtime.Gosched()
+			}
+		})
+		feed.OfProcess(owner.Process).SetSink(&feed.Sink{Events: true, Append: func(changes ...feed.Change) {
+			letLastRespond()
+			sets.Add(int32(len(changes)))
+		}})
+		op := put("k", "v", node.Always)
+		op.Level = node.LevelAll
+		if _, err := owner.Do(c.t.Context(), op); err != nil || sets.Load() != 1 {
+			c.t.Errorf("got %v after %d events, want success after 1", err, sets.Load())
 		}
 	})
 }

@@ -142,7 +142,7 @@ func (c *commit) publish(stored, quorum bool) {
 	if stored || mutant.FeedUncommitted.On() {
 		s.owner.Forward(c.records)
 	}
-	if sink := s.Sink.Load(); sink != nil && stored {
+	if sink := s.Sink.Load(); sink != nil && stored && !c.early { // see batch.count
 		c.report(sink)
 	}
 	if stored && len(c.gone) > 0 && s.Events.TellsGone() {

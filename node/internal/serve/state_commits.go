@@ -59,6 +59,11 @@ func (b *batch) count(spans []*span, answers []kv.PartAnswer, own bool) (decided
 			if committed && len(c.jobs) > 0 && !c.early {
 				c.early = true
 				early = append(early, c)
+				// This cannot wait for commit.publish. Once the lock is released, the next response may answer the jobs
+				// and recycle them.
+				if sink := c.turn.server.Sink.Load(); sink != nil {
+					c.report(sink)
+				}
 			}
 			continue
 		}
