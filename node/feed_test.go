@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -61,9 +63,13 @@ func TestFeedNeedsAQuorum(t *testing.T) {
 		procs := c.bootstrap(3, 1)
 		c.converge(time.Minute)
 		for i, want := range []int{1, 0} {
-			c.setFar(procs[i+1].addr, time.Minute)
+			c.setFault(procs[i+1].addr, errSilent)
+			began := time.Now()
 			if got := feed.OfProcess(procs[0].Process).ConfirmOwned(c.t.Context(), ring.FullArc()); len(got) != want {
 				c.t.Errorf("with %d silent replicas, got the ranges %+v, want %d", i+1, got, want)
+			}
+			if took := time.Since(began); took > 800*time.Millisecond {
+				c.t.Errorf("the confirmation took %v, so the reader's leases of other ranges could end", took)
 			}
 		}
 	})
@@ -82,21 +88,34 @@ func TestFeedReportsLargeTransactionBeforeItsReply(t *testing.T) {
 	})
 }
 
+// heldAck is a network that calls hold before the response to an Apply reaches the owner.
+type heldAck struct {
+	*wire
+	hold func()
+}
+
+func (h heldAck) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
+	defer h.hold()
+	return h.wire.Apply(ctx, to, by, records, replaces)
+}
+
 // A write at level all is reported when a majority has it. The last replica's response must not end it in the meantime.
 func TestFeedReportsWriteToAllBeforeItsReply(t *testing.T) {
 	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
-		network := c.meddle()
+		var applies, sets atomic.Int32
+		reporting := make(chan struct{})
+		c.peers = func(w *wire) node.Peers {
+			return heldAck{w, func() {
+				if n := applies.Add(1); n == 2 {
+					<-reporting
+				} else {
+					time.Sleep(20 * time.Millisecond) // until the other replica has the write too
+				}
+			}}
+		}
 		c.bootstrap(3, 1)
 		c.converge(time.Minute)
 		owner := ownerOf(c, []byte("k"))
-		var applies, sets atomic.Int32
-		reporting := make(chan struct{})
-		network.apply.Store(new(func() error {
-			if applies.Add(1) == 2 {
-				<-reporting
-			}
-			return nil
-		}))
 		letLastRespond := sync.OnceFunc(func() {
 			close(reporting)
 			for range 100_000 { // a sink must not sleep
@@ -111,6 +130,42 @@ func TestFeedReportsWriteToAllBeforeItsReply(t *testing.T) {
 		op.Level = node.LevelAll
 		if _, err := owner.Do(c.t.Context(), op); err != nil || sets.Load() != 1 {
 			c.t.Errorf("got %v after %d events, want success after 1", err, sets.Load())
+		}
+	})
+}
+
+// An owner is reelected when its replica set grows. Keys expire during that election too.
+func TestFeedReportsExpiryDuringReelection(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.SweepInterval = 50 * time.Millisecond
+	inCluster(t, 360, cfg, func(c *cluster) {
+		c.peers = func(w *wire) node.Peers {
+			return picky{w, func(_ node.Member, _ node.Ballot, results []node.Promise) bool {
+				if len(results) > 0 {
+					time.Sleep(200 * time.Millisecond)
+				}
+				return false
+			}}
+		}
+		procs := c.bootstrap(2, 1)
+		c.converge(time.Minute)
+		has := map[*process]func(string, feed.Event) bool{procs[0]: recordFeed(procs[0]), procs[1]: recordFeed(procs[1])}
+		const keys = 500
+		for i := range keys {
+			op := put(fmt.Sprint("k", i), "v", node.Always)
+			op.TTL = time.Duration(i+1) * 10 * time.Millisecond
+			if _, err := procs[0].Do(c.t.Context(), op); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		c.join(procs[0], 1)
+		time.Sleep(10 * time.Second)
+		for i := range keys {
+			key := fmt.Sprint("k", i)
+			if has := has[ownerOf(c, []byte(key))]; has != nil && !has(key, feed.Expired) {
+				c.t.Fatalf("%s has kept its owner, but its expiry was not reported", key)
+			}
 		}
 	})
 }

@@ -85,11 +85,14 @@ func (t *turn) reportEvents(sink *feed.Sink, err error) {
 	}
 }
 
+// A reader trusts a confirmation for 2 s from its request, and sends one request at a time. These times must add up
+// to less than half of that, or one range without a quorum would interrupt the server's other ranges.
 const (
 	// expireTime is how long ConfirmOwned keeps removing expired values.
 	expireTime = 200 * time.Millisecond
-	// confirmTime limits each of the two ways in which ConfirmOwned asks the replicas.
-	confirmTime = 500 * time.Millisecond
+	// togetherTime limits the confirmation of all ranges at once, and confirmTime the separate ones that may follow.
+	togetherTime = 200 * time.Millisecond
+	confirmTime  = 500 * time.Millisecond
 )
 
 // ConfirmOwned implements feed.Owner.
@@ -120,7 +123,7 @@ func (s *Server) ConfirmOwned(ctx context.Context, arc ring.Arc) (confirmed []fe
 
 // currentRanges returns those of the ranges that a quorum confirms.
 func (s *Server) currentRanges(ctx context.Context, ranges []*owner.Range) (current []*owner.Range) {
-	together, cancel := s.Runtime.WithTimeout(ctx, confirmTime)
+	together, cancel := s.Runtime.WithTimeout(ctx, togetherTime)
 	defer cancel()
 	if err := s.confirmRanges(together, ranges); err == nil {
 		return ranges
