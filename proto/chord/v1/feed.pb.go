@@ -27,7 +27,7 @@ type ReadFeedRequest struct {
 	Received      uint64                 `protobuf:"varint,2,opt,name=received,proto3" json:"received,omitempty"`           // the number of changes that this reader has received
 	Subject       int32                  `protobuf:"zigzag32,3,opt,name=subject,proto3" json:"subject,omitempty"`           // the Redis database whose written keys are wanted, or -1 for the events of all databases
 	WaitMs        uint32                 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the server may wait for a change
-	Confirm       bool                   `protobuf:"varint,5,opt,name=confirm,proto3" json:"confirm,omitempty"`             // requests ranges and around
+	Confirm       bool                   `protobuf:"varint,5,opt,name=confirm,proto3" json:"confirm,omitempty"`             // requests the ranges and the neighbors
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,7 +104,7 @@ type ReadFeedResponse struct {
 	Events        []byte                 `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"` // one byte for each key
 	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`    // further changes are waiting
 	Ranges        []*FeedRange           `protobuf:"bytes,5,rep,name=ranges,proto3" json:"ranges,omitempty"` // confirmed after the request arrived, and before the changes were read
-	Around        []string               `protobuf:"bytes,6,rep,name=around,proto3" json:"around,omitempty"` // addresses of the server's neighbors
+	Around        []string               `protobuf:"bytes,6,rep,name=around,proto3" json:"around,omitempty"` // the address that the server advertises, and then those of its neighbors
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

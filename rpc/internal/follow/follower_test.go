@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 type fakeOwner struct {
@@ -36,6 +37,8 @@ func (o *fakeOwner) ConfirmOwned(context.Context, ring.Arc) []feed.Range {
 type pair struct {
 	*Follower
 	fakeOwner
+	denies              atomic.Bool
+	denials             atomic.Int32
 	deaf                atomic.Bool // responses get lost
 	wasLost, wasResumed atomic.Bool // Handler.Lost and Handler.Resumed have been called
 
@@ -47,9 +50,13 @@ func inPair(t *testing.T, test func(t *testing.T, p *pair)) {
 	raced.Bubble(t, func(t *testing.T) {
 		p := new(pair)
 		p.owned.Store(&feed.Range{Epoch: 1})
-		remote := NewLog(&p.fakeOwner)
-		s := &Server{Addr: "local", Log: NewLog(new(fakeOwner)), Context: t.Context(), Go: func(task func()) { go task() }}
+		remote := NewLog("remote", &p.fakeOwner)
+		s := &Server{Addr: "local", Log: NewLog("local", new(fakeOwner)), Context: t.Context(), Go: func(task func()) { go task() }}
 		s.Read = func(ctx context.Context, _ string, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
+			if p.denies.Load() {
+				p.denials.Add(1)
+				return nil, access.ErrDenied
+			}
 			response, err := remote.ReadFeed(ctx, q)
 			if p.deaf.Load() {
 				return nil, errors.New("lost")
@@ -129,4 +136,31 @@ func TestGaps(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The name of a server that has left can come to lead to another server.
+func TestServerIsReadUnderOneAddress(t *testing.T) {
+	inPair(t, func(t *testing.T, p *pair) {
+		p.meet([]string{"departed"})
+		time.Sleep(leaseTime)
+		p.sink.Load().Append(feed.Change{Key: []byte("k"), Event: feed.Set})
+		time.Sleep(2 * readerLifetime)
+		p.received.Lock()
+		defer p.received.Unlock()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if len(p.keys) != 1 || p.wasLost.Load() || len(p.sources) != 2 {
+			t.Errorf("got the changes %q from %d sources, want one change and 2 sources; lost: %v", p.keys, len(p.sources), p.wasLost.Load())
+		}
+	})
+}
+
+func TestRolledBackServerIsRarelyCalled(t *testing.T) {
+	inPair(t, func(t *testing.T, p *pair) {
+		p.denies.Store(true)
+		time.Sleep(deniedPause / 2)
+		if n := p.denials.Load(); n != 1 {
+			t.Errorf("%d calls were denied, want 1", n)
+		}
+	})
 }

@@ -36,6 +36,7 @@ const (
 // drops the reader that is furthest behind.
 type Log struct {
 	chordv1.UnimplementedFeedServiceServer
+	addr  string
 	owner feed.Owner
 
 	mu      sync.Mutex
@@ -63,8 +64,8 @@ var (
 	errLate    = status.Error(codes.Aborted, "the request does not match the position of its reader")
 )
 
-// NewLog returns a Log without readers.
-func NewLog(owner feed.Owner) *Log { return &Log{owner: owner} }
+// NewLog returns the Log of the server that advertises addr.
+func NewLog(addr string, owner feed.Owner) *Log { return &Log{addr: addr, owner: owner} }
 
 // ReadFeed implements FeedService.
 func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
@@ -75,14 +76,14 @@ func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv
 	if r.id != q.GetReader() && r.subject == AllEvents {
 		pause(ctx, warmUp, nil)
 	}
-	response := &chordv1.ReadFeedResponse{Reader: r.id}
+	response := &chordv1.ReadFeedResponse{Reader: r.id, Around: []string{l.addr}}
 	if q.GetConfirm() {
 		for _, owned := range l.owner.ConfirmOwned(ctx, r.subject.arc(l.owner.Placement())) {
 			response.Ranges = append(response.Ranges, &chordv1.FeedRange{
 				Arc: wire.ArcToProto(owned.Arc), Epoch: owned.Epoch, Since: owned.Since, Doubts: owned.Doubts, Doubted: owned.Doubted,
 			})
 		}
-		response.Around = l.owner.Around()
+		response.Around = append(response.Around, l.owner.Around()...)
 	}
 	pause(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, heartbeat), r.wake)
 	return response, l.fill(response, r)

@@ -19,12 +19,16 @@ const (
 	retryPause = heartbeat / 2
 	// maxRetryPause is for a server that has never responded, which probably runs an earlier release.
 	maxRetryPause = 4 * time.Second
-	// deniedPause is for such a server in an encrypted ring, where it records each call in its audit log.
+	// deniedPause is for an earlier release in an encrypted ring, which records each call in its audit log.
 	deniedPause = 30 * time.Second
 	// settleTime is how long Handler.Resumed waits for a write with an unknown outcome to be repaired. Subscribers that
 	// read their keys again before then could miss that write.
 	settleTime = 5 * time.Second
 )
+
+// errWrongServer means that an address leads to a server that advertises another one, as when DNS is stale. Two sources
+// for one server would repeat its events, and keep ending each other's leases.
+var errWrongServer = errors.New("another server has responded")
 
 // source reads the Log of one server.
 type source struct {
@@ -52,10 +56,14 @@ func (s *source) run() {
 			return
 		}
 		if err != nil {
-			if s.reader == 0 && errors.Is(err, access.ErrDenied) {
-				retry = deniedPause
+			switch {
+			case errors.Is(err, access.ErrDenied):
+				pause(f.life, deniedPause, nil)
+			case errors.Is(err, errWrongServer): // each call leaves a reader there
+				pause(f.life, maxRetryPause, nil)
+			default:
+				pause(f.life, retry, nil)
 			}
-			pause(f.life, retry, nil)
 			if s.reader == 0 {
 				retry = min(2*retry, maxRetryPause)
 			}
@@ -91,6 +99,9 @@ func (s *source) call(q *chordv1.ReadFeedRequest) (response *chordv1.ReadFeedRes
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if around := response.GetAround(); len(around) == 0 || around[0] != s.addr {
+		return nil, nil, errWrongServer
 	}
 	if events, keys := len(response.GetEvents()), len(response.GetKeys()); events != keys {
 		return nil, nil, wire.BadField("events", "has %d entries for %d keys", events, keys)
