@@ -46,6 +46,7 @@ type Owner interface {
 	// Around returns the addresses of the server and its neighbors, which lead to all other servers.
 	Around() []string
 	Placement() ring.Placement
+	MaxKeyBytes() int
 }
 
 // OfProcess returns the Owner of a *node.Process that has a store, and nil for any other value. Package node sets it

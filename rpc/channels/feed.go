@@ -26,7 +26,7 @@ func (b *Bus) newFeed() *follow.Server {
 		return nil
 	}
 	return &follow.Server{
-		Addr: b.setup.Addr, Log: follow.NewLog(b.setup.Addr, owner), Context: b.life,
+		Addr: b.setup.Addr, Log: follow.NewLog(b.setup.Addr, owner), MaxKeyBytes: owner.MaxKeyBytes(), Context: b.life,
 		Read: func(ctx context.Context, addr string, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
 			return peers.ReadFeed(ctx, others, addr, q)
 		},

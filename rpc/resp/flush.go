@@ -87,7 +87,7 @@ func (p *pipeline) endPlan(x *dispatch, plan *plan, got []node.Answer) []node.An
 	return answers
 }
 
-// countGroups updates the statistics and the reply to WAIT. It returns the size of the groups' replies.
+// countGroups updates the statistics, the reply to WAIT and the client's cache. It returns the size of the replies.
 func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 	for _, g := range groups {
 		if g.err != nil {
@@ -98,6 +98,9 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
 		size += totalLen(g.result.Replies)
+		if len(g.result.Undeclared) > 0 && s.tracker != nil {
+			s.tracker.invalidateScripts(g)
+		}
 	}
 	return size
 }

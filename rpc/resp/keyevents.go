@@ -157,6 +157,10 @@ func (k *keyEvents) leave(c *client) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.subscribers, c)
+	if k.users > 1 { // a timer for each client would let short subscriptions take unlimited memory
+		k.users--
+		return
+	}
 	time.AfterFunc(follow.Linger, func() {
 		k.mu.Lock()
 		defer k.mu.Unlock()

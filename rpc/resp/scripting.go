@@ -162,7 +162,7 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 	readOnly := p.ReadOnly || cmd.Flags&redis.ReadOnly != 0
 	whole := wholeCommand{readOnly: readOnly, Step: program.Step{
 		Kind: program.Script, Name: p.Sum, Source: p.Source, ReadOnly: readOnly, Seed: rand.Uint32(),
-		Keys: s.pipeline.keep(keys), Args: s.pipeline.keep(rest),
+		Keys: s.pipeline.keep(keys), Args: s.pipeline.keep(rest), Tracked: s.tracker.tracksReads(),
 	}}
 	whole.source, whole.sendSource = p.Source, isNew && len(p.Source) <= shortScript
 	if len(keys) == 0 {

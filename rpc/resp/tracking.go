@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/internal/tracking"
@@ -130,21 +131,43 @@ func (s *session) trackKeys(cmd *command, args [][]byte, runs bool) {
 	if !runs {
 		return
 	}
-	reads := cmd.Flags&redis.ReadOnly != 0 || cmd.Group == "scripting"
+	readOnly, script := cmd.Flags&redis.ReadOnly != 0, cmd.Group == "scripting"
+	mayWrite := cmd.Flags&redis.Write != 0 || script && !readOnly
 	switch {
 	case cmd.Name == "flushdb", cmd.Name == "flushall":
 		t.InvalidateAll()
-	case cmd.Flags&redis.Write != 0 && t.Follows(s.db):
+	case mayWrite && t.Follows(s.db):
 		// The feed could report the write after its reply, and the client would then not see its own write.
 		for _, name := range cmd.keysIn(args) {
 			t.Invalidate(append([]byte(s.prefix()), name...))
 		}
-	case reads && (t.mode == trackAll || t.marked == (t.mode == optIn)):
-		rights := s.visitor.Rights()
+	}
+	if (readOnly || script) && t.tracksReads() {
+		rights, longest := s.visitor.Rights(), s.door.tracked.Server.MaxKeyBytes
 		for _, name := range cmd.keysIn(args) {
-			key := append([]byte(s.prefix()), name...)
-			if s.checkKey(name) == nil && (rights == nil || rights.MayRead(key)) {
+			if len(name) > longest || s.checkKey(name) != nil { // no such key can exist
+				continue
+			}
+			if key := append([]byte(s.prefix()), name...); rights == nil || rights.MayRead(key) {
 				t.Track(s.db, key)
+			}
+		}
+	}
+}
+
+// tracksReads reports whether the client may cache the reply to the current command. t may be nil.
+func (t *tracker) tracksReads() bool {
+	return t != nil && (t.mode == trackAll || t.marked == (t.mode == optIn))
+}
+
+// invalidateScripts keeps the client from caching the replies to scripts that have used undeclared keys. Those keys were
+// not tracked before they were read. Libraries store such a reply under a declared key, so those are invalidated too.
+func (t *tracker) invalidateScripts(g *group) {
+	t.Untracked(g.result.Undeclared, len(g.result.Undeclared) < program.MaxUndeclared)
+	for _, st := range g.steps {
+		if st.whole != nil && st.whole.Tracked {
+			for _, key := range st.whole.keys {
+				t.Invalidate(key)
 			}
 		}
 	}

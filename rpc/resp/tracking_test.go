@@ -180,3 +180,43 @@ func TestTrackedKeysAreBounded(t *testing.T) {
 		}
 	})
 }
+
+// A name that is too long for a key does not displace other keys.
+func TestOversizedKeysAreNotTracked(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{Channels: p.Channels})
+		d.tracked.MaxBytes = 1000
+		c := openPort(t, d.Session)().tracking("")
+		c.say("get k", "_")
+		c.say(`eval_ro "return 1" 2 {t}k {t}`+strings.Repeat("k", 2000), ":1")
+		c.hearsNothing()
+	})
+}
+
+func TestTrackingOfScripts(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		enter := openAll(t, startRing(t, 3))[0]
+		around := func(reply, messages string) string { return messages + " " + reply + " " + messages }
+		const readB = `eval_ro "return redis.call('exists', '{t}b', '{t}b')" `
+		for _, db := range []string{"0", "17"} {
+			c := enter().tracking("")
+			c.say("select "+db, "+OK")
+			c.say(readB+"1 {t}b", ":0")
+			c.hearsNothing()
+			c.say(readB+"0", invalidated("{t}b")+" "+around(":0", invalidated("{t}b")))
+			for range 2 { // the second call is on the event loop
+				c.say(readB+"1 {t}a", around(":0", invalidated("{t}b")+" "+invalidated("{t}a")))
+			}
+			c.say(`eval_ro "for i = 1, 100 do redis.call('get', '{t}' .. i) end" 0`, around("_", allInvalidated))
+			c.hearsNothing()
+
+			c = enter().tracking("optin")
+			c.say("select "+db, "+OK")
+			c.say(readB+"0", ":0")
+			c.say("client caching yes\r\nget k", "+OK _")
+			c.say(`eval "return 1" 1 k`, invalidated("k")+" :1") // it may write, and the feed could be later than the reply
+			c.hearsNothing()
+		}
+	})
+}

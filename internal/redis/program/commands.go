@@ -96,6 +96,9 @@ func (b *batch) value(name []byte) (*redis.Value, error) {
 	if b.script.running && b.script.anchor == nil {
 		b.script.anchor = e.key[len(x.step.Prefix):]
 	}
+	if x.step.Tracked {
+		b.noteUse(e.key[len(x.step.Prefix):])
+	}
 	if !e.used && b.reserved(e) {
 		return nil, ErrReserved
 	}

@@ -34,6 +34,7 @@ type execution struct {
 	listed       int // keys that count against maxListed
 	messages     []Message
 	published    int // bytes that count against maxPublished
+	undeclared   [][]byte
 }
 
 // execute runs one program and appends its result to b.out. An error leaves the values unusable.
@@ -74,7 +75,11 @@ func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 		return false, w.Err()
 	}
 	w.Out = binary.AppendUvarint(binary.AppendUvarint(w.Out, uint64(x.hits)), uint64(x.misses))
-	if w.Out = appendMessages(w.Out, x.messages); len(w.Out)-start > node.MaxProgramBytes {
+	w.Out = appendMessages(w.Out, x.messages)
+	if len(x.undeclared) > 0 {
+		w.Out = appendList(w.Out, x.undeclared)
+	}
+	if len(w.Out)-start > node.MaxProgramBytes {
 		return false, ErrReplyTooLarge
 	}
 	if wrote, err = b.finish(); wrote {

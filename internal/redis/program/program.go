@@ -76,6 +76,7 @@ type Step struct {
 	// owner has the script in its cache.
 	Source   []byte
 	ReadOnly bool   // a script may not call commands that write, and no command runs its [redis.Command.Cache]
+	Tracked  bool   // a script reports [Result.Undeclared], unless the owner runs an earlier release
 	Seed     uint32 // seeds the script's math.random
 
 	// Ticket identifies the blocked client of an Attempt or a Check to [Config.Turn]. It may be empty.
@@ -93,6 +94,9 @@ const (
 	flagYields // of the program; earlier releases ignore it
 	kindMask   = flagRESP3 - 1
 )
+
+// trackedBit is the position of Step.Tracked in the number that holds a script's seed. Earlier releases ignore it.
+const trackedBit = 32
 
 // Encode returns the program as the value of a [node.OpProgram]. The result does not alias the program.
 func (p *Program) Encode() []byte {
@@ -114,7 +118,7 @@ func (p *Program) Encode() []byte {
 		b[len(b)-1] |= flag(p.Yields, flagYields)
 		b = appendList(appendList(appendBytes(appendBytes(b, s.Prefix), s.Name), s.Keys), s.Args)
 		if s.Kind == Script {
-			b = binary.AppendUvarint(b, uint64(s.Seed))
+			b = binary.AppendUvarint(b, uint64(s.Seed)|uint64(flag(s.Tracked, 1))<<trackedBit)
 		} else if s.Kind == Attempt || s.Kind == Check {
 			b = appendBytes(b, s.Ticket)
 		}
@@ -177,7 +181,8 @@ func (p *Program) decode(b []byte, lists *[][]byte) error {
 		}
 		s.Prefix, s.Name, s.Keys, s.Args = d.text(s.Prefix), d.text(s.Name), d.list(lists), d.list(lists)
 		if s.Kind == Script {
-			s.Seed = uint32(d.number())
+			n := d.number()
+			s.Seed, s.Tracked = uint32(n), n>>trackedBit&1 != 0
 		} else if s.Kind == Attempt || s.Kind == Check {
 			s.Ticket = d.bytes()
 		}

@@ -18,7 +18,13 @@ type Result struct {
 
 	// Hits and Misses count the keys that read-only commands outside scripts have found, and have not found.
 	Hits, Misses int
+
+	// Undeclared lists the keys, without their prefix, that scripts with [Step.Tracked] have used but not declared.
+	Undeclared [][]byte
 }
+
+// MaxUndeclared limits [Result.Undeclared]. A list of this length may be incomplete.
+const MaxUndeclared = 64
 
 // Message is a message that a script has published.
 type Message struct {
@@ -42,6 +48,7 @@ var (
 
 // The first byte of a result. A failure is followed by its text. Otherwise the result continues with the number of
 // replies, each reply after its length in four bytes, the numbers of hits, misses and messages, and the messages.
+// The list of undeclared keys follows only if it is not empty, because earlier releases would reject it.
 const (
 	unmodified = iota
 	modified
@@ -114,6 +121,9 @@ func DecodeResult(b []byte) (Result, error) {
 			d.fail()
 		}
 		r.Messages = append(r.Messages, m)
+	}
+	if len(d.rest) > 0 && d.rest[0] != 0 {
+		r.Undeclared = d.list(new([][]byte))
 	}
 	if err := d.end(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, err)

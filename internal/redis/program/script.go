@@ -24,6 +24,8 @@ type script struct {
 	reserved int // bytes of memory to return when it ends
 
 	wrote, exempt bool // see scriptWrote
+
+	known map[string]bool // for Step.Tracked: the keys that it has declared or reported; nil until it uses a key
 }
 
 // admits reports whether a command may use a key, as far as scripts are concerned.
@@ -81,7 +83,7 @@ func (b *batch) runScript(w *redis.Reply) error {
 	if s.RESP3 {
 		sc.call.RESP = 3
 	}
-	if sc.anchor, sc.err = nil, nil; len(s.Keys) > 0 {
+	if sc.anchor, sc.err, sc.known = nil, nil, nil; len(s.Keys) > 0 {
 		sc.anchor = s.Keys[0]
 	}
 	s.ReadOnly = s.ReadOnly || p.ReadOnly
@@ -150,6 +152,21 @@ func (b *batch) checkDeclared(s *Step) error {
 		return redis.ErrCrossSlot
 	}
 	return nil
+}
+
+// noteUse adds a key of the running script to [Result.Undeclared], if it belongs there. It keeps name.
+func (b *batch) noteUse(name []byte) {
+	x, sc := &b.current, &b.script
+	if sc.known == nil {
+		sc.known = make(map[string]bool)
+		for _, declared := range x.step.Keys {
+			sc.known[string(declared)] = true
+		}
+	}
+	if !sc.known[string(name)] && len(x.undeclared) < MaxUndeclared {
+		sc.known[string(name)] = true
+		x.undeclared = append(x.undeclared, name)
+	}
 }
 
 // reserve implements [lua.Call.Reserve].

@@ -21,6 +21,9 @@ var _ feed.Owner = (*Server)(nil)
 // SetSink implements feed.Owner.
 func (s *Server) SetSink(sink *feed.Sink) { s.Sink.Store(sink) }
 
+// MaxKeyBytes implements feed.Owner.
+func (s *Server) MaxKeyBytes() int { return s.Config.MaxKeyBytes }
+
 // Events returns the result of feed.EventsOf.
 func (v view) Events() *feed.Events { return v.events }
 

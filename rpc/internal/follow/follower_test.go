@@ -25,6 +25,7 @@ type fakeOwner struct {
 func (o *fakeOwner) SetSink(sink *feed.Sink) { o.sink.Store(sink) }
 func (*fakeOwner) Around() []string          { return []string{"local", "remote"} }
 func (*fakeOwner) Placement() ring.Placement { return ring.BySlot }
+func (*fakeOwner) MaxKeyBytes() int          { return 1 << 20 }
 
 func (o *fakeOwner) ConfirmOwned(context.Context, ring.Arc) []feed.Range {
 	if r := o.owned.Load(); r != nil {

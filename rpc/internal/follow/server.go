@@ -12,8 +12,9 @@ import (
 
 // Server is the local server, as far as the users of the feed need it.
 type Server struct {
-	Addr string
-	Log  *Log
+	Addr        string
+	Log         *Log
+	MaxKeyBytes int
 	// Read calls FeedService.ReadFeed on another server.
 	Read func(ctx context.Context, addr string, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error)
 	// Context ends when the server stops.

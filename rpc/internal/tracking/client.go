@@ -71,6 +71,21 @@ func (c *Client) InvalidateAll() {
 	c.invalidateAll()
 }
 
+// Untracked invalidates keys that the current run has read without Track. The names have no database prefix. Unless the
+// list is complete, Untracked empties the cache.
+func (c *Client) Untracked(names [][]byte, complete bool) {
+	c.table.mu.Lock()
+	defer c.table.unlock()
+	if !complete {
+		c.forget()
+		c.queue(invalidateAll, c.run)
+		return
+	}
+	for _, name := range names {
+		c.queue(fmt.Sprintf(invalidateKey, len(name), name), c.run)
+	}
+}
+
 // Replying says that replies are about to be sent. Until Replied, messages about their keys wait. Otherwise a write that
 // the client makes in response could be reported twice.
 func (c *Client) Replying() {
@@ -99,7 +114,11 @@ func (c *Client) Close() {
 	defer t.unlock()
 	c.forget()
 	for db := range t.databases {
-		if c.Follows(db) {
+		switch d := &t.databases[db]; {
+		case !c.Follows(db):
+		case d.users > 1: // a timer for each client would let short connections take unlimited memory
+			d.users--
+		default:
 			time.AfterFunc(follow.Linger, func() { t.release(db) })
 		}
 	}
