@@ -123,7 +123,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			w.Fail(c.err)
 		case c.reply != nil:
 			w.Append(c.reply)
-		case p.steps[next].whole != nil:
+		case c.steps == 1 && p.steps[next].whole != nil:
 			p.groupReply(w, &p.steps[next])
 		case c.cmd.oneStep && p.steps[next].group == nil:
 			p.answer(ctx, s, &p.steps[next], p.ops[next].Key, &answers[next], now.UnixMilli())

@@ -53,6 +53,8 @@ func TestWriteEvents(t *testing.T) {
 			want(key, "del")
 			c.say("append "+key+" v", ":1")
 			want(key, "append")
+			c.say(strings.ReplaceAll("mset # 1 # 2 # 3\r\nget #", "#", key), "+OK $1 3")
+			want(key, "set set set")
 		}
 		c.say("flushdb\r\nset k v px 1", "+OK +OK")
 		want("k", "set expire expired")

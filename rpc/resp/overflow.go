@@ -123,7 +123,7 @@ func (p *pipeline) publishCommitted(s *session, first int) {
 	var committed pipeline
 	steps := p.steps
 	for i, c := range p.calls {
-		if i >= first && c.steps > 0 && steps[0].whole != nil && steps[0].group.err == nil {
+		if i >= first && c.steps == 1 && steps[0].whole != nil && steps[0].group.err == nil {
 			committed.calls, committed.steps = append(committed.calls, c), append(committed.steps, steps[0])
 		}
 		steps = steps[c.steps:]

@@ -140,10 +140,19 @@ func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 // stepPerKey appends the steps of a command with several keys, and returns their number even after an error.
 func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps int, err error) {
 	again := cmd.Repeats(args)
+	var skipped map[string]int
 	whole := cmd.EachKey(args, func(args [][]byte) {
-		if again[string(args[0])] > 1 {
-			again[string(args[0])]--
-		} else if err == nil {
+		switch key, n := args[0], skipped[string(args[0])]; {
+		case err != nil:
+		case n+1 < again[string(key)]:
+			if skipped == nil {
+				skipped = make(map[string]int)
+			}
+			skipped[string(key)]++
+		case n > 0 && s.door.atOwner():
+			err = p.repeatedStep(s, cmd, args, n)
+			steps++
+		default:
 			err = p.step(s, cmd, args)
 			steps++
 		}
@@ -152,6 +161,14 @@ func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps in
 		return 0, redis.WrongArity(cmd.Name)
 	}
 	return steps, err
+}
+
+// repeatedStep appends the step for a key that MSET has named before. As in Redis, each mention has a keyspace event.
+// The step is atomic, so nobody can see the earlier values, and they need not be sent.
+func (p *pipeline) repeatedStep(s *session, cmd *command, pair [][]byte, earlier int) error {
+	args := slices.Concat([][]byte{[]byte(cmd.Name)}, slices.Repeat([][]byte{pair[0], {}}, earlier), pair)
+	p.wholeStep(s, cmd, pair[:1], wholeCommand{Step: program.Step{Kind: program.Command, Args: args}})
+	return s.checkKey(pair[0])
 }
 
 // step appends the step for one key of a command.
@@ -206,6 +223,12 @@ func (p *pipeline) repeatsKey() bool {
 
 // addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.
 func (p *pipeline) addWhole(s *session, cmd *command, keys [][]byte, command wholeCommand) {
+	p.wholeStep(s, cmd, keys, command)
+	p.calls = append(p.calls, call{cmd: cmd, steps: 1})
+}
+
+// wholeStep appends the step of a wholeCommand.
+func (p *pipeline) wholeStep(s *session, cmd *command, keys [][]byte, command wholeCommand) {
 	// If the list grows, earlier steps keep using its old array.
 	p.wholes = append(p.wholes, command)
 	whole := &p.wholes[len(p.wholes)-1]
@@ -219,7 +242,6 @@ func (p *pipeline) addWhole(s *session, cmd *command, keys [][]byte, command who
 	}
 	whole.keys = slices.Clip(p.args[first:])
 	p.steps, p.ops = append(p.steps, step{cmd: cmd, whole: whole}), append(p.ops, node.Op{Key: whole.keys[0]})
-	p.calls = append(p.calls, call{cmd: cmd, steps: 1})
 	p.size, p.reads = p.size+totalLen(whole.Keys)+totalLen(whole.Args), p.reads+1
 }
 
