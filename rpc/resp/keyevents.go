@@ -76,7 +76,18 @@ func (k *keyEvents) set(ctx context.Context, classes feed.Classes, replace bool)
 func (k *keyEvents) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(door.Own(ctx), settingTimeout)
 	defer cancel()
+	k.mu.Lock()
+	known := k.version
+	k.mu.Unlock()
 	stored, err := k.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(notifyKey)})
+	k.mu.Lock()
+	// A forced election can undo the parameter. While there is a follower, the watch reports that.
+	undone := err == nil && k.version == known && known.Newer(stored.Version)
+	if undone && k.follower == nil {
+		k.version = node.Version{}
+		k.classes.Store(0)
+	}
+	k.mu.Unlock()
 	if f := k.apply(&stored); f != nil {
 		f.Await()
 	}

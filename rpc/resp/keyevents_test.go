@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -105,5 +106,15 @@ func TestWriteEventRights(t *testing.T) {
 		c.subscribed()
 		writer.say("set b/1 v\r\nrename b/1 a/1\r\nappend a/1 w", "+OK +OK :2")
 		c.hearsEvents("a/1", "rename_to append")
+	})
+}
+
+// A forced election can lose the parameter. A server must not keep reporting a value that the others do not have.
+func TestLostEventParameter(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{Channels: p.Channels})
+		d.keyEvents.apply(&node.Result{Value: []byte("KEA"), Version: node.Version{Time: 1}})
+		openPort(t, d.Session)().say("config get notify*", "*2 $22 notify-keyspace-events $4 "+defaultEvents)
 	})
 }
