@@ -108,11 +108,12 @@ func TestTrackingUnderFaults(t *testing.T) {
 	for i, f := range []struct {
 		name    string
 		servers int
-		cut     func(low, high int) bool // nil kills the first server
+		cut     func(low, high int) bool // nil stops the first server
 		lasts   time.Duration
 	}{
 		{"isolation", 3, first, 12 * time.Second},
 		{"kill", 3, nil, 12 * time.Second},
+		{"leave", 4, nil, 12 * time.Second},
 		{"short stall", 3, first, 1200 * time.Millisecond},
 		{"long stall", 3, first, 4 * time.Second},
 		{"cut link", 3, func(low, high int) bool { return low == 0 && high == 1 }, 12 * time.Second},
@@ -130,9 +131,17 @@ func TestTrackingUnderFaults(t *testing.T) {
 				}
 				load := startCachedLoad(t, running)
 				load.wantCached(load.check(3 * time.Second))
-				if f.cut == nil {
+				switch {
+				case f.name == "leave":
+					go func() {
+						defer r.servers[0].Stop()
+						if err := r.servers[0].Core.Leave(t.Context()); err != nil {
+							t.Error(err)
+						}
+					}()
+				case f.cut == nil:
 					r.servers[0].Stop()
-				} else {
+				default:
 					r.cut.Store(&f.cut)
 				}
 				load.check(f.lasts)

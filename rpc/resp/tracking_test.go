@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -217,6 +219,24 @@ func TestTrackingOfScripts(t *testing.T) {
 			c.say("client caching yes\r\nget k", "+OK _")
 			c.say(`eval "return 1" 1 k`, invalidated("k")+" :1") // it may write, and the feed could be later than the reply
 			c.hearsNothing()
+		}
+	})
+}
+
+// A server cannot place keys before it has joined a ring.
+func TestTrackingOutsideARing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		var sent string
+		c := newDoor(t, p, Config{Channels: p.Channels}).tracked.NewClient(func(messages []byte) { sent += string(messages) })
+		defer c.Close()
+		c.Track(0, []byte("first"))
+		synctest.Wait() // no other task may see the change
+		p.Core.SetPlacement(ring.Unplaced)
+		c.Track(0, []byte("k"))
+		p.Core.SetPlacement(ring.BySlot)
+		if got := strings.Join(strings.Fields(sent), " "); got != invalidated("k") {
+			t.Errorf("got %q, want %q", got, invalidated("k"))
 		}
 	})
 }

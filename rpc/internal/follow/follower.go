@@ -79,8 +79,14 @@ func (f *Follower) Covers(place ring.ID) bool {
 	return l != nil && !l.Doubted
 }
 
-// PlaceOf returns the ring position of a key.
-func (f *Follower) PlaceOf(key []byte) ring.ID { return f.server.Log.owner.Placement().Of(key) }
+// PlaceOf returns the ring position of a key. It reports false while the server is in no ring.
+func (f *Follower) PlaceOf(key []byte) (ring.ID, bool) {
+	rule := f.server.Log.owner.Placement()
+	if rule == ring.Unplaced {
+		return ring.ID{}, false
+	}
+	return rule.Of(key), true
+}
 
 // Reads reports whether a server queues its changes for the Follower. A server of an earlier release never does.
 func (f *Follower) Reads(addr string) bool {

@@ -105,12 +105,13 @@ func (t *Table) lost(db int, arcs []ring.Arc) {
 // add records that a client is about to read a key.
 func (t *Table) add(c *Client, db int, key []byte) {
 	follower := t.databases[db].follower
-	e := t.entries[string(key)]
+	e, placed := t.entries[string(key)], true
 	if e == nil {
 		if t.entries == nil {
 			t.entries = make(map[string]*entry)
 		}
-		e = &entry{key: string(key), db: db, place: follower.PlaceOf(key)}
+		e = &entry{key: string(key), db: db}
+		e.place, placed = follower.PlaceOf(key)
 		t.entries[e.key] = e
 		t.bytes += entryBytes + len(key)
 	}
@@ -119,7 +120,7 @@ func (t *Table) add(c *Client, db int, key []byte) {
 		t.bytes += holderBytes
 	}
 	c.hold(e)
-	if !follower.Covers(e.place) {
+	if !placed || !follower.Covers(e.place) {
 		t.invalidate(e)
 	}
 	for t.bytes > cmp.Or(t.MaxBytes, defaultMaxBytes) {
