@@ -14,7 +14,7 @@
 #         SIGTERM has been sent.
 #
 # The drivers of --failover run with $FAILOVER set, and print each task once it has been submitted. If $SENTINEL is set,
-# it names a directory with the settings of docs/client-settings.md, which they use instead of $REDIS_URL. Celery's
+# it names a directory with the settings of docs/applications.md, which they use instead of $REDIS_URL. Celery's
 # driver adds its task to the application of docs/replace-redis.md, whose files are in the directory $RECIPE.
 set -euo pipefail
 

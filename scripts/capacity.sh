@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Demonstrates the capacity planning of docs/sizing.md. It measures costs on three local servers with
+# Demonstrates the capacity planning of docs/rehearsal.md. It measures costs on three local servers with
 # "chord bench --costs", and then evaluates rings of 3 to 1,000 servers with "chordsim rehearse".
 set -euo pipefail
 

@@ -22,7 +22,7 @@ import (
 // lateBound is how long after its timeout a write can still begin; see docs/guarantees.md.
 const lateBound = time.Second
 
-// settlingRead is the read that docs/redis.md recommends after -UNKNOWN.
+// settlingRead is the read that docs/redis-clients.md recommends after -UNKNOWN.
 func settlingRead(key string) string { return `EVAL "return redis.call('GET', KEYS[1])" 1 ` + key }
 
 // startRingWithTimeout starts three servers with a Redis port, and waits until they are in sync.
@@ -85,7 +85,7 @@ func sendPipeline(t *testing.T, c *redisConn, commands []string) (replies func()
 	}
 }
 
-// TestAdviceAfterUnknown follows the advice of docs/redis.md. Two of three servers are paused, so some writes wait in
+// TestAdviceAfterUnknown follows the advice of docs/redis-clients.md. Two of three servers are paused, so some writes wait in
 // the socket of their owner, and others are stored by their owner alone.
 func TestAdviceAfterUnknown(t *testing.T) {
 	fullTier(t)

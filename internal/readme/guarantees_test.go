@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// promise is the beginning of one in docs/guarantees.md.
+// promise is the beginning of one in docs/internals/specification.md.
 var promise = regexp.MustCompile(`(?m)^(\d+)\. \*\*`)
 
-// TestGuaranteesAreTested: guarantees.txt names a test for every promise of docs/guarantees.md, and every line of it a
+// TestGuaranteesAreTested: guarantees.txt names a test for every promise of the specification, and every line of it a
 // promise and a test that exist.
 func TestGuaranteesAreTested(t *testing.T) {
-	text := readText(t, filepath.Join(root, "docs", "guarantees.md"))
+	text := readText(t, filepath.Join(root, "docs", "internals", "specification.md"))
 	var numbers []string
 	for _, m := range promise.FindAllStringSubmatch(text, -1) {
 		numbers = append(numbers, m[1])
@@ -41,7 +41,7 @@ func TestGuaranteesAreTested(t *testing.T) {
 			t.Errorf("guarantees.txt names %q, which does not exist", test)
 		}
 		if !slices.Contains(places, place) {
-			t.Errorf("guarantees.txt has a test of %q, which is neither a promise nor a heading of docs/guarantees.md", place)
+			t.Errorf("guarantees.txt has a test of %q, which is neither a promise nor a heading of docs/internals/specification.md", place)
 		}
 		tested[place] = true
 	}

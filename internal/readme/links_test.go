@@ -130,6 +130,22 @@ func TestReleasedUpgradingAnchor(t *testing.T) {
 	}
 }
 
+// TestPrintedSections checks the other sections that programs name in their errors, help texts and COMMAND DOCS.
+func TestPrintedSections(t *testing.T) {
+	for target, help := range map[string]string{
+		"dashboard.md#api":                    "/api/v1/",
+		"eviction.md#policies":                "allkeys-lru",
+		"import-export.md#exporting-to-redis": "#what-cannot-be-exported)",
+		"redis.md#commands":                   "behave as in Redis",
+		"upgrading.md#downgrading":            "chordd downgrade",
+	} {
+		name, anchor, _ := strings.Cut(target, "#")
+		if text := section(readText(t, filepath.Join(root, "docs", name)), anchor); !strings.Contains(text, help) {
+			t.Errorf("docs/%s does not lead to %q, but to:\n%s", target, help, text)
+		}
+	}
+}
+
 // section returns a document's text from an anchor up to the next anchor, or "" if the anchor does not exist. An
 // explicit anchor directly above a heading counts as that heading's.
 func section(document, anchor string) string {
@@ -170,10 +186,10 @@ func TestProgramsLinkToPages(t *testing.T) {
 	}
 }
 
-// TestReadmeListsAllPages checks that every page under docs is listed in the README or in its directory's index.
+// TestReadmeListsAllPages checks that every page under docs is listed in its directory's index.
 func TestReadmeListsAllPages(t *testing.T) {
 	for index, pattern := range map[string]string{
-		"README.md":                "docs/*.md",
+		"docs/README.md":           "[a-z]*.md",
 		"docs/internals/README.md": "[a-z]*.md",
 		"docs/decisions/README.md": "0*.md",
 	} {

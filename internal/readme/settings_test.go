@@ -9,7 +9,7 @@ import (
 
 var codeBlock = regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$")
 
-// TestClientSettingsAreTested checks that docs/client-settings.md shows exactly the settings with which
+// TestClientSettingsAreTested checks that docs/applications.md shows exactly the settings with which
 // "scripts/applications.sh --failover" runs the applications. That script reads Celery's files from
 // docs/replace-redis.md.
 func TestClientSettingsAreTested(t *testing.T) {
@@ -19,7 +19,7 @@ func TestClientSettingsAreTested(t *testing.T) {
 		driver("sentinel/initializer.rb"),
 		regexp.MustCompile(`(?ms)^func newClient\(.*?^}\n`).FindString(driver("goredis.go")),
 	}
-	page := readText(t, filepath.Join(root, "docs", "client-settings.md"))
+	page := readText(t, filepath.Join(root, "docs", "applications.md"))
 	flags := regexp.MustCompile(`\$\{FAILOVER:\+(.*)\}`).FindStringSubmatch(driver("programs.sh"))
 	if flags == nil || !strings.Contains(page, " worker "+flags[1]+"\n") {
 		t.Fatalf("the page does not show the flags of Celery's worker in programs.sh: %q", flags)

@@ -83,7 +83,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 	}
 }
 
-// The test uses a sixteenth of the default size, and of the numbers of keys in docs/sizing.md.
+// The test uses a sixteenth of the default size, and of the numbers of keys in docs/internals/memory.md.
 func TestCacheCapacity(t *testing.T) {
 	opts := PebbleOptions{CacheBytes: DefaultPebbleOptions().CacheBytes / 16}
 	versions, records, blocks := opts.cacheShares()

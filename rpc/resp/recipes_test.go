@@ -10,10 +10,10 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 )
 
-// The recipes in docs/redis.md work, one after the other.
+// The recipes in docs/redis-clients.md work, one after the other.
 func TestRecipes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		page, err := os.ReadFile("../../docs/redis.md")
+		page, err := os.ReadFile("../../docs/redis-clients.md")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -102,7 +102,7 @@ first() {
 
 celery() {
   if [ "$1" = send ]; then python "$drivers/celery_tasks.py"; fi
-  # The default concurrency is the number of processors. docs/client-settings.md explains the other flags.
+  # The default concurrency is the number of processors. docs/applications.md explains the other flags.
   python -m celery --app celery_tasks worker --concurrency 2 ${FAILOVER:+--without-mingle --without-gossip}
 }
 
