@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -512,18 +511,15 @@ func file_chord_v1_channels_proto_rawDescGZIP() []byte {
 	return file_chord_v1_channels_proto_rawDescData
 }
 
-var (
-	file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-	file_chord_v1_channels_proto_goTypes  = []any{
-		(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
-		(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
-		(*Wants)(nil),                 // 2: chord.v1.Wants
-		(*Publication)(nil),           // 3: chord.v1.Publication
-		(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
-		(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
-	}
-)
-
+var file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_channels_proto_goTypes = []any{
+	(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
+	(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
+	(*Wants)(nil),                 // 2: chord.v1.Wants
+	(*Publication)(nil),           // 3: chord.v1.Publication
+	(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
+	(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
+}
 var file_chord_v1_channels_proto_depIdxs = []int32{
 	2, // 0: chord.v1.RelayRequest.wants:type_name -> chord.v1.Wants
 	3, // 1: chord.v1.RelayRequest.publications:type_name -> chord.v1.Publication

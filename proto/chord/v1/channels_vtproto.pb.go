@@ -7,10 +7,9 @@ package chordv1
 import (
 	binary "encoding/binary"
 	fmt "fmt"
-	io "io"
-
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	io "io"
 )
 
 const (
@@ -854,7 +853,6 @@ func (m *RelayRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *RelayResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1070,7 +1068,6 @@ func (m *RelayResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Wants) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1236,7 +1233,6 @@ func (m *Wants) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Publication) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1395,7 +1391,6 @@ func (m *Publication) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *SubscriptionsRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1570,7 +1565,6 @@ func (m *SubscriptionsRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *SubscriptionsResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
