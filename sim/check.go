@@ -19,7 +19,7 @@ type Violation struct {
 }
 
 // These constants name the simulator's checks in Violation.Check. The properties of ring.CheckRing are checked too. The
-// guarantees behind the checks are listed at https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
+// rules behind the checks are at https://github.com/chordkv/chord/blob/main/docs/internals/specification.md.
 //
 // Some checks apply only while the checker is armed. "Armed" means that the run currently meets the assumptions of the
 // protocol's correctness proof. Other checks apply only in a stable ring, where all predecessors and successor lists

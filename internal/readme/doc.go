@@ -1,7 +1,7 @@
 // Package readme tests the repository's documentation. It contains only tests.
 //
 // The quick tier checks that links and anchors resolve, that the flags and error messages named in the documents exist,
-// and that every guarantee in docs/guarantees.md has a test.
+// and that every guarantee in docs/internals/specification.md has a test.
 //
 // The full tier also runs the examples. An HTML comment on the line above a fenced code block says what to do with it:
 //
