@@ -67,6 +67,7 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 	case handover.Filling:
 		return errFilling
 	case handover.NotServing:
+		e.bypassed = append(e.bypassed, span.newest)
 		e.owners = slices.DeleteFunc(slices.Clone(e.owners), func(p kv.Promise) bool { return p.Arc == span.Arc })
 	case handover.Yielding:
 	default:
@@ -142,7 +143,7 @@ func (e *Election) callHandover(ctx context.Context, m kv.Member, req handover.R
 	// One lost message must not abort a handover. But a server that has shown no sign of life may be the reason for the
 	// election. It gets only the time that askOwners, which skips failed voters, would otherwise spend on it.
 	v, last := e.voter(m), e.Node.attempt.Load()
-	if v.Seen != nil || (last != nil && last.filling) {
+	if v.Seen != nil || (last != nil && (last.filling || last.outbidBy == m)) {
 		v.err = o.CallRing(ctx, kv.RefOf(m), call)
 	} else {
 		v.err = o.Timed(ctx, kv.RefOf(m), o.ownerTimeout(), call)
@@ -151,6 +152,25 @@ func (e *Election) callHandover(ctx context.Context, m kv.Member, req handover.R
 		return handover.NotServing
 	}
 	return state
+}
+
+// outbidBy returns the owner, if any, that has defeated the election by renewing its ballot. The election has ended
+// with err. A distant owner does that after a request for a handover whose response came too late. The two servers
+// would depose each other forever unless the next request waits longer.
+func (e *Election) outbidBy(err error) kv.Member {
+	for _, v := range e.Voters {
+		err = errors.Join(err, v.err)
+	}
+	var by *kv.SupersededError
+	if !errors.As(err, &by) {
+		return kv.Member{}
+	}
+	for _, p := range e.bypassed {
+		if p.Settled.Owner == by.Owner {
+			return p.Group[0]
+		}
+	}
+	return kv.Member{}
 }
 
 // farBehind estimates whether this server lacks more than a few of the records of the newest ballot. If it is in sync

@@ -78,6 +78,7 @@ func (n *Node) elect(ctx context.Context, arcs []ring.Arc, current *attempt) err
 		e.force = unguarded
 	}
 	err := e.run(ctx)
+	current.outbidBy = e.outbidBy(err)
 	current.outages = continued(current.outages, e.outages)
 	if len(current.outages) == 0 {
 		return err
