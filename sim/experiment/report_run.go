@@ -298,7 +298,8 @@ func runSummary(res *sim.Result, failed error) string {
 	case errors.As(failed, &unchecked):
 		parts = append(parts, "Not checked: "+failed.Error()+".")
 	case failed != nil:
-		parts = append(parts, "A check failed: "+failed.Error()+".")
+		cause, _, _ := strings.Cut(failed.Error(), "\n") // the other lines describe virtual nodes, and can fill pages
+		parts = append(parts, "A check failed: "+cause+".")
 	case res.Scenario.Heal > 0:
 		parts = append(parts, recoveryText(res))
 	}
