@@ -53,6 +53,7 @@ type dataRequest struct {
 	limit   int
 	short   bool // see treediff.WithShortPages
 	op      node.Op
+	copies  int         // how often op has arrived
 	batch   *opBatch    // of a DoAll
 	parts   []node.Part // of an Exchange
 

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/node"
 )
 
 // handle executes a request at the process of the host and writes the answer down.
@@ -81,7 +83,11 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 		}
 		d.entries, a.err = p.List(ctx, q.arc, q.cursor, q.limit)
 	case MethodDo:
+		q.copies++
 		d.result, a.err = p.Serve(ctx, q.op)
+		if q.copies > 1 && outlivesRefusal(&q.op, a.err) {
+			a.err = fmt.Errorf("%w: %w", node.ErrUnknown, a.err)
+		}
 	}
 	if heeded := h.w.options.Heeded; heeded != nil && !q.ballot.IsZero() && (method == MethodApply || method == MethodFetch) {
 		heeded(h, q.ballot, q.records, q.wants, a.err)

@@ -211,5 +211,8 @@ func remembers(op *node.Op, err error) bool {
 // the first has failed with err. A sender that has sent an operation twice knows that, and treats the outcome as
 // unknown.
 func outlivesRefusal(op *node.Op, err error) bool {
+	if errors.Is(err, node.ErrStoreFull) && !op.Reads() {
+		return true // an owner that expects to lack space rejects a write without recording its request
+	}
 	return err != nil && (op.Floor != 0 || op.Kind == node.OpTxn && !errors.Is(err, node.ErrCondition))
 }

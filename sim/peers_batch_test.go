@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -88,4 +89,44 @@ func TestBatchUnderFaults(t *testing.T) {
 	if done == 0 || unknown == 0 {
 		t.Errorf("%d operations succeeded and %d had an unknown outcome, want some of each", done, unknown)
 	}
+}
+
+// An owner may reject one copy of a duplicated write for lack of space, and apply the other a turn later. A sender that
+// has sent a write twice does not report it as failed.
+func TestDuplicateOutlivesFullDisk(t *testing.T) {
+	w := gossipingRing(t, nil)
+	w.Net().SetDuplicate(1)
+	w.Net().SetLatency(sim.Exponential(50 * time.Millisecond))
+	key := []byte("log")
+	var refused [][]byte
+	for i := range 200 {
+		for _, h := range w.Hosts() {
+			h.SetFullDisk(i%2 == 1)
+		}
+		op := node.Op{Kind: node.OpAppend, Key: key, Value: fmt.Appendf(nil, "<%d>", i), Request: node.RequestID{1, byte(i)}}
+		h := w.Host(i % 3)
+		h.Go(func() {
+			// A full disk accepts a touch, so the turn that rejects a copy lasts for a commit.
+			_, _ = h.Process().Do(context.Background(), node.Op{Kind: node.OpTouch, Key: key})
+		})
+		h.Go(func() {
+			_, err := h.Process().Do(context.Background(), op)
+			if errors.Is(err, node.ErrStoreFull) && !errors.Is(err, node.ErrUnknown) {
+				refused = append(refused, op.Value)
+			}
+		})
+		run(t, w, 40*time.Millisecond)
+	}
+	run(t, w, time.Minute)
+	on(t, w.Host(0), w, func(p *node.Process) {
+		r, err := p.Do(context.Background(), node.Op{Kind: node.OpGet, Key: key})
+		if err != nil || !r.Found || len(refused) == 0 {
+			t.Errorf("got %q, %v after %d refusals, want a value and some refusals", r.Value, err, len(refused))
+		}
+		for _, value := range refused {
+			if bytes.Contains(r.Value, value) {
+				t.Errorf("%s was refused, but took effect", value)
+			}
+		}
+	})
 }
