@@ -11,7 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
-	"github.com/chordkv/chord/internal/kube"
+	"github.com/chordkv/chord/internal/host/kube"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"

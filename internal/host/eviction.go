@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/evict"
+	"github.com/chordkv/chord/internal/host/evict"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
