@@ -19,7 +19,7 @@ import (
 	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/outfile"
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

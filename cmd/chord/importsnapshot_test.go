@@ -27,10 +27,10 @@ func currentWorld() *world {
 	return w
 }
 
-// realSnapshot returns a snapshot whose contents are described by internal/rdb/testdata/commands.txt.
+// realSnapshot returns a snapshot whose contents are described by internal/redis/rdb/testdata/commands.txt.
 func realSnapshot(t *testing.T, server string) []byte {
 	t.Helper()
-	file, err := os.ReadFile(filepath.Join("..", "..", "internal", "rdb", "testdata", server+".rdb"))
+	file, err := os.ReadFile(filepath.Join("..", "..", "internal", "redis", "rdb", "testdata", server+".rdb"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@ package dash
 
 import (
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 	"github.com/chordkv/chord/node"
 )
 

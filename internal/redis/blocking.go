@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 	"github.com/chordkv/chord/node"
 )
 

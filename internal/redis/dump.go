@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/chordkv/chord/internal/feed"
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"
 )
 

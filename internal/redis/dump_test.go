@@ -3,7 +3,7 @@ package redis
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 )
 
 // Even without a quota, a small payload cannot expand without limit. Each pending entry repeats its group's name.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 	"github.com/chordkv/chord/node"
 )
 

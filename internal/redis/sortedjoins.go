@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 	"github.com/chordkv/chord/node"
 )
 

@@ -3,8 +3,8 @@ package dump
 import (
 	"errors"
 
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )

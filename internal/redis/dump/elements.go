@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"
 )
 

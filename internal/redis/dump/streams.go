@@ -3,7 +3,7 @@ package dump
 import (
 	"slices"
 
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 )
 
 // Entry is one item of an input: a pair to store, or the reason why there is none.

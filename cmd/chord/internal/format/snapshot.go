@@ -7,7 +7,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 )
 
 // This file imports an RDB snapshot, and the commands that follow it in an append-only file. Only the keys that those

@@ -1,8 +1,8 @@
 package format
 
 import (
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 

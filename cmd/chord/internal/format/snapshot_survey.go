@@ -10,7 +10,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/rdb"
 )
 
 // Survey is what a first pass over a snapshot has found out about the commands that follow it.

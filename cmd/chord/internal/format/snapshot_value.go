@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/cmd/chord/internal/spool"
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )

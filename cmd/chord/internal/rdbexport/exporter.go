@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/cmd/chord/internal/spool"
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/chunk"
 )

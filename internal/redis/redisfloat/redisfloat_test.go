@@ -3,7 +3,7 @@ package redisfloat_test
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 )
 
 // TestParse: what Redis takes for a number, and what it does not.

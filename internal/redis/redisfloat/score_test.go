@@ -3,7 +3,7 @@ package redisfloat_test
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/internal/redis/redisfloat"
 )
 
 // TestScores: how Redis 7.2 prints what it reads as a score; nothing where it reads none.
