@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"

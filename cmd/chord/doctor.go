@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/dash"
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
 )
 
 func newDoctor(a *app) *cobra.Command {

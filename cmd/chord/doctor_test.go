@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

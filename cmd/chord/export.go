@@ -17,8 +17,8 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"

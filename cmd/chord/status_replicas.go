@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 
-	"github.com/chordkv/chord/internal/dash"
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/observe/dash"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

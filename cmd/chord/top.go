@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/observe/dash"
 )
 
 const (

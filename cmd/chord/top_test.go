@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/observe/dash"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/observe/dash"
 )
 
 // topTable is one section of chord top. The last column is not padded, so it holds the text of unknown width.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/survey"
+	"github.com/chordkv/chord/internal/observe/survey"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/sim/rehearsal"

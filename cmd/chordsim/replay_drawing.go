@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 )
 
 const (

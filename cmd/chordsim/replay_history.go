@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 )
 
 // judgedJSON is what replay prints of a history with -o json.

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/sim"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/sim"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chordkv/chord/internal/proof"
+	"github.com/chordkv/chord/internal/observe/proof"
 )
 
 // guarantees describes each rule in terms of what clients can rely on.

@@ -1,4 +1,4 @@
-# Generated from internal/doctor/rules.go by: go test ./internal/doctor -rewrite
+# Generated from internal/observe/doctor/rules.go by: go test ./internal/observe/doctor -rewrite
 groups:
   - name: chord
     rules:

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/doctor"
 )
 
 // TestClockSetBackAcrossAKill: a process that was killed comes back when its clock has been set back. It says so,

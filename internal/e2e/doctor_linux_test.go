@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/doctor"
 )
 
 // TestDoctor stops one of five processes, each time in another way: soon the page and chord doctor say so in the same

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/observe/doctor"
 )
 
 // TestDoctorNamesNetworkFaults checks that chord doctor and the dashboard name a network fault at the faulty server and

@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/internal/host/telemetry"
-	"github.com/chordkv/chord/internal/selfcheck"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/selfcheck"
 	"github.com/chordkv/chord/rpc"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/observe/dash"
 )
 
 // newAdminServer returns the HTTP server for operators: pages, and the services of grpcServer, which may be nil, over

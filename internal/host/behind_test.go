@@ -13,10 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/dash"
-	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/replication"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"

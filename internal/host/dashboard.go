@@ -6,10 +6,10 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/chordkv/chord/internal/dash"
-	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/host/telemetry"
-	"github.com/chordkv/chord/internal/journal"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
+	"github.com/chordkv/chord/internal/observe/eventlog"
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/internal/salvage"
 	"github.com/chordkv/chord/node"
@@ -19,7 +19,7 @@ import (
 )
 
 // newWitness returns what remembers how the process was, for whoever looks at the ring.
-func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.Counters) *dash.Witness {
+func (a *admin) newWitness(log *eventlog.Log, m *rpc.Metrics, counted *telemetry.Counters) *dash.Witness {
 	return dash.NewWitness(dash.WitnessOptions{
 		Log: log, Now: a.local.Now, Activity: a.activity,
 		Status:   func() *chordv1.StatusResponse { return a.server.Status() },

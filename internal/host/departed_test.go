@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/dash"
-	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/internal/host/telemetry"
-	"github.com/chordkv/chord/internal/journal"
+	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/eventlog"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring/peertable"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -207,25 +207,25 @@ func (c *gossiper) events() gossip.Events {
 	return gossip.Events{
 		Alive: func(ctx context.Context, m gossip.Member) {
 			said(m).Msg("gossip: a server is alive")
-			c.witness.Hear(journal.Alive, m)
+			c.witness.Hear(eventlog.Alive, m)
 			c.counted.Back(m.Addr)
 			c.upgrade.Gossiped(m.Addr, m.Identity.String(), m.Programs)
 			c.core.HearAlive(ctx, m.Nodes())
 		},
 		Dead: func(ctx context.Context, m gossip.Member) {
 			said(m).Msg("gossip: a server is reported dead")
-			c.witness.Hear(journal.Dead, m)
+			c.witness.Hear(eventlog.Dead, m)
 			c.core.HearDead(ctx, m.Nodes())
 		},
 		Left: func(ctx context.Context, m gossip.Member) {
 			said(m).Bool("left", m.Left).Msg("gossip: a server is stopping")
 			if m.Left {
-				c.witness.Hear(journal.Left, m)
+				c.witness.Hear(eventlog.Left, m)
 				c.directory.Left(m.Identity.String())
 				c.upgrade.Left(m.Identity.String())
 				c.core.HearLeft(ctx, m.Nodes())
 			} else {
-				c.witness.Hear(journal.Stopped, m)
+				c.witness.Hear(eventlog.Stopped, m)
 				c.core.HearStopped(ctx, m.Nodes())
 			}
 		},

@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
+	"github.com/chordkv/chord/internal/observe/doctor"
 )
 
 // readiness says whether clients should be sent to the server. With settled, it also says whether the next server may

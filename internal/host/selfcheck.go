@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/chordkv/chord/internal/selfcheck"
+	"github.com/chordkv/chord/internal/observe/selfcheck"
 	"github.com/chordkv/chord/node"
 )
 

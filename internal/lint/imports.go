@@ -27,7 +27,7 @@ var ours = []struct{ dir, imports string }{
 	{"node/store", "ring node/kv internal/dataformat internal/salvage internal/storework"},
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
-	{"internal/activity", "ring"},
+	{"internal/observe/activity", "ring"},
 	{"internal/bulk", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
 	{"internal/defaults", "ring node/kv"},
@@ -45,7 +45,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/storework", ""},
 	{"internal/redis", "ring node node/kv"},
 	{"internal/cli", ""},
-	{"internal/doctor", ""},
+	{"internal/observe/doctor", ""},
 	{"internal/yamlfile", ""},
 
 	{"rpc", belowRPC},
@@ -58,8 +58,8 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis"
-	aboveRPC = belowRPC + " rpc node/store internal/doctor internal"
+	belowRPC = "ring node proto internal/observe/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis"
+	aboveRPC = belowRPC + " rpc node/store internal/observe/doctor internal"
 )
 
 // nodeHelpers lists the helpers that node may import. They are listed by name, because another helper could bring a

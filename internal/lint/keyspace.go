@@ -41,7 +41,7 @@ func (p *pass) stringValue(e ast.Expr) string {
 
 // outsideFrontends reports whether pkg works with the keys of Redis databases, but does not serve Redis clients.
 func outsideFrontends(pkg string) bool {
-	return within(pkg, "cmd/chord") || within(pkg, "internal/dash")
+	return within(pkg, "cmd/chord") || within(pkg, "internal/observe/dash")
 }
 
 // frontendImports reports an import that leads to rpc/door, directly or through other packages of the module.

@@ -55,7 +55,7 @@ func canned(t *testing.T, processes int) string {
 	}
 	findings := []object{{"id": "behind", "severity": "soon", "addr": all[3]["addr"], "what": "it is behind", "why": "about 3 seconds left", "do": []object{}}}
 	mux := http.NewServeMux()
-	mux.Handle("/", http.FileServer(http.Dir(filepath.Join(root, "internal/dash/web"))))
+	mux.Handle("/", http.FileServer(http.Dir(filepath.Join(root, "internal/observe/dash/web"))))
 	mux.HandleFunc("/api/v1/ring", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(object{
 			"at": now, "self": all[0]["id"], "cluster": "1", "seq": 1, "processes": all, "flows": []object{}, "events": []object{},

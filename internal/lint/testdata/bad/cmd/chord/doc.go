@@ -2,7 +2,7 @@
 package main
 
 import (
-	_ "example.com/bad/internal/dash" // want "cmd/chord must not depend on rpc/door; use internal/keyspace"
+	_ "example.com/bad/internal/observe/dash" // want "cmd/chord must not depend on rpc/door; use internal/keyspace"
 	_ "example.com/bad/internal/keyspace"
 )
 

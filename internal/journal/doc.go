@@ -1,2 +1,0 @@
-// Package journal keeps a log of a server's recent events, for the live dashboard and for replays of a recorded run.
-package journal

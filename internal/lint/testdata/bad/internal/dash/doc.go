@@ -1,4 +1,0 @@
-// Package dash must not import the frontends.
-package dash
-
-import _ "example.com/bad/rpc/door" // want "internal/dash must not depend on rpc/door; use internal/keyspace"
