@@ -22,7 +22,7 @@ func newBackup(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Take a snapshot of a server's data directory",
+		Short: "Copy one server's data directory on its machine",
 		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR must be a new
 directory on the server's machine, on the same file system as the data directory. The snapshot
 shares files with the data directory, so it takes almost no extra space. If the server runs as a
@@ -43,7 +43,9 @@ With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine, 
 are the server's address. To restore the whole ring, restore every server's snapshot and start all
 the servers.
 
-See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
+To save the whole ring to one file instead, use "chord snapshot save".
+
+See https://github.com/chordkv/chord/blob/main/docs/server-backups.md`,
 		Example: `  chord backup /var/lib/chord/backup/monday
   chord backup /var/lib/chord/backup/monday --all`,
 		Args: cli.Args(cobra.ExactArgs(1)),

@@ -22,6 +22,9 @@ const (
 
 // backup implements AdminService.Backup.
 func (a *admin) backup(ctx context.Context, to string) error {
+	if err := a.fence.Err(); err != nil { // a ring that starts from the backup would serve the partial data
+		return err
+	}
 	patience := backupPatience
 	if !a.core.Ready() || len(unavailableRanges(a.core.Status())) > 0 {
 		patience = brokenPatience

@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -31,6 +32,7 @@ type env struct {
 	core  *node.Process // the protocol; nil until its data and its peers are there
 
 	upgrade *upgrade.Tracker // whether all servers run a current release; nil until the data is open
+	fence   *restoring.Fence
 
 	activity *activity.Tracker   // what clients are doing, for chord top
 	counted  *telemetry.Counters // nil until the data is open

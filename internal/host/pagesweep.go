@@ -88,7 +88,7 @@ func (s *pageSweeper) sweep(ctx context.Context) (err error) {
 	before := s.clean
 	s.clean, s.work, s.unfinished = make(map[string]cleanSet), 0, false
 	status := s.core.Status()
-	if !status.Ready {
+	if !status.Ready || s.fence.Err() != nil { // a restore can load pages before their head
 		return nil
 	}
 	cutoff := time.Now().Add(-status.ClockOff - collection.AbandonedAfter).UnixMilli()

@@ -17,6 +17,9 @@ func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness
 	if a.gate.Closed() {
 		r = r.WithPortsClosed()
 	}
+	if err := a.fence.Err(); err != nil { // not in assess, because the ports stay open to tell clients the reason
+		r = r.WithRestore(err)
+	}
 	if !settled {
 		return r
 	}

@@ -38,6 +38,8 @@ var ours = []struct{ dir, imports string }{
 	{"internal/reach", "ring"},
 	{"internal/recycle", "node/kv"},
 	{"internal/replication", "ring"},
+	{"internal/restoring", "node/kv"},
+	{"internal/snapshot/codec", "node/kv"},
 	{"internal/retry", "node/kv"},
 	{"internal/salvage", ""},
 	{"internal/scramble", "ring"},
@@ -58,7 +60,7 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/observe/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis"
+	belowRPC = "ring node proto internal/observe/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis internal/snapshot/codec"
 	aboveRPC = belowRPC + " rpc node/store internal/observe/doctor internal"
 )
 
@@ -66,7 +68,7 @@ const (
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
-	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/scramble",
+	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
 	"internal/bulk", "internal/census", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -49,6 +50,9 @@ func failureOf(err error) redis.Error {
 	}
 	if quota.Refused(err) {
 		return redis.MemoryError(err)
+	}
+	if errors.Is(err, restoring.ErrIncomplete) {
+		return "LOADING the ring is being restored from a snapshot"
 	}
 	is := door.FailureOf(err)
 	if errors.Is(err, node.ErrApart) {

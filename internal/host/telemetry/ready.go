@@ -75,6 +75,11 @@ func (r Readiness) WithPortsClosed() Readiness {
 	return append(r, check{name: "accepting-clients", detail: "the Redis and memcached ports are closed"})
 }
 
+// WithRestore adds a failed check for a server whose ring is being restored from a snapshot.
+func (r Readiness) WithRestore(why error) Readiness {
+	return append(r, check{name: "restored", detail: why.Error()})
+}
+
 // WithSettled adds the check that says whether the next server may be stopped. outOfSync is the result of
 // node.Process.CheckReplicas.
 func (r Readiness) WithSettled(outOfSync error, up time.Duration, alone bool) Readiness {

@@ -28,7 +28,7 @@ func (s *Server) CountOwned(ctx context.Context, arcs []ring.Arc, databases cens
 	if _, confirms := s.Peers.(kv.Confirmer); !confirms {
 		return nil, none, census.ErrUncounted
 	}
-	if err := s.Present(); err != nil {
+	if err := cmp.Or(s.Present(), s.fence.Err()); err != nil {
 		return nil, none, err
 	}
 	first, err := s.awaitRange(ctx, arcs[0].After.Next(), &kv.Op{Kind: kv.OpGet})

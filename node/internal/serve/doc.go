@@ -114,6 +114,7 @@
 // Writes:
 //
 //	write.go           single-key writes
+//	load.go            the records of a snapshot that is being restored
 //	deadline.go        write deadlines
 //	capacity.go        full stores
 //	cache.go           databases with a size bound

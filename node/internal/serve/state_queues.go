@@ -226,3 +226,20 @@ func (s *queueShard) takeStuck() (stuck []*job, busy bool) {
 	}
 	return stuck, len(s.busy) > 0
 }
+
+// idle reports whether no job is waiting or in a turn.
+func (qs *queues) idle() bool {
+	shards := qs.shards.Load()
+	for i := 0; shards != nil && i < len(shards); i++ {
+		if !shards[i].empty() {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *queueShard) empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.byKey)+len(s.byTag) == 0
+}

@@ -10,8 +10,11 @@ import (
 )
 
 // validate returns an error if an operation is malformed, exceeds a limit, or is a retry that is too old to be
-// recognized.
+// recognized. It also refuses operations during a restore.
 func (s *Server) validate(op *kv.Op) error {
+	if err := s.checkFence(op); err != nil {
+		return err
+	}
 	conditionalRead := op.If != kv.Always && op.Reads()
 	deleteIfAbsent := op.If == kv.IfAbsent && op.Kind == kv.OpDelete
 	switch {

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,7 +26,7 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, send func(kv.St
 	t := prefixWatch{server: s, prefix: prefix, send: send}
 	// Bound: each iteration either lists a page of keys, or waits for a change for up to RepairInterval.
 	for ctx.Err() == nil {
-		if err := s.Present(); err != nil {
+		if err := cmp.Or(s.Present(), s.fence.Err()); err != nil {
 			return err
 		}
 		entries, lost, moved := w.Take(t.listed)

@@ -49,9 +49,11 @@ func Carried(l *Local, method string) metadata.MD {
 	return md
 }
 
-// DialOptions returns interceptors that attach the result of Carried to every RPC on a connection.
+// DialOptions returns interceptors that attach the result of Carried to every RPC on a connection, and that
+// exchange the state of a restore.
 func DialOptions(l *Local) []grpc.DialOption {
-	return carry(func(method string) metadata.MD { return Carried(l, method) })
+	options := carry(func(method string) metadata.MD { return Carried(l, method) })
+	return append(options, grpc.WithChainUnaryInterceptor(l.exchangeRestore))
 }
 
 // CallerIsOld reports whether the server that has sent an RPC is old.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -45,6 +46,7 @@ type Local struct {
 	Format dataformat.Switch
 
 	cluster  Mark
+	fence    *restoring.Fence              // nil if the server cannot restore a snapshot
 	links    Links                         // nil if the server handles no partial network faults
 	assembly atomic.Pointer[node.Assembly] // the bootstrap state; nil unless Announce was called
 }

@@ -165,6 +165,9 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 		}
 		return &chordv1.ListResponse{Entries: wire.EntriesToProto(entries)}, nil
 	}
+	if err := self.FenceOf(r.s.local).Err(); err != nil { // repairs use short pages, and continue during a restore
+		return nil, err
+	}
 	if m.GetSparse() || m.GetDatabases() != 0 || len(m.GetPrefix()) > 0 {
 		return listSelected(ctx, p, arc, m)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
@@ -67,7 +68,8 @@ var errorTable = []struct {
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},
 	{node.ErrConsistency, codes.Unavailable, "CONSISTENCY", false, false},
-	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false}, // also sent as NO_ROUTE
+	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false},           // also sent as NO_ROUTE
+	{restoring.ErrIncomplete, codes.Unavailable, "RESTORING", true, false}, // also sent as NO_ROUTE
 	{node.ErrNoRoute, codes.Unavailable, "NO_ROUTE", true, false},
 	{node.ErrMinority, codes.Unavailable, "MINORITY", true, false},
 	{node.ErrTooManyWatches, codes.ResourceExhausted, "TOO_MANY_WATCHES", true, false},

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/snapshot"
+	"github.com/chordkv/chord/internal/snapshot/restore"
+	"github.com/chordkv/chord/node"
+)
+
+func newSnapshotRestore(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Load a snapshot into a new, empty ring",
+		Long: `Load a snapshot into the ring at --server, which can have any number of servers. The ring must be new:
+if it has keys, or has recently deleted some, the command changes nothing and exits with code 4.
+
+The ring refuses clients until the whole snapshot has been verified and stored. If the restore is
+interrupted, run it again with the same snapshot.
+
+` + snapshotInputHelp,
+		Example: `  chord snapshot restore ring.snapshot
+  age -d -i key.txt ring.snapshot.age | chord snapshot restore -`,
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			in, err := a.openSnapshot(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			defer in.close()
+			r, err := a.restoreSnapshot(cmd.Context(), in)
+			if err != nil {
+				return explainRestore(in, err)
+			}
+			return a.printSnapshot("restored", in.name, r.Header(), r.Totals())
+		},
+	}
+}
+
+func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader, error) {
+	c, err := a.connectRing()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	if in.file != nil { // a corrupt file then leaves the ring free for another snapshot
+		bar := a.startProgress("verify", "bytes", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: in.done.Load()} })
+		err := snapshot.VerifyChecksums(in)
+		bar.Stop()
+		if err != nil {
+			return nil, err
+		}
+		if _, err := in.file.Seek(0, io.SeekStart); err != nil {
+			return nil, err
+		}
+		in.done.Store(0)
+	}
+	r, err := snapshot.NewReader(in)
+	if err != nil {
+		return nil, err
+	}
+	var loaded atomic.Int64
+	defer a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} }).Stop()
+	return r, restore.Run(ctx, restore.Ring{Client: c, Pass: a.pass(), Loaded: func(n int) { loaded.Add(int64(n)) }}, r)
+}
+
+func explainRestore(in *input, err error) *cli.Failure {
+	f := explainSnapshot(in, err)
+	switch {
+	case errors.Is(err, restore.ErrRefused):
+		f.Exit, f.Code = cli.ExitPrecondition, "CONDITION"
+	case errors.Is(err, errors.ErrUnsupported):
+		f.Exit, f.Code = cli.ExitPrecondition, codeTooOld
+	case errors.Is(err, node.ErrStoreFull):
+		f.Hint = "Give the servers more disk space or memory, or add servers."
+	case errors.Is(err, node.ErrConsistency):
+		f.Hint = hintServersDown
+	}
+	if errors.Is(err, restore.ErrUnfinished) {
+		f.Hint = strings.TrimSpace(f.Hint + " The ring refuses clients until you have restored this snapshot completely. To restore a different one, start a new ring.")
+		if f.Exit == cli.ExitUnavailable || f.Exit == cli.ExitPrecondition { // those codes say that nothing was changed
+			f.Exit = cli.ExitOther
+		}
+	}
+	return f
+}

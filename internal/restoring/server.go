@@ -1,0 +1,31 @@
+package restoring
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// Server is a node.Process's part in a restore.
+type Server interface {
+	// SetFence must be called before the server serves anything.
+	SetFence(*Fence)
+	// HasRecords reports whether the store has any record, including a tombstone, that is not a setting. It fails
+	// rather than report false if one of the server's key ranges has no quorum, or if the Fence is closed and a write
+	// is still in flight.
+	HasRecords(ctx context.Context) (bool, error)
+	// Load commits the leading records that are in the same key range as the first, and returns their number. The
+	// list must not be empty, and belongs to the server afterward.
+	Load(ctx context.Context, records []kv.Record) (int, error)
+	// FinishLoad makes all versions that the server assigns later than the given Version.Time.
+	FinishLoad(clock uint64) error
+}
+
+// These functions keep restores out of the public API. The packages that define their arguments set them during
+// initialization.
+var (
+	// OfProcess returns the Server of a *node.Process, and nil for anything else.
+	OfProcess func(process any) Server
+	// Attach gives an *rpc.Local its Fence, before any Peers or Server uses it. That enables RestoreService.
+	Attach func(local any, f *Fence)
+)

@@ -1,0 +1,142 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/snapshot"
+	"github.com/chordkv/chord/internal/snapshot/codec"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+)
+
+const (
+	// inFlightBytes lets a server receive batches while it stores one. A larger record travels alone.
+	inFlightBytes = 3 * bulk.MaxBytes
+	// maxRedirects limits the redirects of one attempt, because servers can briefly name each other as the owner.
+	maxRedirects = 3
+)
+
+// load commits all records of the file. It returns nil only if the file was complete.
+func (s *session) load(ctx context.Context, from *snapshot.Reader) error {
+	group, ctx := errgroup.WithContext(ctx)
+	memory := semaphore.NewWeighted(inFlightBytes)
+	group.Go(func() error {
+		return s.readBatches(from, func(batch []node.Record, size int) error {
+			weight := int64(min(size, inFlightBytes))
+			if err := memory.Acquire(ctx, weight); err != nil {
+				return err
+			}
+			group.Go(func() error {
+				defer memory.Release(weight)
+				return s.commit(ctx, batch)
+			})
+			return nil
+		})
+	})
+	return group.Wait()
+}
+
+// readBatches divides the file into batches that are large enough for a store to ingest them as tables.
+func (s *session) readBatches(from *snapshot.Reader, start func(batch []node.Record, size int) error) error {
+	limit := bulk.Limit{Records: min(bulk.MaxRecords, codec.MaxRecords), Bytes: s.maxBatch}
+	var batch []node.Record
+	size := 0
+	// Bound: each iteration consumes a frame of the file.
+	for {
+		records, err := from.Next()
+		if err == io.EOF {
+			return start(batch, size)
+		}
+		if err != nil {
+			return err
+		}
+		for i := range records {
+			r := &records[i]
+			if err := s.inspect(r); err != nil {
+				return err
+			}
+			if !limit.Allows(len(batch)+1, size+r.Size()) {
+				if err := start(batch, size); err != nil {
+					return err
+				}
+				batch, size = make([]node.Record, 0, len(batch)), 0
+			}
+			batch, size = append(batch, *r), size+r.Size()
+		}
+	}
+}
+
+// inspect notes what finish must know about a record, and refuses a key that clients could not use in this ring.
+func (s *session) inspect(r *node.Record) error {
+	s.clock = max(s.clock, r.Version.Time)
+	switch kind := keyspace.KindOf(r.Key); {
+	case r.Tombstone:
+	case kind == keyspace.Journal:
+		s.journals[string(keyspace.TagOfJournal(r.Key))] = struct{}{}
+	case kind != keyspace.User:
+	case len(r.Key) > s.maxKey && len((&node.Op{Key: r.Key}).Name()) > s.maxKey:
+		return fmt.Errorf("the key %.100q has %d bytes; restart the servers with a higher --max-key-bytes", r.Key, len(r.Key))
+	case len(r.Value) > s.maxValue && r.Form == node.Plain:
+		return fmt.Errorf("the value of %.100q has %d bytes; restart the servers with a higher --max-value-bytes", r.Key, len(r.Value))
+	}
+	return nil
+}
+
+// commit sends a batch to the owners of its records.
+func (s *session) commit(ctx context.Context, batch []node.Record) error {
+	// Bound: each iteration commits at least one record.
+	for len(batch) > 0 {
+		var n int
+		err := retry(ctx, func() (err error) {
+			n, err = s.sendToOwner(ctx, batch)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if batch = batch[n:]; s.Loaded != nil {
+			s.Loaded(n)
+		}
+	}
+	return nil
+}
+
+// sendToOwner makes one attempt to commit the leading records that have the same owner, and returns their number.
+func (s *session) sendToOwner(ctx context.Context, batch []node.Record) (int, error) {
+	trace, err := s.Client.Lookup(ctx, batch[0].Place, nil)
+	if err != nil {
+		return 0, err
+	}
+	arc, addr := trace.Owner.Arc(), trace.Owner.Self.Addr
+	if end := slices.IndexFunc(batch, func(r node.Record) bool { return !arc.Contains(r.Place) }); end > 0 {
+		batch = batch[:end]
+	}
+	size := 0
+	for i := range batch {
+		size += batch[i].Size()
+	}
+	request := &chordv1.LoadRecordsRequest{State: s.state.String(), Records: codec.Append(make([]byte, 0, size), batch)}
+	var response *chordv1.LoadRecordsResponse
+	for range 1 + maxRedirects {
+		response, err = call(ctx, &s.servers, addr, loadTimeout, chordv1.RestoreServiceClient.LoadRecords, request)
+		var redirect *node.NotOwnerError
+		if !errors.As(err, &redirect) || redirect.Hint.IsZero() {
+			break
+		}
+		addr = redirect.Hint.Addr
+	}
+	n := int(response.GetLoaded())
+	if err == nil && (n < 1 || n > len(batch)) {
+		err = fmt.Errorf("%s claims to have loaded %d of %d records", addr, n, len(batch))
+	}
+	return n, err
+}
