@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
@@ -39,6 +40,14 @@ func (d disk) Census() census.Store {
 		d.h.mem = newMemory()
 	}
 	return census.Of(d.h.mem)
+}
+
+// OpenView implements bulk.Viewer.
+func (d disk) OpenView(arcs []ring.Arc) (bulk.View, error) {
+	if d.h.mem == nil {
+		d.h.mem = newMemory()
+	}
+	return bulk.OpenView(d.h.mem, arcs)
 }
 
 // undo describes how to roll back a write that is not synced yet.

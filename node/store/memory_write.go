@@ -75,6 +75,9 @@ func (m *Memory) set(s *shard, id ring.ID, there *leaf, now *item) delta {
 	default:
 		there.item = now
 	}
+	for _, v := range m.openViews() {
+		v.save(place{id, key.key()}, was)
+	}
 	before, after := was.head(), now.head()
 	m.indexTombstone(prefixOf(id), was, now, before, after)
 	m.indexExpiry(s, was, now, before, after)

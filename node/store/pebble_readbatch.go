@@ -28,10 +28,15 @@ func (p batchReader) ReadBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit) (
 	if err := p.usable(); err != nil {
 		return nil, err
 	}
+	return readBatch(arc, from, limit, p.readSpan)
+}
+
+// readBatch implements bulk.Reader with a function that reads from a cursor up to an inclusive end position.
+func readBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit, readSpan func(place, ring.ID, bulk.Limit) ([]kv.Record, error)) ([]kv.Record, error) {
 	parts, at := spansAfter(arc, from)
-	records, err := p.readSpan(at, parts[0].last, limit)
+	records, err := readSpan(at, parts[0].last, limit)
 	if err == nil && len(records) == 0 && len(parts) > 1 {
-		records, err = p.readSpan(place{id: parts[1].first}, parts[1].last, limit)
+		records, err = readSpan(place{id: parts[1].first}, parts[1].last, limit)
 	}
 	if err != nil {
 		return nil, storeError(fmt.Sprintf("read %v", arc), err)
@@ -40,12 +45,18 @@ func (p batchReader) ReadBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit) (
 }
 
 func (p batchReader) readSpan(at place, last ring.ID, limit bulk.Limit) (records []kv.Record, err error) {
-	const chunkBytes = 128 << 10
 	lower, upper := diskBounds(at, last)
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return nil, err
 	}
+	records, err = p.collect(it, lower, last, limit, p.exclude)
+	return records, errors.Join(err, closeWalked(it))
+}
+
+// collect returns copies of the records that a walk finds, up to a limit.
+func (p *Pebble) collect(it *pebble.Iterator, lower []byte, last ring.ID, limit bulk.Limit, corrupt func(damage)) (records []kv.Record, err error) {
+	const chunkBytes = 128 << 10
 	var chunk []byte // the records share a few large allocations
 	size := 0
 	err = p.walk(it, lower, last, func(id ring.ID, key []byte, _ head) bool {
@@ -67,6 +78,6 @@ func (p batchReader) readSpan(at place, last ring.ID, limit bulk.Limit) (records
 		}
 		records = append(records, r)
 		return true
-	}, p.exclude)
-	return records, errors.Join(err, closeWalked(it))
+	}, corrupt)
+	return records, err
 }

@@ -47,6 +47,10 @@ func (s indexedStore) Prefetch(keys []node.Cursor) (cached bool) {
 	return ok && p.Prefetch(keys)
 }
 
+func (s indexedStore) OpenView(arcs []ring.Arc) (bulk.View, error) {
+	return bulk.OpenView(s.Store, arcs)
+}
+
 func (s indexedStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
 	return bulk.Read(s.Store, arc, from, limit)
 }

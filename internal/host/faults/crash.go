@@ -82,6 +82,10 @@ func (s crashingStore) Strained() error {
 	return s.Writable()
 }
 
+func (s crashingStore) OpenView(arcs []ring.Arc) (bulk.View, error) {
+	return bulk.OpenView(s.Store, arcs)
+}
+
 func (s crashingStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
 	return bulk.Read(s.Store, arc, from, limit)
 }
