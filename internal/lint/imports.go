@@ -29,6 +29,7 @@ var ours = []struct{ dir, imports string }{
 
 	{"internal/observe/activity", "ring"},
 	{"internal/bulk", "ring node/kv"},
+	{"internal/cut", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
 	{"internal/defaults", "ring node/kv"},
 	{"internal/census", "ring node/kv"},
@@ -69,7 +70,7 @@ const (
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
-	"internal/bulk", "internal/census", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
+	"internal/bulk", "internal/census", "internal/cut", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

@@ -77,6 +77,8 @@ const (
 	SettledAlone
 	// DeadlineIgnored: an owner begins a write although its deadline has passed.
 	DeadlineIgnored
+	// SnapshotUnpaused: an owner keeps committing while the other owners open their views for a snapshot.
+	SnapshotUnpaused
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
@@ -197,6 +199,16 @@ const (
 	ProgramReadsUnderway
 	// BallotPerCommit: a turn commits under the owner's current ballot instead of the ballot of its reads.
 	BallotPerCommit
+	// SnapshotUndrained: an owner opens its view for a snapshot while commits are in flight.
+	SnapshotUndrained
+	// SnapshotOverdue: a snapshot succeeds although an owner has resumed by itself.
+	SnapshotOverdue
+	// SnapshotUnconfirmed: a snapshot uses the view of an owner whose ballot no quorum has confirmed.
+	SnapshotUnconfirmed
+	// SnapshotUncommitted: a snapshot includes a record that only a minority has.
+	SnapshotUncommitted
+	// SnapshotAborted: an owner aborts a transaction whose journal is in a snapshot.
+	SnapshotAborted
 	// NearMinority: a near read does not wait for a quorum.
 	NearMinority
 	// NearAnyVersion: a near read counts a replica that has another version.

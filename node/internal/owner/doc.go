@@ -120,6 +120,7 @@
 // Reports, and state that is protected by locks:
 //
 //	caughtup.go          whether the server verifiably owns all of its keys
+//	snapshot.go          whether a range can be part of a snapshot of the ring
 //	readiness.go         the checks behind the readiness probe
 //	repair_status.go     the progress of repairs
 //	listing.go           listing keys for scans

@@ -110,6 +110,7 @@
 //	listing.go         the lists of keys for scans and prefix watches
 //	listing_skip.go    skipping the records of other databases
 //	count.go           the numbers of keys, for DBSIZE
+//	snapshot.go        snapshots of the whole ring
 //
 // Writes:
 //

@@ -336,7 +336,7 @@ func (t *turn) abort(p *turn, cause error) error {
 	if mutant.AbortKeepsReceipts.On() {
 		receipts = t.journal.Receipts
 	}
-	if err := t.setJournal(nil, receipts); err != nil {
+	if err := t.revokeJournal(func() error { return t.setJournal(nil, receipts) }); err != nil {
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, cause)
 	}
 	return cause

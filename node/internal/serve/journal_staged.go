@@ -77,7 +77,7 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 	urgent, rest := t.divideKeys()
 	err = t.commitKeys(t, urgent, false)
 	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
-		aborted := t.discard(len(segments), before)
+		aborted := t.revokeJournal(func() error { return t.discard(len(segments), before) })
 		if aborted == nil {
 			return err
 		}

@@ -82,6 +82,8 @@ var rights = map[string]roles{
 	chordv1.SetAsideService_ReadSetAside_FullMethodName:    operators,
 	chordv1.SetAsideService_DiscardSetAside_FullMethodName: operators | audited,
 
+	chordv1.SnapshotService_Snapshot_FullMethodName: operators | audited,
+
 	chordv1.RestoreService_CheckRestore_FullMethodName:   operators,
 	chordv1.RestoreService_AdvanceRestore_FullMethodName: operators | audited,
 	chordv1.RestoreService_LoadRecords_FullMethodName:    operators,

@@ -35,7 +35,7 @@ var callable = map[string]string{
 	"chord.v1.AdminService/Dashboard": "o", "chord.v1.AdminService/Recover": "o",
 	"chord.v1.AdminService/Backup": "o", "chord.v1.AdminService/Leave": "o", "chord.v1.AdminService/Drain": "o",
 	"chord.v1.ProgramService/Run": "p", "chord.v1.ProgramService/Claim": "p", "chord.v1.ScriptService/Script": "p",
-	"chord.v1.ObserveService/Observe": "po", "chord.v1.BridgeService/Connect": "p",
+	"chord.v1.ObserveService/Observe": "po", "chord.v1.BridgeService/Connect": "p", "chord.v1.SnapshotService/Snapshot": "o",
 	"chord.v1.AccessService/Enter": "n", "chord.v1.AccessService/Login": "ocl", "chord.v1.AccessService/Access": "o", "chord.v1.AccessService/Revoke": "o",
 	"grpc.health.v1.Health/Check": "poc", "grpc.health.v1.Health/Watch": "poc", "grpc.health.v1.Health/List": "poc",
 	"grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      "o",

@@ -1,0 +1,202 @@
+package take
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+const (
+	// patience is the time after which no further attempt starts. It outlasts a failover.
+	patience = 30 * time.Second
+	// retryDelay is the shortest time between two attempts.
+	retryDelay = 200 * time.Millisecond
+	// keepAliveInterval is how often the servers that wait for their turn learn that the snapshot is making progress.
+	keepAliveInterval = 5 * time.Second
+)
+
+// ErrInterrupted means that a server failed or released its snapshot before all records were read. Discard the records,
+// and take another snapshot.
+var ErrInterrupted = errors.New("the snapshot was interrupted")
+
+// Info describes a snapshot.
+type Info struct {
+	Time       time.Time // when writes were paused, by the latest of the servers' clocks
+	Cluster    node.ClusterID
+	Placement  ring.Placement
+	DataFormat int    // the highest format that the records may have
+	Clock      uint64 // the newest Version.Time that any owner had assigned or seen
+
+	MaxKeyBytes, MaxValueBytes int
+
+	Servers int    // that own key ranges
+	Records uint64 // an estimate, for showing progress
+}
+
+// Snapshot captures the state of a ring at one moment during the call. It calls begin once, and then passes every stored
+// record to batch, in ascending order of ring position and key. That includes tombstones, expired values and internal
+// keys. The callbacks run on the caller's goroutine, may keep their arguments, and must return well within cut.MaxIdle.
+// Their errors are returned unchanged.
+//
+// If key ranges have no quorum, the error names them and wraps node.ErrConsistency.
+func Snapshot(ctx context.Context, c *rpc.Client, begin func(Info) error, batch func([]node.Record) error) error {
+	s := &snapshot{client: c, runtime: node.NewLive()}
+	defer s.runtime.Close()
+	defer s.closeAll()
+	if err := s.capture(ctx); err != nil {
+		return err
+	}
+	hello, err := c.Hello(ctx)
+	if err != nil {
+		return err
+	}
+	s.keptAlive = time.Now()
+	if err := begin(s.info(&hello)); err != nil {
+		return err
+	}
+	for _, piece := range s.cut.Pieces {
+		if err := s.read(ctx, piece, hello.Placement, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type snapshot struct {
+	client    *rpc.Client
+	runtime   *node.Live
+	servers   []cut.Remote // of the latest attempt
+	cut       cut.Cut      // the result of that attempt
+	keptAlive time.Time
+}
+
+// capture makes attempts until one succeeds.
+func (s *snapshot) capture(ctx context.Context) error {
+	// Bound: patience.
+	for began := time.Now(); ; {
+		addrs, err := s.findServers(ctx)
+		if err != nil {
+			return err
+		}
+		if err = s.attempt(ctx, addrs); err == nil {
+			return nil
+		}
+		s.closeAll()
+		if refusal := refusalIn(err); refusal != nil {
+			return refusal
+		}
+		if time.Since(began) > patience {
+			return err
+		}
+		if ended := s.runtime.Sleep(ctx, retryDelay+rand.N(retryDelay)); ended != nil {
+			return fmt.Errorf("%w: %w", ended, err)
+		}
+	}
+}
+
+// findServers returns the members of the ring, and the owners that the previous attempt has learned of.
+func (s *snapshot) findServers(ctx context.Context) (addrs []string, _ error) {
+	members, err := s.client.Ring(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range members {
+		addrs = append(addrs, m.Node.Addr)
+	}
+	for _, r := range s.cut.Reports {
+		addrs = append(addrs, r.Owners...)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs), nil
+}
+
+func (s *snapshot) attempt(ctx context.Context, addrs []string) (err error) {
+	var participants []cut.Participant
+	for _, addr := range addrs {
+		server, err := cut.Dial(s.client, addr)
+		if err != nil {
+			return err
+		}
+		s.servers, participants = append(s.servers, server), append(participants, server)
+	}
+	s.cut, err = cut.Attempt(ctx, s.runtime, participants)
+	return err
+}
+
+// refusalIn returns the part of an attempt's error that no further attempt would avoid, or nil.
+func refusalIn(err error) error {
+	causes := []error{err}
+	var uncovered *cut.SurveyError
+	if errors.As(err, &uncovered) {
+		causes = uncovered.Causes
+	}
+	for _, cause := range causes {
+		if errors.Is(cause, access.ErrDenied) || errors.Is(cause, access.ErrLogin) || errors.Is(cause, node.ErrInvalid) {
+			return cause
+		}
+	}
+	return nil
+}
+
+func (s *snapshot) info(hello *node.Hello) Info {
+	info := Info{Cluster: hello.Cluster, Placement: hello.Placement, MaxKeyBytes: hello.MaxKeyBytes, MaxValueBytes: hello.MaxValueBytes}
+	for _, r := range s.cut.Reports {
+		if len(r.Arcs) == 0 {
+			continue
+		}
+		if r.Time.After(info.Time) {
+			info.Time = r.Time
+		}
+		info.Clock, info.DataFormat = max(info.Clock, r.Clock), max(info.DataFormat, r.DataFormat)
+		info.Records += r.Records
+		info.Servers++
+	}
+	return info
+}
+
+func (s *snapshot) read(ctx context.Context, piece cut.Piece, placement ring.Placement, batch func([]node.Record) error) error {
+	var rejected error
+	s.keepAlive(piece.Server)
+	err := s.servers[piece.Server].Read(ctx, piece.Arc, func(records []node.Record) error {
+		s.keepAlive(piece.Server)
+		for i := range records {
+			records[i].Place = placement.Of(records[i].Key)
+		}
+		rejected = batch(records)
+		return rejected
+	})
+	if err == nil || rejected != nil || ctx.Err() != nil {
+		return err
+	}
+	return fmt.Errorf("%w: read key range %v: %w", ErrInterrupted, piece.Arc, err)
+}
+
+// keepAlive keeps the sessions of the owners open. It is driven by progress and not by a timer, so that the servers
+// release their snapshots if the output is blocked. It skips the owner that is sending, which reads no requests.
+func (s *snapshot) keepAlive(sending int) {
+	if time.Since(s.keptAlive) < keepAliveInterval {
+		return
+	}
+	s.keptAlive = time.Now()
+	for i, r := range s.cut.Reports {
+		if len(r.Arcs) > 0 && i != sending {
+			s.servers[i].KeepAlive()
+		}
+	}
+}
+
+func (s *snapshot) closeAll() {
+	for _, server := range s.servers {
+		server.Close()
+	}
+	s.servers = nil
+}
