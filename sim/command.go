@@ -48,7 +48,7 @@ func newCommands(r *runner) *commands {
 
 // isCommand reports whether a value of Workload.Op names a workload of Redis commands.
 func isCommand(op string) bool {
-	return op == OpQueue || op == OpBank || op == OpHash || op == OpZset || op == OpCounter
+	return op == OpQueue || op == OpBank || op == OpHash || op == OpZset || op == OpCounter || op == opSnapshot
 }
 
 func (s *Scenario) hasCommands() bool {
@@ -72,6 +72,8 @@ func (s *commands) object(w *Workload, number int) (name string) {
 		o = &bank{newSequence(s, name)}
 	case OpHash, OpZset:
 		o = &hash{newSequence(s, name), w.Op == OpZset}
+	case opSnapshot:
+		o = &snapshots{all: s, rand: NewRand(s.r.s.Seed, "snapshots", number)}
 	default:
 		o = &redisCounter{newSequence(s, name)}
 	}

@@ -107,6 +107,8 @@ var mutants = []mutant{
 	{node: "refill-unconfirmed", scenario: "old-disk-deposed", seed: 2, check: sim.CheckAnswers},
 	{node: "settled-alone", scenario: "rolling-empty", seed: 1, check: sim.CheckHeal},
 
+	{node: "snapshot-unpaused", scenario: "snapshots", seed: 1, check: "Snapshot"},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},

@@ -180,7 +180,7 @@ const (
 
 // Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.
 type Workload struct {
-	Op    string  // lookup, put, get, delete, cas, incr, touch, or Redis commands: queue, bank, hash, zset or counter
+	Op    string  // lookup, put, get, delete, cas, incr, touch, snapshot, or Redis commands: queue, bank, hash, zset or counter
 	Style string  // for lookup: iterative (default) or recursive
 	Rate  float64 // operations per second
 	// Per says whether the Rate field is a total or a per-server rate. With "global" (the default), the rate is the

@@ -201,7 +201,7 @@ func (v *validator) distribution(path string, d Distribution, required bool) {
 }
 
 func (v *validator) workload(path string, w Workload, s Scenario) {
-	if !v.oneOf(path+".op", w.Op, OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr, OpTouch, OpQueue, OpBank, OpHash, OpZset, OpCounter) {
+	if !v.oneOf(path+".op", w.Op, OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr, OpTouch, OpQueue, OpBank, OpHash, OpZset, OpCounter, opSnapshot) {
 		return
 	}
 	fields := []string{"op", "rate", "per", "clients", "from", "until", "keys", "distribution", "exponent", "timeout"}
