@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -18,6 +19,8 @@ import (
 func (s sized) OpenView(arcs []ring.Arc) (bulk.View, error) { return bulk.OpenView(s.Store, arcs) }
 
 func (s strained) OpenView(arcs []ring.Arc) (bulk.View, error) { return bulk.OpenView(s.Store, arcs) }
+
+func (s refusing) OpenView(arcs []ring.Arc) (bulk.View, error) { return bulk.OpenView(s.Store, arcs) }
 
 // tryPause begins a snapshot on one server.
 func (c *cluster) tryPause(p *process) (cut.Session, error) {
@@ -121,7 +124,7 @@ func TestSnapshotCommitsItsRecords(t *testing.T) {
 				if sent.Add(1) > 2 {
 					return nil
 				}
-				return node.ErrUnreachable
+				return context.DeadlineExceeded
 			}))
 			op := put("k", "after", node.Always)
 			op.Level = level

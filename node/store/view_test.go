@@ -127,7 +127,6 @@ func TestViewYieldsDiskSpace(t *testing.T) {
 // A view never skips corrupt records, and has the store repair them.
 func TestViewReportsCorruption(t *testing.T) {
 	opts := inMemory(manualOptions())
-	opts.MemTableBytes = 4 << 20 // one table
 	s := openPebble(t, "records", opts)
 	apply(t, s, sampleRecords(200)...)
 	noError(t, s.Compact())
