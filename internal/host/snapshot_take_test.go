@@ -11,6 +11,8 @@ import (
 
 	"github.com/chordkv/chord/internal/cut"
 	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/restoring"
+	"github.com/chordkv/chord/internal/snapshot/restore"
 	"github.com/chordkv/chord/internal/snapshot/take"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
@@ -142,6 +144,17 @@ func TestTakeSnapshotNeedsAnOperator(t *testing.T) {
 			if _, err := takeVersions(t, c, func() {}); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", grant, err, want)
 			}
+		}
+	})
+}
+
+// A snapshot of a ring that is half restored would look complete.
+func TestTakeSnapshotDuringARestore(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		to, file := ringAt(t, runRing(t, []Config{inMemory()}, Options{})[0].Addr()), snapshotFile(t, numberedRecords(10, 10))
+		wantRestore(t, to, file[:len(file)-1], restore.ErrUnfinished)
+		if _, err := takeVersions(t, to.Client, func() {}); !errors.Is(err, restoring.ErrIncomplete) {
+			t.Errorf("got %v, want %v", err, restoring.ErrIncomplete)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -140,8 +141,10 @@ func refusalIn(err error) error {
 		causes = uncovered.Causes
 	}
 	for _, cause := range causes {
-		if errors.Is(cause, access.ErrDenied) || errors.Is(cause, access.ErrLogin) || errors.Is(cause, node.ErrInvalid) {
-			return cause
+		for _, refusal := range []error{access.ErrDenied, access.ErrLogin, node.ErrInvalid, restoring.ErrIncomplete} {
+			if errors.Is(cause, refusal) {
+				return cause
+			}
 		}
 	}
 	return nil

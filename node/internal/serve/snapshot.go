@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -56,7 +57,7 @@ func (s *Server) BeginSnapshot() cut.Session { return &snapshot{server: s} }
 // which would fail the next attempt.
 func (x *snapshot) Survey(ctx context.Context) (cut.Report, error) {
 	s := x.server
-	if err := s.Present(); err != nil {
+	if err := cmp.Or(s.Present(), s.fence.Err()); err != nil {
 		return cut.Report{}, err
 	}
 	if rest := s.snapshots.gate.rest(s.Steady()); rest > 0 {
@@ -95,9 +96,10 @@ func (x *snapshot) Pause(ctx context.Context) error {
 	return x.capture()
 }
 
-// capture opens the view.
+// capture opens the view. It fails during a restore, whose records do not pass the gate.
 func (x *snapshot) capture() error {
 	s := x.server
+	loading := s.fence.Err()
 	x.ranges = s.intactRanges()
 	arcs := make([]ring.Arc, len(x.ranges))
 	for i, rng := range x.ranges {
@@ -114,7 +116,7 @@ func (x *snapshot) capture() error {
 	s.snapshots.views.Add(1)
 	x.report.Clock, x.report.Time = s.replica.Clock.Read()
 	hlc.Raise(&s.snapshots.captured, x.report.Clock)
-	return nil
+	return cmp.Or(loading, s.fence.Err())
 }
 
 func (x *snapshot) Resume(ctx context.Context) (cut.Report, error) {
