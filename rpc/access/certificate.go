@@ -61,7 +61,7 @@ func NewCertificates(keys *Keys, options CertificateOptions) *Certificates {
 // get returns a certificate that is good now. It is made when it is asked for, and not by a timer, which a machine that
 // is suspended, or whose clock is set, would miss.
 func (c *Certificates) get() (*tls.Certificate, error) {
-	now := c.options.Now()
+	now := c.options.Now().Round(0) // without the monotonic reading, because peers judge by the wall clock
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if age := now.Sub(c.made); c.current == nil || age < 0 || age >= c.options.Renew {

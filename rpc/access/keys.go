@@ -27,12 +27,14 @@ func NewKeys(secrets []Secret) *Keys {
 		k.authorities = append(k.authorities, a)
 		k.pool.AddCert(a.cert)
 	}
-	first := k.authorities[0]
-	for _, a := range k.authorities {
-		if a != first {
-			k.chain = append(k.chain, first.signedBy(a, "chord secret "+secrets[0].Name()).Raw)
-		}
-		k.chain = append(k.chain, a.cert.Raw)
+	// During a rotation, the active authority is sent only as signed by the others. OpenSSL ends its search at a
+	// self-signed certificate, so a client that trusts only another authority would never get that far.
+	first, others := k.authorities[0], k.authorities[1:]
+	if len(others) == 0 {
+		k.chain = [][]byte{first.cert.Raw}
+	}
+	for _, a := range others {
+		k.chain = append(k.chain, first.signedBy(a, "chord secret "+secrets[0].Name()).Raw, a.cert.Raw)
 	}
 	return k
 }
