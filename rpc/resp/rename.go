@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/internal/keylock"
 )
@@ -31,17 +29,12 @@ const (
 	maxRenameAttempts = 32
 	// undoShare is the fraction of a rename's time (one eighth) that is reserved for restoring the destination.
 	undoShare = 8
-	// undoPause separates the attempts to restore a destination in the background. It exceeds the time for which a write
-	// can still begin after its deadline.
-	undoPause   = 2 * time.Second
-	undoTimeout = 10 * time.Second
-	// maxUndoTime is when a server gives up on keys that stay unavailable.
-	maxUndoTime = 24 * time.Hour
 )
 
 // renaming is one attempt of a RENAME or RENAMENX whose keys cannot change atomically. It writes the destination first,
-// and then deletes the source if that has not changed, so a crash in between loses no data. If it does not delete the
-// source, it restores the destination, if necessary after the client has got its reply.
+// and then deletes the source if that has not changed, so a crash in between loses no data. If it certainly has not
+// deleted the source, it restores the destination. It never does so after the reply, because the client may by then
+// have seen the copy and deleted the source itself.
 //
 // Both writes normally come from the owner of the source, which keeps the source from changing; see renameowner.go. In
 // a ring that cannot run programs, this server makes them.
@@ -59,34 +52,9 @@ type renaming struct {
 	from, to []byte
 	version  node.Version // of the source, as it was copied
 
-	copy    *sentWrite   // the put of the destination, if it may have been applied
-	written node.Version // of the copy; zero if the outcome of the put is unknown
+	written node.Version // of the copy; zero unless the copy is known to have been written
 	before  node.Result  // what the copy replaced
 	blind   bool         // the copy may have replaced a later value than before
-	removal *sentWrite   // the delete of the source, if its outcome is unknown
-}
-
-// sentWrite identifies a write, so that its outcome can be requested later.
-type sentWrite struct {
-	kind    node.Kind
-	key     []byte
-	request node.RequestID
-	sent    time.Time
-}
-
-func newSentWrite(kind node.Kind, key []byte) *sentWrite {
-	w := &sentWrite{kind: kind, key: key, sent: time.Now()}
-	rand.Read(w.request[:]) // never fails
-	return w
-}
-
-// outcome returns the result of the write, or fails with [door.Refused] if the write was not applied. It retries the
-// request with a condition that cannot hold, because no write may begin after its command has timed out.
-func (w *sentWrite) outcome(ctx context.Context, keys *door.Keys) (node.Result, error) {
-	return keys.Do(ctx, node.Op{
-		Kind: w.kind, Key: w.key, If: node.IfVersion, Version: node.Version{Time: 1}, Shrinks: w.kind == node.OpPut,
-		Request: w.request, Retry: true, Age: node.Elapsed(w.sent, time.Now()),
-	})
 }
 
 func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
@@ -128,18 +96,13 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		} else {
 			err = r.run(forward, s, args)
 		}
-		if err == nil {
-			return nil
-		}
-		if errors.Is(err, node.ErrUnknown) {
-			r.undoLater(time.Now())
+		if err == nil || errors.Is(err, node.ErrUnknown) {
 			return err
 		}
 		if failed := r.undo(ctx); failed != nil {
-			r.undoLater(time.Now())
 			return errHalfRenamed
 		}
-		lost = lost || r.copy != nil && !r.restorable()
+		lost = lost || !r.written.IsZero() && !r.restorable()
 		mayRetry := attempt < maxRenameAttempts && (lastStart.IsZero() || time.Now().Before(lastStart))
 		switch busy := errors.Is(err, errBusySource) || errors.Is(err, errBusyDestination); {
 		case atOwner && errors.Is(err, errOldOwner):
@@ -164,15 +127,11 @@ func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
 	if !source.Found {
 		return redis.ErrNoKey
 	}
-	removal := newSentWrite(node.OpDelete, r.from)
-	op := node.Op{Kind: node.OpDelete, Key: r.from, If: node.IfVersion, Version: r.version, Request: removal.request}
+	op := node.Op{Kind: node.OpDelete, Key: r.from, If: node.IfVersion, Version: r.version}
 	feed.Label(&op, feed.RenameFrom)
 	_, err = r.keys.Do(ctx, op)
-	switch door.FailureOf(err) {
-	case door.Refused:
+	if door.FailureOf(err) == door.Refused {
 		return errBusySource
-	case door.Unknown:
-		r.removal = removal
 	}
 	return err
 }
@@ -188,7 +147,6 @@ func (r *renaming) checkSource(ctx context.Context) error {
 
 // write stores the copy of the source, and remembers what it replaces.
 func (r *renaming) write(ctx context.Context, key []byte, put node.Op) error {
-	var last *sentWrite
 	result, err := r.keys.Update(ctx, key, func(old *node.Result) (*node.Op, error) {
 		// The source is checked after the destination was read, so that an outdated copy cannot replace the result of
 		// a rename that has finished in the meantime.
@@ -198,15 +156,11 @@ func (r *renaming) write(ctx context.Context, key []byte, put node.Op) error {
 		if r.ifNone && old.Found {
 			return nil, errDestinationExists
 		}
-		r.before, last = *old, newSentWrite(node.OpPut, key)
-		put.Request = last.request
+		r.before = *old
 		return &put, nil
 	})
 	if err == nil {
 		r.written = result.Version
-	}
-	if err == nil || errors.Is(err, node.ErrUnknown) {
-		r.copy = last
 	}
 	return err
 }
@@ -222,7 +176,7 @@ func (r *renaming) restorable() bool {
 // If the old value is not restorable, the copy stays: that value may have been the result of a concurrent rename of the
 // same source, and the copy is then all that is left of the data.
 func (r *renaming) undo(ctx context.Context) error {
-	if r.copy == nil || !r.restorable() {
+	if r.written.IsZero() || !r.restorable() {
 		return nil
 	}
 	op := node.Op{Kind: node.OpDelete}
@@ -232,53 +186,7 @@ func (r *renaming) undo(ctx context.Context) error {
 			op.TTL = node.Forever
 		}
 	}
-	op.Key, op.If, op.Version = r.copy.key, node.IfVersion, r.written
+	op.Key, op.If, op.Version = r.to, node.IfVersion, r.written
 	_, err := r.keys.Do(ctx, op)
 	return err
-}
-
-// undoLater settles a rename that has failed at a given time, in the background.
-func (r *renaming) undoLater(failed time.Time) {
-	if r.copy == nil || !r.restorable() || time.Since(failed) > maxUndoTime {
-		return
-	}
-	time.AfterFunc(undoPause, func() {
-		ctx, cancel := context.WithTimeout(door.Own(context.Background()), undoTimeout)
-		defer cancel()
-		err := r.settle(ctx)
-		final := err == nil || door.FailureOf(err) == door.Refused || errors.Is(err, errBusySource) ||
-			errors.Is(err, node.ErrForgotten) || errors.Is(err, rpc.ErrClosed)
-		if !final {
-			r.undoLater(failed)
-		}
-	})
-}
-
-// settle undoes a rename whose client has got its reply. It never deletes the source, and it leaves the copy if the
-// source has changed, because the client may have seen the copy and deleted the source itself.
-func (r *renaming) settle(ctx context.Context) error {
-	if r.removal != nil {
-		_, err := r.removal.outcome(ctx, r.keys)
-		mayHaveFailed := door.FailureOf(err) == door.Refused || errors.Is(err, node.ErrForgotten)
-		if !mayHaveFailed {
-			return err
-		}
-		r.removal = nil
-	}
-	if r.written.IsZero() {
-		result, err := r.copy.outcome(ctx, r.keys)
-		if err != nil {
-			return err
-		}
-		r.written = result.Version
-	}
-	if r.atOwner { // a get could miss a delete that is still in flight
-		if err := awaitTurn(ctx, r.keys, r.from); err != nil {
-			return err
-		}
-	}
-	if err := r.checkSource(ctx); err != nil {
-		return err
-	}
-	return r.undo(ctx)
 }

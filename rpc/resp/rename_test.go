@@ -59,6 +59,9 @@ func TestRenameOfBusyKey(t *testing.T) {
 	})
 }
 
+// lateWrites is how long a test waits for writes that must not follow a reply.
+const lateWrites = 12 * time.Second
+
 // cutOff is a ring that becomes unavailable at one write, until the test sets over.
 type cutOff struct {
 	door.Ring
@@ -81,7 +84,7 @@ func (r *cutOff) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 }
 
-// After an unknown outcome, the rename is undone unless that could lose data or a later write. The server has no
+// After an unknown outcome, the value has at least one name, and only clients change the keys. The server has no
 // programs, and so makes both writes itself. TestRenameSurvivesItsOwner covers the other case.
 func TestUnknownRenameSettles(t *testing.T) {
 	for _, test := range []struct {
@@ -90,14 +93,14 @@ func TestUnknownRenameSettles(t *testing.T) {
 		meanwhile, want string
 	}{
 		{node.OpPut, false, "ping", "*2 $3 new $3 old"},
-		{node.OpPut, true, "ping", "*2 $3 new $3 old"},
+		{node.OpPut, true, "ping", "*2 $3 new $3 new"},
 		{node.OpPut, true, "set to own", "*2 $3 new $3 own"},
 		{node.OpPut, true, "rename from to", "*2 $-1 $3 new"},
 		{node.OpPut, false, "rename from to", "*2 $-1 $3 new"},
 		{node.OpPut, true, "set to new", "*2 $3 new $3 new"},
 		{node.OpPut, false, "set to new", "*2 $3 new $3 new"},
 		{node.OpPut, true, "del from", "*2 $-1 $3 new"},
-		{node.OpDelete, false, "ping", "*2 $3 new $3 old"},
+		{node.OpDelete, false, "ping", "*2 $3 new $3 new"},
 		{node.OpDelete, false, "del to", "*2 $3 new $-1"},
 		{node.OpDelete, false, "del from", "*2 $-1 $3 new"},
 		{node.OpDelete, false, "append from er", "*2 $5 newer $3 new"},
@@ -113,9 +116,8 @@ func TestUnknownRenameSettles(t *testing.T) {
 				t.Errorf("%+v: got %s", test, got)
 			}
 			other.say(test.meanwhile + "\r\n")
-			time.Sleep(undoPause + time.Second)
 			r.over.Store(true)
-			time.Sleep(undoTimeout + undoPause)
+			time.Sleep(lateWrites)
 			if got := other.say("mget from to\r\n"); got != test.want {
 				t.Errorf("%+v: got %s", test, got)
 			}
@@ -159,7 +161,7 @@ func TestConcurrentIdenticalRenames(t *testing.T) {
 				winner.ask("rpush", "from", element)
 				winner.say(test.before + "\r\n")
 				reply := New(Config{Keys: door.NewKeys(r), MaxValue: 1 << 20}).talk(t).sendWithin(time.Second, "rename from to")
-				time.Sleep(undoPause + undoTimeout)
+				time.Sleep(lateWrites)
 				got, first := winner.ask("llen", "to"), winner.ask("lindex", "to", "0")
 				if !strings.HasPrefix(reply, "-") || got != test.want || !strings.HasSuffix(first, element) {
 					t.Errorf("%s, %d bytes: after %q, LLEN is %s and LINDEX %.20q", test.name, len(element), reply, got, first)

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	cryptorand "crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ type renameRequest struct {
 	Seen             node.Version // of the source; an owner that has an older version has been deposed
 
 	Request node.RequestID // of the put of the destination
-	If      node.Condition // never node.Always, because only a conditional write stays refused; see sentWrite.outcome
+	If      node.Condition // never node.Always, because only a conditional write stays refused; see copyOutcome
 	Version node.Version
 
 	Timeout  time.Duration
@@ -85,17 +86,16 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 		left := time.Until(deadline)
 		q.Timeout = left - left/undoShare
 	}
-	put := newSentWrite(node.OpPut, r.to)
-	q.Request = put.request
+	cryptorand.Read(q.Request[:]) // never fails
+	sent := time.Now()
 	if err = q.send(forward, r.keys); err == nil {
 		return nil
 	}
-	result, failed := put.outcome(ctx, r.keys)
+	result, failed := q.copyOutcome(ctx, r.keys, sent)
 	switch is := door.FailureOf(failed); {
 	case failed == nil:
-		r.copy, r.written = put, result.Version
+		r.written = result.Version
 	case is != door.Refused && (is != door.Full || !copyRejected(err)): // a full store does not look for the copy
-		r.copy = put
 		return fmt.Errorf("%w: %w", node.ErrUnknown, failed)
 	case errors.Is(err, node.ErrUnknown): // there will never be a copy, so the source will not be deleted either
 		return failures[door.Unavailable]
@@ -105,6 +105,15 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 		_ = rpcclient.Pause(forward, rand.N(q.Patience*time.Duration(attempt))) // the caller checks the time
 	}
 	return err
+}
+
+// copyOutcome returns the result of the put of the destination, or fails with [door.Refused] if that put was not
+// applied. It retries the request with a condition that cannot hold, so it writes nothing itself.
+func (q *renameRequest) copyOutcome(ctx context.Context, keys *door.Keys, sent time.Time) (node.Result, error) {
+	return keys.Do(ctx, node.Op{
+		Kind: node.OpPut, Key: q.To, If: node.IfVersion, Version: node.Version{Time: 1}, Shrinks: true,
+		Request: q.Request, Retry: true, Age: node.Elapsed(sent, time.Now()),
+	})
 }
 
 // copyRejected reports whether an error from send means that there was no space for the copy. node.ErrStoreFull does
@@ -131,7 +140,7 @@ func (r *renaming) prepare(ctx context.Context, prefix string, attempt int) (*re
 	case r.ifNone && old.Found:
 		return nil, errDestinationExists
 	}
-	r.before, r.version = old, source.Version
+	r.before = old
 	q := &renameRequest{
 		Prefix: []byte(prefix), From: r.from, To: r.to, Seen: source.Version, If: node.IfAbsent,
 		Timeout: time.Minute, Patience: minPatience*time.Duration(attempt) + 2*time.Since(began),

@@ -98,9 +98,9 @@ func (r *fullProbe) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return r.Ring.Do(ctx, op)
 }
 
-// Whatever becomes of the owner's batch or its response, the value ends up under exactly one name.
+// Whatever becomes of the owner's batch or its response, the value keeps a name. It has both only after UNKNOWN.
 func TestRenameSurvivesItsOwner(t *testing.T) {
-	const renamed, unchanged = "*2 $-1 $3 new", "*2 $3 new $3 old"
+	const renamed, unchanged, copied = "*2 $-1 $3 new", "*2 $3 new $3 old", "*2 $3 new $3 new"
 	for _, test := range []struct {
 		name        string
 		failure     error // of the first batch, after it has written the copy
@@ -110,9 +110,9 @@ func TestRenameSurvivesItsOwner(t *testing.T) {
 	}{
 		{name: "runs again", failure: node.ErrCondition, reply: "+OK", want: renamed},
 		{name: "fails", failure: node.ErrStoreFull, reply: "-OOM", want: unchanged},
-		{name: "fails silently", failure: node.ErrStoreFull, silent: true, reply: "-UNKNOWN", want: unchanged},
+		{name: "fails silently", failure: node.ErrStoreFull, silent: true, reply: "-UNKNOWN", want: copied},
 		{name: "succeeds silently", silent: true, reply: "-UNKNOWN", want: renamed},
-		{name: "fails when full", failure: node.ErrStoreFull, full: true, reply: "-UNKNOWN", want: unchanged},
+		{name: "fails when full", failure: node.ErrStoreFull, full: true, reply: "-UNKNOWN", want: copied},
 		{name: "succeeds silently when full", silent: true, full: true, reply: "-UNKNOWN", want: renamed},
 		{name: "earlier release", old: true, reply: "+OK", want: renamed},
 		{name: "never copies", old: true, silent: true, reply: "-UNAVAILABLE", want: unchanged},
@@ -141,7 +141,7 @@ func TestRenameSurvivesItsOwner(t *testing.T) {
 			}, nil)
 			c.ask("mset", "from", "new", "to", "old")
 			reply := c.sendWithin(time.Second, "rename from to")
-			time.Sleep(undoPause + undoTimeout)
+			time.Sleep(lateWrites)
 			if got := c.ask("mget", "from", "to"); got != test.want || !strings.HasPrefix(reply, test.reply) {
 				t.Errorf("%s: got %s after %q, want %s after %s", test.name, got, reply, test.want, test.reply)
 			}
