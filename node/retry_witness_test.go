@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ type recallNetwork struct {
 
 func (n recallNetwork) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error) {
 	found, err := n.wire.Fetch(ctx, to, by, wants)
-	if len(found) > 0 && wants[0].Age > 0 {
+	if len(found) > 0 && (wants[0].Age > 0 || wants[0].Issued != 0) {
 		(*n.ring.onRecall.Load())(&found[0])
 	}
 	return found, err
@@ -148,5 +149,38 @@ func TestRecallWaitsForWitnesses(t *testing.T) {
 		var responses atomic.Int32
 		r.setRecall(func(response *node.Found) { response.Young = responses.Add(1) <= 2 })
 		r.wantAppliedOnce(op)
+	})
+}
+
+// A first attempt reaches the next owner within a second, after its retry was applied and overwritten. No replica
+// remembers the retry.
+func TestFirstAttemptWithoutWitnesses(t *testing.T) {
+	forPutAndTxn(t, func(r *witnessRing, op node.Op) {
+		old := r.keyOwner()
+		next := r.at(successorIn(slices.DeleteFunc(liveRefs(r.cluster), func(ref ring.Ref) bool { return ref.Addr == old.addr }), old.Nodes()[0].ID).Addr)
+		r.setRecall(func(response *node.Found) { response.Young, response.Given = true, node.Version{} })
+		r.setFault(old.addr+">"+next.addr, errLost)
+		first := stamped(old, op, time.Minute)
+		if err := r.retry(first); err != nil {
+			r.t.Fatal(err)
+		}
+		r.put(old, witnessKey, "later")
+		r.kill(old)
+		r.wantValue(next, witnessKey, "later")
+		if late := time.Since(time.UnixMilli(first.Issued)); late >= time.Second {
+			r.t.Fatalf("after %v, the owner would treat the attempt as a retry", late)
+		}
+		if _, err := next.Serve(r.t.Context(), first); !errors.Is(err, node.ErrOverdue) || errors.Is(err, node.ErrUnknown) {
+			r.t.Errorf("got %v, want ErrOverdue", err)
+		}
+		r.wantValue(next, witnessKey, "later")
+
+		// The rejections end soon, even if the key stays busy.
+		time.Sleep(r.cfg.MaxClockAhead + time.Millisecond)
+		r.put(next, witnessKey, "busy")
+		op.Request = node.RequestID{61}
+		if _, err := next.Serve(r.t.Context(), stamped(next, op, time.Minute)); err != nil {
+			r.t.Error(err)
+		}
 	})
 }

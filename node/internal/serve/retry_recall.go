@@ -81,14 +81,11 @@ func (s *Server) recall(jobs []*job) []error {
 // witnesses. Such an attempt may have been stuck in a paused server while its retry was applied, and the replicas that
 // stored the retry may no longer be a majority (mutant.WitnessesUnasked).
 //
-// If the remaining replicas do not respond soon, the write goes ahead. Rejecting it would make a busy key unavailable
-// after every membership change.
+// If the remaining replicas do not respond soon, finishRecall rejects the attempt. An attempt without a time of issue
+// goes ahead instead. A new replica is no witness for such attempts for over a minute, so rejecting them would make a
+// busy key unavailable for that long.
 func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
-	recent := hlc.SpanOf(replica.RequestMemory + 2*s.Config.MaxClockAhead)
-	reads = slices.DeleteFunc(slices.Clone(reads), func(q *quorumRead) bool {
-		return q.Retry || q.witnesses >= need || len(q.answers) < need || !q.given.IsZero() ||
-			q.newest.Version.Time+recent < s.replica.Clock.Wall() // a retry would have left a more recent record
-	})
+	reads = slices.DeleteFunc(slices.Clone(reads), func(q *quorumRead) bool { return !s.mayFollowItsRetry(q, need) })
 	if len(reads) == 0 || mutant.WitnessesUnasked.On() {
 		return nil
 	}
@@ -104,6 +101,16 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 	a := s.poll(reads, rest, len(rest))
 	patience := s.Late(asked) + s.Config.MinTimeout
 	return s.Await(s.Context, func(wake func()) { s.Hedge(len(rest), len(rest), patience, a.ask, a.add, wake) })
+}
+
+// mayFollowItsRetry reports whether a quorum has responded to the recall for a first attempt, but cannot rule out that
+// a retry has been applied.
+func (s *Server) mayFollowItsRetry(q *quorumRead, need int) bool {
+	if q.Retry || q.witnesses >= need || len(q.answers) < need || !q.given.IsZero() {
+		return false
+	}
+	recent := hlc.SpanOf(replica.RequestMemory + 2*s.Config.MaxClockAhead)
+	return q.newest.Version.Time+recent >= s.replica.Clock.Wall() // a retry would have left a recent record
 }
 
 // needsRecall reports whether another owner may have assigned a version to the write's request, so that the other
@@ -141,7 +148,7 @@ func (j *job) mayPredateOwner(delay time.Duration) bool {
 
 // finishRecall asks the remaining replicas if the recall has too few responses, or too few witnesses for a retry. It
 // sets j.unwitnessed if a retry still lacks witnesses and depends on them. It returns an error if no replica knows the
-// request and fewer replicas have responded than a quorum requires.
+// request and fewer replicas have responded than a quorum requires, or if a first attempt lacks witnesses.
 func (j *job) finishRecall(need int) error {
 	q := j.past
 	someUnasked := len(q.answers)+len(q.failures) < len(j.keyRange.Group)
@@ -162,6 +169,12 @@ func (j *job) finishRecall(need int) error {
 	j.unwitnessed = j.Retry && q.witnesses < need && !j.ownerKnowsAll(need)
 	if !q.given.IsZero() {
 		return nil
+	}
+	_, timed := j.server.replica.IssuedAfter(j.Issued, 0)
+	if timed && j.server.mayFollowItsRetry(q, need) && !j.ownerKnowsAll(need) {
+		// A sender that is still waiting resends the write with a later time of issue. This server alone is a sufficient
+		// witness for that once it has been the owner for Config.MaxClockAhead.
+		return errStuck
 	}
 	return q.enough(need)
 }

@@ -58,14 +58,7 @@ func (t *turn) doneBefore(o *job, parts []kv.Op) (bool, error) {
 // givenElsewhere runs a recall for one part of a transaction, and reports whether any replica knows the part's request.
 // The error is ErrUnknown if too few witnesses remain to rule out an earlier attempt.
 func (j *job) givenElsewhere(latest *kv.Record) (bool, error) {
-	s := j.server
-	need := s.Need(kv.LevelQuorum, s.Config.ReadQuorum, len(j.keyRange.Group))
-	j.past = new(quorumRead)
-	j.past.begin(j)
-	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{j.past}, need, wake) }); err != nil {
-		return false, kv.ErrNotReady
-	}
-	if err := j.finishRecall(need); err != nil {
+	if err := j.server.recall([]*job{j})[0]; err != nil {
 		return false, err
 	}
 	if j.past.given.IsZero() && j.unwitnessed && !j.predatedBy(latest.Version) {
