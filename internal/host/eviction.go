@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/internal/host/evict"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -47,6 +48,7 @@ func (p *process) withEviction(events *node.Events) node.Store {
 	}
 	p.cache = evict.New(rules, evictingServer{p}, p.data.records, p.log.With().Str("part", "evict").Logger())
 	p.local.Evict, events.Cache = rules.String(), p.cache
+	*headroom.MemoryLimit(p.local) = p.cache.MemoryLimit()
 	if events.Notes != nil {
 		// The self-check would mistake a tombstone that was purged early for a lost write.
 		notes, note := *events.Notes, events.Notes.Note

@@ -39,10 +39,18 @@ func (s *limited) takeMemory(bytes int) node.Store {
 
 // An owner with free memory evicts for the sake of its full replicas. Those accept writes to their own keys too,
 // although they have nothing to evict.
-func TestCacheWithSmallReplicas(t *testing.T) { memnet.Bubble(t, testCacheWithSmallReplicas) }
+func TestCacheWithSmallReplicas(t *testing.T) {
+	memnet.Run(t, "lower limits", func(t *testing.T) { overfillReplicas(t, startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)) })
+	memnet.Run(t, "more data", func(t *testing.T) {
+		all := startUnequal(t, "0=1GiB", 64<<20, 6<<20, 6<<20)
+		for _, s := range all[1:] {
+			s.takeMemory(4 << 20)
+		}
+		overfillReplicas(t, all)
+	})
+}
 
-func testCacheWithSmallReplicas(t *testing.T) {
-	all := startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)
+func overfillReplicas(t *testing.T, all []*limited) {
 	c, memcached := all[0].client, visit(t, all[0].Doors()[1])
 	replies, value := bufio.NewReader(memcached), strings.Repeat("v", 16<<10)
 	for server, rounds := range []int{50, 3} { // the first server gets twice the memory of its replicas
@@ -58,6 +66,20 @@ func testCacheWithSmallReplicas(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Two larger servers form a quorum, but do not fill the third with their tombstones.
+func TestCacheWithOneSmallServer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		all := startUnequal(t, "0=1MiB", 64<<20, 65<<20, 1<<20)
+		large, small, long := all[0].ownedTag(), all[2].ownedTag(), strings.Repeat("k", 900)
+		for i := 0; i < 1500 && !t.Failed(); i++ {
+			all[0].client.want("+OK", "SET", fmt.Sprint(large, long, i), "v")
+			if i%50 == 0 {
+				all[2].client.want("+OK", "SET", small, strings.Repeat("v", 8<<10))
+			}
+		}
+	})
 }
 
 // Each kind of write to a cache waits for replicas that have used up even their reserve, and then takes effect once.

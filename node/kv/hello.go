@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/internal/joinqueue"
 	"github.com/chordkv/chord/ring"
 )
@@ -93,10 +94,15 @@ type Hello struct {
 
 	//lint:ignore U1000 package joinqueue reaches the field through its promoted method
 	joinQueueExtension
+	//lint:ignore U1000 package headroom reaches the field through its promoted method
+	limitExtension
 }
 
-// The alias makes the embedded field unexported.
-type joinQueueExtension = joinqueue.Extension
+// The aliases make the embedded fields unexported.
+type (
+	joinQueueExtension = joinqueue.Extension
+	limitExtension     = headroom.LimitExtension
+)
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.
 func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero() }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	space "github.com/chordkv/chord/internal/headroom"
 )
 
 // A mistyped --evict on one server must not delete data that the operator wants to keep. A server therefore evicts from
@@ -22,8 +24,9 @@ const (
 
 // agreement holds what is known about the neighbors' settings.
 type agreement struct {
-	mu    sync.Mutex
-	rules map[string]Rules // by address, from the last successful handshake
+	mu     sync.Mutex
+	rules  map[string]Rules // by address, from the last successful handshake
+	limits map[string]int64 // of the in-memory stores, likewise
 }
 
 // pollPeers keeps the neighbors' settings current until ctx ends.
@@ -50,6 +53,7 @@ func (a *agreement) retain(addrs []string) (unknown []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.rules, func(addr string, _ Rules) bool { return !slices.Contains(addrs, addr) })
+	maps.DeleteFunc(a.limits, func(addr string, _ int64) bool { return !slices.Contains(addrs, addr) })
 	for _, addr := range addrs {
 		if _, known := a.rules[addr]; !known {
 			unknown = append(unknown, addr)
@@ -67,8 +71,22 @@ func (c *Cache) poll(ctx context.Context, addrs []string) {
 	for i := range greetings {
 		if g := &greetings[i]; g.Err == nil {
 			c.peers.rules[g.Asked], _ = Parse(g.Evict) // an unreadable setting counts as none
+			c.peers.limits[g.Asked] = *space.MemoryLimit(&g.Hello)
 		}
 	}
+}
+
+// smallestLimit returns the smallest among this server's memory limit and those that its neighbors have reported.
+func (a *agreement) smallestLimit(own int64) int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	smallest := own
+	for _, limit := range a.limits {
+		if limit > 0 {
+			smallest = min(smallest, limit)
+		}
+	}
+	return smallest
 }
 
 // ErrUnconfirmed means that some servers have not responded yet. It is normal during startup, and is not logged.

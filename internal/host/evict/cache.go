@@ -74,7 +74,7 @@ type database struct {
 // Nothing is evicted, delayed or refused until Run is called.
 func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cache {
 	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1), memory: newMemory(store)}
-	c.peers.rules = make(map[string]Rules)
+	c.peers.rules, c.peers.limits = make(map[string]Rules), make(map[string]int64)
 	onDisk := newDisk(store)
 	for _, r := range rules {
 		d := &database{Rule: r, index: newIndex(r.Policy)}
@@ -86,6 +86,8 @@ func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cach
 			if c.memory != nil {
 				c.memory.caches = append(c.memory.caches, d)
 			}
+		} else {
+			d.budget.memory = newMemory(store) // keeps the store's own limit, because a lower one would reject writes
 		}
 		c.databases, c.byNumber[r.DB] = append(c.databases, d), d
 	}
@@ -146,6 +148,9 @@ func (c *Cache) Run(ctx context.Context) {
 	for {
 		if c.disk != nil {
 			c.disk.sample()
+		}
+		if c.memory != nil && c.purges {
+			c.memory.approach(c.peers.smallestLimit(c.store.Stats().MemoryLimit))
 		}
 		c.adjust()
 		if !pause(ctx, tick, c.ownership) {

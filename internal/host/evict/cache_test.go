@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	space "github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -36,6 +37,7 @@ type fakeServer struct {
 	mu          sync.Mutex
 	arcs        []ring.Arc
 	peers       map[string]string // --evict by address; "down" does not respond
+	peerMemory  int64
 	old         error
 	deleteDelay time.Duration
 	replicaDown bool // no tombstone can be purged
@@ -125,6 +127,7 @@ func (s *fakeServer) Greet(_ context.Context, addrs []string) (all []node.Greeti
 	defer s.mu.Unlock()
 	for _, addr := range addrs {
 		g := node.Greeting{Asked: addr, Hello: node.Hello{Evict: s.peers[addr]}}
+		*space.MemoryLimit(&g.Hello) = s.peerMemory
 		if g.Evict == "down" {
 			g.Err = node.ErrUnreachable
 		}

@@ -7,7 +7,8 @@ import (
 
 func TestLargeValuesOfProgramsWaitForTheEvictor(t *testing.T) {
 	const mib = 1 << 20
-	b := budget{used: new(atomic.Int64), memory: &memory{limit: 16 * mib}, isCache: true}
+	b := budget{used: new(atomic.Int64), memory: new(memory), isCache: true}
+	b.memory.limit.Store(16 * mib)
 	b.configure(true, 4*mib)
 	admitted := func(tagged bool) (n int) {
 		for range 100 {

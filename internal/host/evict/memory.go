@@ -18,7 +18,10 @@ import (
 //   - It evicts keys, even below its bound, if the records that cannot be purged exceed evictAt.
 //   - Its writes wait while the store is above waitAt. The rest is reserved for the databases that cannot evict.
 //
-// The other replicas may have less free memory than the owner; see ReplicasFull.
+// Only the owner of a key evicts it and purges its tombstone, so a larger server would fill a smaller one with records
+// that the smaller one cannot remove. Caches therefore use the smallest limit among the server and its neighbors, which
+// include its present and future replicas. A replica that holds more data than the owner can still fill; see
+// ReplicasFull.
 
 // The thresholds, in sixteenths of the limit.
 const (
@@ -34,7 +37,7 @@ const maxPurgePause = time.Second
 // memory describes an in-memory store with a limit. A nil *memory stands for any other store.
 type memory struct {
 	store node.Store
-	limit int64
+	limit atomic.Int64  // the store's, or less; see approach
 	stuck atomic.Int64  // bytes of the tombstones that repeated purges have failed to remove
 	wake  chan struct{} // wakes runPurger
 
@@ -46,10 +49,27 @@ func newMemory(store node.Store) *memory {
 	if _, inMemory := store.(node.Prompter); !inMemory || store.Stats().MemoryLimit == 0 {
 		return nil
 	}
-	return &memory{store: store, limit: store.Stats().MemoryLimit, wake: make(chan struct{}, 1)}
+	m := &memory{store: store, wake: make(chan struct{}, 1)}
+	m.limit.Store(store.Stats().MemoryLimit)
+	return m
 }
 
-func (m *memory) at(sixteenths int64) int64 { return m.limit / 16 * sixteenths }
+// approach moves the limit toward a target. It lowers the limit only until the store is halfway between evictAt and
+// waitAt. The caches thus shrink over many calls, and their writes do not have to wait for the end of that.
+func (m *memory) approach(target int64) {
+	floor := m.store.Stats().MemoryBytes * 2 * 16 / (evictAt + waitAt)
+	m.limit.Store(max(target, min(m.limit.Load(), floor)))
+}
+
+// MemoryLimit returns the limit within which the caches keep an in-memory store, or 0 for any other store.
+func (c *Cache) MemoryLimit() int64 {
+	if c.memory == nil {
+		return 0
+	}
+	return c.memory.limit.Load()
+}
+
+func (m *memory) at(sixteenths int64) int64 { return m.limit.Load() / 16 * sixteenths }
 
 // usage returns the bytes of the values and of the tombstones.
 func (m *memory) usage() (values, tombstones int64) {
@@ -91,7 +111,7 @@ func (m *memory) excess() int64 {
 // needsPurge reports whether the tombstones take too much memory.
 func (m *memory) needsPurge() bool {
 	values, tombstones := m.usage()
-	room := max((m.at(waitAt)-values)/2, m.limit/128)
+	room := max((m.at(waitAt)-values)/2, m.limit.Load()/128)
 	return tombstones > min(room, m.at(maxTombstones)) || tombstones > 0 && values+tombstones > m.at(waitAt)
 }
 

@@ -47,6 +47,36 @@ func TestCacheGivesWay(t *testing.T) {
 	})
 }
 
+// A cache shrinks to the memory of a smaller neighbor without stopping its writes, and grows again afterward. A
+// database that cannot evict keeps the server's own limit.
+func TestCacheFollowsSmallestNeighbor(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		const setting = "1=1GiB,2=1GiB,noeviction"
+		records := store.NewMemoryIn(store.NewCapacity(16 * mebibyte))
+		s := start(t, setting, records)
+		s.change(func() { s.peers = map[string]string{"a": setting} })
+		s.fill(1, 0, 1000)
+		s.change(func() { s.peerMemory, s.deleteDelay = 4*mebibyte, 10*maxWait })
+		for i := 0; s.MemoryLimit() > 4*mebibyte && i < 1000; i++ {
+			if err := s.do(put(1, i, 1000)); err != nil {
+				t.Fatal(err)
+			}
+			if i == 50 { // more than maxCredit has been written during the first round of evictions
+				s.change(func() { s.deleteDelay = 0 })
+			}
+			time.Sleep(tick / 2)
+		}
+		if used := records.Stats().MemoryBytes; used > 4*mebibyte || used < 3*mebibyte {
+			t.Errorf("the store has %d bytes", used)
+		}
+		s.fill(2, 0, 600)
+		s.change(func() { s.peers = nil })
+		if got := s.MemoryLimit(); got != 16*mebibyte {
+			t.Errorf("without the neighbor, the limit is %d", got)
+		}
+	})
+}
+
 // A purge concerns the retries of caches only, although it also removes the internal tombstones of other databases.
 func TestWhatAPurgeConcerns(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 // Caches evict for full replicas in proportion to their sizes, so that empty ones do not dilute the relief.
 func TestFullReplicasChargeCachesBySize(t *testing.T) {
-	c := &Cache{memory: &memory{store: store.NewMemory(), limit: 1 << 30}}
+	c := &Cache{memory: newMemory(store.NewMemoryIn(store.NewCapacity(1 << 30)))}
 	for _, used := range []int64{3 << 20, 1 << 20, 0} {
 		d := &database{index: new(index)}
 		d.used.Store(used)

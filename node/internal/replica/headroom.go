@@ -11,6 +11,9 @@ const DiskReserve = 64 << 20
 // headroom describes the space in the local store.
 func (r *Replica) headroom() headroom.Report {
 	stats := r.Store.Stats()
+	if cache, ok := r.Disposer().(interface{ MemoryLimit() int64 }); ok {
+		stats.MemoryLimit = cache.MemoryLimit() // the writes of a cache stop earlier if a neighbor has less memory
+	}
 	return headroom.Report{
 		Threatened:   threatened(&stats, r.Disposer() != nil),
 		FreeBytes:    stats.FreeBytes,

@@ -256,6 +256,7 @@ type HelloResponse struct {
 	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a return to format 7: the server stores no more records of format 8
 	// From a member to a server that has yet to choose its ID: the addresses of the joining servers that came before it.
 	EarlierJoiners []string `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
+	MemoryLimit    int64    `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // of the in-memory store of a server with --evict; otherwise 0, as from older versions
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -519,6 +520,13 @@ func (x *HelloResponse) GetEarlierJoiners() []string {
 		return x.EarlierJoiners
 	}
 	return nil
+}
+
+func (x *HelloResponse) GetMemoryLimit() int64 {
+	if x != nil {
+		return x.MemoryLimit
+	}
+	return 0
 }
 
 type NeighborsRequest struct {
@@ -1223,7 +1231,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x9e\b\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xc1\b\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1264,7 +1272,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\vformat_step\x18! \x01(\x04R\n" +
 	"formatStep\x12%\n" +
 	"\x0eformat_drained\x18\" \x01(\bR\rformatDrained\x12'\n" +
-	"\x0fearlier_joiners\x18( \x03(\tR\x0eearlierJoinersJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\x0fearlier_joiners\x18( \x03(\tR\x0eearlierJoiners\x12!\n" +
+	"\fmemory_limit\x186 \x01(\x03R\vmemoryLimitJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

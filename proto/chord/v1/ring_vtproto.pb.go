@@ -218,6 +218,13 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MemoryLimit != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MemoryLimit))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.EarlierJoiners) > 0 {
 		for iNdEx := len(m.EarlierJoiners) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.EarlierJoiners[iNdEx])
@@ -1364,6 +1371,9 @@ func (m *HelloResponse) SizeVT() (n int) {
 			l = len(s)
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.MemoryLimit != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MemoryLimit))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2945,6 +2955,25 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 			}
 			m.EarlierJoiners = append(m.EarlierJoiners, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 54:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MemoryLimit", wireType)
+			}
+			m.MemoryLimit = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MemoryLimit |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -49,7 +50,13 @@ type Local struct {
 	fence    *restoring.Fence              // nil if the server cannot restore a snapshot
 	links    Links                         // nil if the server handles no partial network faults
 	assembly atomic.Pointer[node.Assembly] // the bootstrap state; nil unless Announce was called
+
+	//lint:ignore U1000 package headroom reaches the field through its promoted method
+	limitExtension
 }
+
+// The alias makes the embedded field unexported.
+type limitExtension = headroom.LimitExtension
 
 // Cluster returns the ID of the server's cluster, or false if the server has not joined one yet.
 func (l *Local) Cluster() (node.ClusterID, bool) {
