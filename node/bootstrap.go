@@ -172,16 +172,16 @@ func (a *Assembly) foundedWith(h *Hello) (base []Candidate) {
 	return base
 }
 
-// addrs returns the addresses to contact in a round, excluding this server's own. They are the seeds, the missing
-// servers of a ring that is being re-created, and a sample of the known servers. If a new ring has more known servers
-// than expected, all of them are included, so that dropSilent can detect those that are down.
+// addrs returns the addresses to contact in a round, excluding this server's own. They are the seeds and a sample of
+// the known servers. If a new ring has more known servers than expected, all of them are included, so that dropSilent
+// can detect those that are down.
 func (a *Assembly) addrs(random rand.Source, seeds []string) []string {
 	known := a.list()
 	if len(known) <= a.expect || !a.old.IsZero() {
 		rand.New(random).Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 		known = known[:min(len(known), assembleSample)]
 	}
-	addrs := slices.Concat(seeds, a.missing())
+	addrs := slices.Clone(seeds)
 	for _, c := range known {
 		addrs = append(addrs, c.Addr)
 	}

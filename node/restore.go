@@ -81,7 +81,7 @@ func (j *Joiner) recreateRing(ctx context.Context) error {
 	j.Around.Announce(h.a)
 	p.replica.Refounds.Store(true)
 	defer p.replica.Refounds.Store(false)
-	base, err := h.a.gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.Around.Hello, j.seeds, func(answers []Greeting) error { return h.evaluate(ctx, answers) })
+	base, err := h.a.gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.Around.Hello, h.seeds, func(answers []Greeting) error { return h.evaluate(ctx, answers) })
 	var exists *RingExistsError
 	switch {
 	case err == nil:
@@ -110,6 +110,16 @@ type recreation struct {
 	quiet time.Time // when those numbers last changed
 }
 
+// seeds returns the discovered addresses, and those of the old ring's missing servers. The Surroundings can exclude the
+// latter, so that a rehearsed restore stays apart from the ring that was backed up.
+func (h *recreation) seeds(ctx context.Context) []string {
+	seeds := h.j.seeds(ctx)
+	if around, ok := h.j.Around.(interface{ AvoidsOldRing() bool }); ok && around.AvoidsOldRing() {
+		return seeds
+	}
+	return slices.Concat(seeds, h.a.missing())
+}
+
 // evaluate runs after each round of handshakes. If enough servers are present, it prepares this server to re-create the
 // ring with them. Otherwise it reports what the server is waiting for.
 func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
@@ -133,6 +143,11 @@ func (h *recreation) evaluate(ctx context.Context, answers []Greeting) error {
 				empty++
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", g.Asked, cmp.Or(g.Err, errNoPart)))
+		}
+	}
+	for _, addr := range missing {
+		if !slices.Contains(asked, addr) {
+			errs = append(errs, fmt.Errorf("%s: no known server has the data of the server that had this address", addr))
 		}
 	}
 	if heard := [2]int{len(list), len(missing)}; heard != h.heard {

@@ -36,10 +36,13 @@ func newRestoreCommand(env environment) *cobra.Command {
 modified, and may be on read-only media. If you run this command as root, the restored files belong to the owner of
 DIR, or to the owner of its parent directory if DIR is new.
 
-A server started on DIR has the identity and ring positions of the server that was backed up, so never run the two
-servers at the same time. If the ring has kept running, the restored server catches up from the other replicas, and
-newer writes win. Restoring one server therefore does not roll back any data. To roll back, restore every server in
-the ring, or restore individual keys with "chord import".`,
+A server started on DIR has the identity and ring positions of the server that was backed up, so the two must never be
+in the same ring. With --join, it looks for its ring only through those addresses. Without --join, it contacts the
+servers of the ring that was backed up.
+
+If the server finds that ring still running, it catches up from the other replicas, and newer writes win. Restoring one
+server therefore does not roll back any data. To roll back, restore every server in the ring, or restore individual
+keys with "chord import".`,
 		Example: `  chordd restore /mnt/backup/monday/10.0.0.1_7400 /var/lib/chord
   chordd --data /var/lib/chord --join 10.0.0.2:7400`,
 		Args: cli.Args(cobra.ExactArgs(2)),

@@ -106,7 +106,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 		return nil, nil
 	case e.cfg.Bootstrap > 1:
 		return nil, refused("bootstrap-expect: servers that create an encrypted ring together need the same --secret-file; generate one with: openssl rand -hex 32")
-	case len(e.data.peers()) > 0:
+	case e.data.dir != nil && len(e.data.dir.Peers()) > 0:
 		return nil, refused("this server has run before, but its data directory holds no ring secret. If its ring is not encrypted, start it with --insecure. If it was restored from a backup of an encrypted ring, start it with the ring's --secret-file")
 	case len(e.cfg.Join) > 0:
 		return nil, refused(`joining needs a token: run "chordd token" on one of the ring's machines`)

@@ -23,12 +23,15 @@ type data struct {
 	records node.Store
 	aside   *setaside.Archive
 	user    *atomic.Pointer[env] // the server that a fatal error of the store stops
+
+	restoredWith *atomic.Pointer[[]string] // if set, replaces the peers that a backup names; see restored.go
 }
 
 // open opens the store and returns who the process is. If it starts over, the records that are there are moved away.
 func (d *data) open(e *env, over bool) (node.Identity, error) {
 	d.user = new(atomic.Pointer[env])
 	d.user.Store(e)
+	d.restoredWith = new(atomic.Pointer[[]string])
 	id := cmp.Or(e.options.id, randomID())
 	if e.cfg.Store == StoreMemory {
 		identity := node.Identity{Process: id, VNodes: e.cfg.VNodes, Incarnation: 1}
@@ -46,6 +49,9 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	d.dir, err = store.OpenDir(e.cfg.Data, store.DirOptions{VNodes: e.cfg.VNodes, Random: bytes.NewReader(id[:]), Now: time.Now})
 	if err != nil {
 		return node.Identity{}, err
+	}
+	if err := d.recallRestore(&e.cfg); err != nil {
+		return node.Identity{}, fmt.Errorf("check whether the data directory was restored: %w", err)
 	}
 	if over {
 		path, err := d.dir.SetAside(time.Now())
@@ -92,6 +98,9 @@ func (d *data) peers() []string {
 	if d.dir == nil {
 		return nil
 	}
+	if founders := d.restoredWith.Load(); founders != nil {
+		return *founders
+	}
 	return d.dir.Peers()
 }
 
@@ -115,7 +124,7 @@ func (d *data) recall(core *node.Process) {
 		placement = d.dir.Placement()
 	}
 	core.SetPlacement(placement)
-	core.Recall(d.dir.Peers())
+	core.Recall(d.peers())
 	core.RecallClock(d.dir.Clock(), d.dir.NoteClock)
 }
 

@@ -51,6 +51,9 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 		}
 	}
 	if m.data.dir != nil {
+		if err := m.endRestore(); err != nil {
+			return fmt.Errorf("cannot replace the peer addresses of the backup: %w", err)
+		}
 		if len(m.data.peers()) == 0 {
 			if err := m.writePeers(others[:min(len(others), maxInitialPeers)]); err != nil {
 				return fmt.Errorf("cannot save the peer addresses: %w", err)
@@ -88,7 +91,7 @@ func (m *member) writePeers(addrs []string) error {
 
 // SetPeers implements node.Surroundings.
 func (m *member) SetPeers(addrs []string) {
-	if m.data.dir == nil {
+	if m.data.dir == nil || m.AvoidsOldRing() { // a restore still needs the addresses in the backup
 		return
 	}
 	if err := errors.Join(m.writePeers(addrs), m.saveAddresses(addrs)); err != nil {
@@ -118,7 +121,7 @@ func (m *member) recallRing() error {
 	case founders != nil && old == cluster: // the process was about to
 		m.legacy = &node.Legacy{Cluster: cluster, Founders: founders}
 	case known && m.data.records.Birth() == 0:
-		m.legacy = &node.Legacy{Cluster: cluster, Peers: m.data.dir.Peers(), Note: m.writePeers}
+		m.legacy = &node.Legacy{Cluster: cluster, Peers: m.data.dir.Peers(), Note: m.noteFounders}
 		if records := m.data.onDisk(); records != nil {
 			return m.recallBackup(records)
 		}
