@@ -4,10 +4,12 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/ ./cmd/chord ./cmd/chordd && mkdir -m 700 /data
+RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/usr/bin/ ./cmd/chord ./cmd/chordd
+RUN mkdir -m 700 /data && mkdir -m 1777 /out/tmp
 
 FROM scratch
-COPY --from=build /out/ /usr/bin/
+# Imports and exports need /tmp. It keeps its mode only if it is copied as a subdirectory.
+COPY --from=build /out/ /
 COPY --from=build --chown=65532:65532 /data /data
 USER 65532:65532
 WORKDIR /data

@@ -41,9 +41,19 @@ jobs:
           sudo git config --system --add safe.directory '*'
           sudo env "PATH=$PATH" .ci/run ${{ matrix.stage }}
 
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - run: scripts/image-test.sh
+
   release:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
+    container:
+      image: buildpack-deps:bookworm # scripts/applications.sh needs the packages of Debian 12
+      options: --privileged --init # some stages create network namespaces and mount file systems
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
@@ -53,8 +63,7 @@ jobs:
         with:
           go-version-file: go.mod
       - uses: mamba-org/setup-micromamba@v2 # for Valkey and Kubernetes
-      # Some stages install packages, create network namespaces and mount file systems.
-      - name: Run as root
+      - name: Run the stages
         run: |
-          sudo git config --system --add safe.directory '*'
-          sudo env "PATH=$PATH" .ci/run release
+          git config --system --add safe.directory '*'
+          .ci/run release
