@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-released=2c016d55
+released=ec927ce1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

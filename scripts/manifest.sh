@@ -15,5 +15,9 @@ cat <<'HEADER'
 # Generated from deploy/chart by scripts/manifest.sh.
 HEADER
 # A ring that was installed from the manifest may run on fewer than three nodes, so it gets no hard anti-affinity.
-helm template chord deploy/chart --set hardAntiAffinity=false |
-  grep -vE '^(# Source: .*| *helm\.sh/.*|  annotations:|)$' | tail -n +2
+# Without Helm, the Job must delete itself. Argo CD would then report it as missing, unless it is a hook. The chart cannot
+# have that annotation, because Argo CD ignores Helm's hooks in an application that has hooks of its own.
+helm template chord deploy/chart --set hardAntiAffinity=false | awk '
+  /helm.sh\/hook-weight/ { print "  annotations: {argocd.argoproj.io/hook: Sync}" }
+  /^  podFailurePolicy:/ { print "  ttlSecondsAfterFinished: 30 # a Job cannot be changed, so it must be gone before another image is applied" }
+  NR > 1 && NF > 0 && !/^# Source: |^ *helm.sh\/|^  annotations:$/'

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -162,11 +163,14 @@ func (o operatorOf) Leave(ctx context.Context, addr string) error {
 
 // newCreateSecretCommand returns "chordd create-secret".
 func newCreateSecretCommand(env environment) *cobra.Command {
-	return &cobra.Command{
+	var former string
+	cmd := &cobra.Command{
 		Use:   "create-secret NAME",
 		Short: "Store a new ring secret in a Kubernetes Secret, unless it exists",
 		Long: `Generate a ring secret, and store it under the key "secret" in the Kubernetes Secret NAME of this pod's namespace. If
-that Secret exists, it stays unchanged. The Helm chart runs this command in a Job when it is installed.`,
+that Secret exists, it stays unchanged. The Helm chart runs this command in a Job before each installation and upgrade.
+
+The command exits with code 2 if the Secret lacks that key, or if it is missing while the StatefulSet NAME has ready pods.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
@@ -175,22 +179,38 @@ that Secret exists, it stays unchanged. The Helm chart runs this command in a Jo
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := env.requirePod(); err != nil {
-				return err
-			}
-			api, err := env.apiServer()
-			if err != nil {
-				return err
-			}
-			created, err := api.CreateSecret(cmd.Context(), args[0], "secret", access.NewSecret().Hex())
-			switch {
-			case err != nil:
-			case created:
-				_, err = fmt.Fprintf(env.stdout, "created the Secret %s\n", args[0])
-			default:
-				_, err = fmt.Fprintf(env.stdout, "the Secret %s exists, and was not changed\n", args[0])
+			err := createSecret(cmd.Context(), env, args[0], former)
+			if errors.Is(err, kube.ErrRefused) {
+				return cli.Usagef("%v", err) // the Job is not retried after this exit code
 			}
 			return err
 		},
 	}
+	cmd.Flags().StringVar(&former, "former-name", "", "fail if the namespace has the volumes of a ring with this `NAME`")
+	registerCompletions(cmd, cmd.Flags())
+	return cmd
+}
+
+func createSecret(ctx context.Context, env environment, name, former string) error {
+	if err := env.requirePod(); err != nil {
+		return err
+	}
+	api, err := env.apiServer()
+	if err != nil {
+		return err
+	}
+	if former != "" {
+		if err := api.CheckFormerName(ctx, former, name); err != nil {
+			return err
+		}
+	}
+	created, err := api.EnsureRingSecret(ctx, name, access.NewSecret().Hex())
+	switch {
+	case err != nil:
+	case created:
+		_, err = fmt.Fprintf(env.stdout, "created the Secret %s\n", name)
+	default:
+		_, err = fmt.Fprintf(env.stdout, "the Secret %s exists, and was not changed\n", name)
+	}
+	return err
 }

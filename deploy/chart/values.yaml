@@ -10,7 +10,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The name of the objects. The default is the name of the release.
+# The name of the objects. The default is the name of the release, or RELEASE-chord in a subchart.
 fullnameOverride: ""
 clusterDomain: cluster.local
 
@@ -18,12 +18,17 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# If true, two servers never share a node. If false, the servers are spread evenly over however many nodes there are.
+# If true, two servers never share a node. If false, the scheduler only prefers separate nodes.
 hardAntiAffinity: true
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+
+# Overrides fields of the pods' security context. By default, runAsUser, runAsGroup and fsGroup are 65532.
+podSecurityContext: {}
+# Omit those three defaults, so that OpenShift can assign the IDs.
+openShift: false
 
 # The limit for stopping a pod, not a delay. It must cover the handoff of one server's data when you scale down.
 terminationGracePeriodSeconds: 900
@@ -39,10 +44,23 @@ auth:
   existingSecret: ""
   existingSecretPasswordKey: redis-password
 
-# The ring secret is the key "secret" of the Secret that is named like the release. Unless that Secret exists, a Job
-# creates it during the installation.
+# The ring secret is the key "secret" of the Secret that is named like the StatefulSet. Unless that Secret exists, a
+# Job creates it.
 ringSecret:
   create: true
+
+# A CronJob that saves snapshots of the whole ring.
+snapshots:
+  enabled: false
+  # A PersistentVolumeClaim for this ring alone, with space for one more snapshot than are kept.
+  existingClaim: ""
+  schedule: "0 3 * * *" # in UTC
+  keep: 7
+  # The limit for one Job. No other snapshot starts while a Job is stuck.
+  activeDeadlineSeconds: 21600
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 512Mi}
 
 # Answer the Redis Sentinel protocol on port 26379.
 sentinel:

@@ -3,15 +3,21 @@ package deploy
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
@@ -60,6 +66,8 @@ func TestManifestIsGenerated(t *testing.T) {
 func TestChartRefuses(t *testing.T) {
 	for values, want := range map[string]string{
 		"replicas=2":                            "at least 3",
+		"snapshots.enabled=true":                "requires snapshots.existingClaim",
+		"snapshots.keep=0":                      "keep",
 		"replicaCount=3":                        "replicaCount",
 		"auth.password=a,auth.existingSecret=b": "not both",
 		"config.listen=:1":                      "config.listen cannot be set",
@@ -112,6 +120,75 @@ func TestChartOptions(t *testing.T) {
 	} {
 		if !strings.Contains(string(settings[name].Value), want) {
 			t.Errorf("%s: got %s, want %s", name, settings[name].Value, want)
+		}
+	}
+}
+
+// A subchart shares no name with its application, or with another copy of itself.
+func TestSubchartNames(t *testing.T) {
+	parent := filepath.Join(t.TempDir(), "shop")
+	mustHelm(t, "create", parent)
+	const dependencies = "dependencies: [{name: chord, version: '*'}, {name: chord, version: '*', alias: Job_queue}]\n"
+	err := os.WriteFile(parent+"/Chart.yaml", append(read(t, parent+"/Chart.yaml"), dependencies...), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustHelm(t, "package", chart, "--destination", parent+"/charts")
+	for _, release := range []string{"shop", "chord-shop"} {
+		seen := map[string]bool{}
+		for _, o := range decode(t, mustHelm(t, "template", release, parent)) {
+			name := fmt.Sprintf("%T %s", o, o.(metav1.Object).GetName())
+			if seen[name] {
+				t.Errorf("%s is defined twice", name)
+			}
+			seen[name] = true
+		}
+		if !seen["*v1.StatefulSet "+release+"-chord"] || !seen["*v1.StatefulSet "+release+"-job-queue"] {
+			t.Errorf("got %v", seen)
+		}
+	}
+}
+
+func TestPodsRevealNothingOfPassword(t *testing.T) {
+	render := func(password string) *appsv1.StatefulSet {
+		return only[*appsv1.StatefulSet](t, decode(t, mustHelm(t, "template", "chord", chart, "--set", "auth.password="+password)))
+	}
+	if !reflect.DeepEqual(render("one"), render("two")) {
+		t.Error("the StatefulSet depends on the password")
+	}
+}
+
+func TestUserAndGroup(t *testing.T) {
+	for values, want := range map[string]string{
+		"openShift=false": "[65532,65532,65532,true]",
+		"openShift=true":  "[null,null,null,true]",
+		"podSecurityContext.runAsUser=1000660000,podSecurityContext.runAsGroup=0": "[1000660000,0,65532,true]",
+	} {
+		objects := decode(t, mustHelm(t, "template", "chord", chart, "--set", "snapshots.enabled=true,snapshots.existingClaim=c,"+values))
+		for _, pod := range []corev1.PodSpec{
+			only[*appsv1.StatefulSet](t, objects).Spec.Template.Spec,
+			only[*batchv1.Job](t, objects).Spec.Template.Spec,
+			only[*batchv1.CronJob](t, objects).Spec.JobTemplate.Spec.Template.Spec,
+		} {
+			c := pod.SecurityContext
+			if got, _ := json.Marshal([]any{c.RunAsUser, c.RunAsGroup, c.FSGroup, c.RunAsNonRoot}); string(got) != want {
+				t.Errorf("%s, %s: got %s, want %s", values, pod.Containers[0].Name, got, want)
+			}
+		}
+	}
+}
+
+func TestNetworkPolicyAdmitsSnapshots(t *testing.T) {
+	objects := decode(t, mustHelm(t, "template", "chord", chart, "-f", everything))
+	for _, pod := range []corev1.PodTemplateSpec{
+		only[*batchv1.CronJob](t, objects).Spec.JobTemplate.Spec.Template,
+		only[*batchv1.Job](t, decode(t, read(t, kubernetes+"/restore.yaml"))).Spec.Template,
+	} {
+		admits := func(rule networkingv1.NetworkPolicyIngressRule) bool {
+			return reflect.DeepEqual(rule.From[0].PodSelector, &metav1.LabelSelector{MatchLabels: pod.Labels}) && len(rule.Ports) == 1 && rule.Ports[0].Port.IntVal == 7400
+		}
+		if !slices.ContainsFunc(only[*networkingv1.NetworkPolicy](t, objects).Spec.Ingress, admits) {
+			t.Errorf("no rule admits the labels %v", pod.Labels)
 		}
 	}
 }

@@ -94,6 +94,9 @@ func checkObjects(t *testing.T, objects []runtime.Object) {
 		case *appsv1.StatefulSet:
 			checkPods(t, &o.Spec.Template.Spec, o.Spec.VolumeClaimTemplates)
 			checkSelectors(t, objects, o)
+			checkMovable(t, &o.Spec.Template.Spec)
+		case *batchv1.CronJob:
+			checkPods(t, &o.Spec.JobTemplate.Spec.Template.Spec, nil)
 		case *batchv1.Job:
 			checkPods(t, &o.Spec.Template.Spec, nil)
 		}
@@ -131,6 +134,21 @@ func checkPods(t *testing.T, pod *corev1.PodSpec, claims []corev1.PersistentVolu
 	}
 }
 
+// checkMovable checks that a server's node can be drained, and that the server can return to the node with its volume.
+func checkMovable(t *testing.T, pod *corev1.PodSpec) {
+	t.Helper()
+	for _, v := range pod.Volumes {
+		if v.EmptyDir != nil {
+			t.Errorf("the emptyDir %s blocks kubectl drain", v.Name)
+		}
+	}
+	for _, spread := range pod.TopologySpreadConstraints {
+		if spread.WhenUnsatisfiable != corev1.ScheduleAnyway {
+			t.Errorf("the spread over %s can leave a pod pending", spread.TopologyKey)
+		}
+	}
+}
+
 // checkSelectors checks that whatever is about pods is about those of the set.
 func checkSelectors(t *testing.T, objects []runtime.Object, set *appsv1.StatefulSet) {
 	t.Helper()
@@ -160,6 +178,29 @@ func checkSelectors(t *testing.T, objects []runtime.Object, set *appsv1.Stateful
 			t.Errorf("%s does not select the pods: %v, %v", name, selector, err)
 		}
 	}
+}
+
+// Argo CD reports an object that deletes itself as missing, unless it is a hook.
+func TestManifestJobIsHook(t *testing.T) {
+	job := only[*batchv1.Job](t, decode(t, read(t, kubernetes+"/chord/chord.yaml")))
+	if job.Spec.TTLSecondsAfterFinished == nil || job.Annotations["argocd.argoproj.io/hook"] != "Sync" {
+		t.Errorf("got the TTL %v and the annotations %v", job.Spec.TTLSecondsAfterFinished, job.Annotations)
+	}
+}
+
+// only returns the one object of type T.
+func only[T runtime.Object](t *testing.T, objects []runtime.Object) T {
+	t.Helper()
+	var found []T
+	for _, o := range objects {
+		if o, ok := o.(T); ok {
+			found = append(found, o)
+		}
+	}
+	if len(found) != 1 {
+		t.Fatalf("got %d objects in %T, want 1", len(found), found)
+	}
+	return found[0]
 }
 
 // TestKustomize: "kubectl apply -k" gets the same objects.

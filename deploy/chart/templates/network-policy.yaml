@@ -13,6 +13,11 @@ spec:
         - podSelector:
             matchLabels: {{ include "chord.labels" . }}
     - from:
+        - podSelector:
+            matchLabels: {{ include "chord.snapshotLabels" . }}
+      ports:
+        - port: 7400
+    - from:
         {{- toYaml .Values.networkPolicy.clients | nindent 8 }}
       ports:
         - port: 6379

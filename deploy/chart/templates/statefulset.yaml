@@ -19,8 +19,8 @@ spec:
         app.kubernetes.io/component: server
       {{- if or .Values.auth.password .Values.podAnnotations }}
       annotations:
-        {{- with .Values.auth.password }}
-        checksum/password: {{ sha256sum . | trunc 8 | quote }} # a server reads the password only when it starts
+        {{- if .Values.auth.password }}
+        chord/password-revision: {{ include "chord.passwordRevision" . | quote }} # a server reads the password only when it starts
         {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -31,20 +31,26 @@ spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: true
       {{- include "chord.pod" . | nindent 6 }}
-      {{- if .Values.hardAntiAffinity }}
       affinity:
         podAntiAffinity:
+          {{- if .Values.hardAntiAffinity }}
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {{ include "chord.labels" . }}
-      {{- end }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{ include "chord.labels" . }}
+          {{- end }}
       topologySpreadConstraints:
         {{- if not .Values.hardAntiAffinity }}
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor # otherwise a tainted node would count as the least loaded
+          whenUnsatisfiable: ScheduleAnyway # a pod must be able to return to the node that has its volume
           labelSelector:
             matchLabels: {{ include "chord.labels" . }}
         {{- end }}
@@ -95,6 +101,7 @@ spec:
             - name: CHORDD_ZONE # pods get this label from their node since Kubernetes 1.35
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: CHORD_CONTEXT, value: /secret/secret} # for: kubectl exec {{ $name }}-0 -- chord status
+            - {name: TMPDIR, value: /data} # for "chord import"; an emptyDir would block node drains
           ports:
             - {name: chord, containerPort: 7400}
             - {name: gossip, containerPort: 7401}
@@ -135,13 +142,11 @@ spec:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: tmp, mountPath: /tmp}
             - {name: secret, mountPath: /secret, readOnly: true}
             {{- if $password }}
             - {name: auth, mountPath: /auth, readOnly: true}
             {{- end }}
       volumes:
-        - {name: tmp, emptyDir: {}} # for the temporary files of "chord import"
         - name: secret
           secret: {secretName: {{ $name }}, defaultMode: 0440}
         {{- if $password }}

@@ -92,17 +92,25 @@ spec:
       automountServiceAccountToken: true
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: "chord"}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor # otherwise a tainted node would count as the least loaded
+          whenUnsatisfiable: ScheduleAnyway # a pod must be able to return to the node that has its volume
           labelSelector:
             matchLabels: {app.kubernetes.io/name: "chord"}
         - topologyKey: topology.kubernetes.io/zone
@@ -139,6 +147,7 @@ spec:
             - name: CHORDD_ZONE # pods get this label from their node since Kubernetes 1.35
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: CHORD_CONTEXT, value: /secret/secret} # for: kubectl exec chord-0 -- chord status
+            - {name: TMPDIR, value: /data} # for "chord import"; an emptyDir would block node drains
           ports:
             - {name: chord, containerPort: 7400}
             - {name: gossip, containerPort: 7401}
@@ -177,10 +186,8 @@ spec:
               memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: tmp, mountPath: /tmp}
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
-        - {name: tmp, emptyDir: {}} # for the temporary files of "chord import"
         - name: secret
           secret: {secretName: chord, defaultMode: 0440}
   volumeClaimTemplates:
@@ -205,7 +212,15 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [secrets]
-    verbs: [create] # it cannot read or change any Secret
+    verbs: [create] # it cannot change any Secret
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [chord]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [chord]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -221,20 +236,25 @@ kind: Job
 metadata:
   name: chord-secret
   labels: {app.kubernetes.io/name: "chord"}
+  annotations: {argocd.argoproj.io/hook: Sync}
 spec:
   ttlSecondsAfterFinished: 30 # a Job cannot be changed, so it must be gone before another image is applied
+  podFailurePolicy:
+    rules:
+      - {action: FailJob, onExitCodes: {operator: In, values: [2]}} # a retry would be refused too
   template:
     spec:
       restartPolicy: Never
       serviceAccountName: chord-secret
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: create-secret
           image: "chord:latest"
@@ -244,6 +264,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           args: [create-secret, chord]
+          workingDir: / # the image's /data is closed to other users
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 128Mi}

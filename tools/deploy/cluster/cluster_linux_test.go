@@ -19,8 +19,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// released is the commit whose manifest and programs must upgrade.
-const released = "2c016d55"
+// released is the commit whose chart, manifest and programs must upgrade.
+const released = "ec927ce1"
 
 func TestKubernetes(t *testing.T) {
 	if os.Getenv(workVariable) == "" {
@@ -32,10 +32,13 @@ func TestKubernetes(t *testing.T) {
 		labels := object{"pod-security.kubernetes.io/enforce": "restricted"}
 		must(t, api.request(http.MethodPost, "/api/v1/namespaces", object{"metadata": object{"name": namespace, "labels": labels}}, nil))
 		t.Cleanup(func() { kubelet.beforeSignal(nil) })
-		return &ring{t: t, api: api, services: services, kubelet: kubelet, namespace: namespace}
+		return &ring{t: t, api: api, services: services, kubelet: kubelet, namespace: namespace, chart: currentChart}
 	}
 	t.Run("Upgrade", func(t *testing.T) { testUpgrade(in(t, "upgrade")) })
 	t.Run("Chart", func(t *testing.T) { testChart(in(t, "chart")) })
+	t.Run("ReleasedChart", func(t *testing.T) { testReleasedChart(in(t, "released")) })
+	t.Run("Subchart", func(t *testing.T) { testSubchart(in(t, "subchart")) })
+	t.Run("Snapshots", func(t *testing.T) { testSnapshots(in(t, "snapshots")) })
 }
 
 // testUpgrade installs the released manifest with the released programs, and applies today's manifest over it.
@@ -44,7 +47,7 @@ func testUpgrade(r *ring) {
 	const manifest = "deploy/kubernetes/chord/chord.yaml"
 	r.kubectl("", "create", "secret", "generic", "chord", "--from-literal=secret="+strings.Repeat("0123456789abcdef", 4))
 	old := r.api.run(t, "", "git", "-c", "safe.directory=*", "-C", repository, "show", released+":"+manifest)
-	r.kubectl(strings.Replace(old, "chord:latest", "chord:released", 1), "apply", "-f", "-")
+	r.kubectl(strings.ReplaceAll(old, "chord:latest", "chord:released"), "apply", "-f", "-")
 	r.await(3)
 
 	g := target{services: r.services, addr: "chord.upgrade.svc:6479", roots: x509.NewCertPool(), tlsName: "ring.chord.invalid"}
@@ -52,12 +55,13 @@ func testUpgrade(r *ring) {
 	g.roots.AppendCertsFromPEM([]byte(r.exec("chordd", "authority", "--secret-file", "/secret/secret")))
 	load := startLoad(t, g)
 	load.check(t, "released manifest")
+	r.kubectl("", "wait", "--for=delete", "job/chord-secret", "--timeout="+patience.String())
 
 	r.replaceAll(func() { r.kubectl("", "apply", "-k", filepath.Join(repository, filepath.Dir(manifest))) })
 	load.check(t, "upgrade")
 	g.addr, g.tlsName = "chord-redis.upgrade.svc:6379", "chord-redis.upgrade.svc"
 	if got, err := g.do("GET", load.keys()[0]); err != nil || got[0] != load.keys()[0] {
-		t.Errorf("reading through the new Service: got %q, %v", got, err)
+		t.Errorf("reading through the client Service: got %q, %v", got, err)
 	}
 
 	r.kubelet.beforeSignal(nil)
@@ -73,7 +77,8 @@ func testUpgrade(r *ring) {
 // testChart follows docs/kubernetes.md through the life of a release.
 func testChart(r *ring) {
 	t := r.t
-	notes := r.helm("install", "--set", "auth.password=open-sesame,sentinel.enabled=true,networkPolicy.enabled=true,service.aliases={redis-master}")
+	r.failToInstall()
+	notes := r.helm("upgrade", "--install", "--set", "auth.password=open-sesame,sentinel.enabled=true,networkPolicy.enabled=true,service.aliases={redis-master}")
 	r.await(3)
 	g := target{services: r.services, addr: find(t, notes, `redis://:PASSWORD@(\S+)`)}
 	g.password = r.api.run(t, "", "sh", "-c", find(t, notes, `(kubectl .* get secret .*)`))
@@ -108,11 +113,11 @@ func testChart(r *ring) {
 		t.Error("the client Service had no ready pod for a while")
 	}
 
+	r.loseSecret()
+	r.kubectl("", "drain", r.kubelet.servers(r.namespace)["chord-0"].Spec.NodeName, "--dry-run=server", "--timeout="+patience.String(), "--pod-selector=app.kubernetes.io/name=chord")
 	r.loseNode(load, g.addr)
 
-	r.kubelet.beforeSignal(nil)
-	r.api.run(t, "", "helm", "-n", r.namespace, "uninstall", "chord")
-	r.awaitNoPods()
+	r.uninstall()
 	if got := r.kubectl("", "get", "secret", "chord", "-o", "jsonpath={.data.secret}"); got != secret {
 		t.Error("the ring secret has changed")
 	}
@@ -173,6 +178,7 @@ type ring struct {
 	services  *services
 	kubelet   *kubelet
 	namespace string
+	chart     string // the directory that helm installs
 }
 
 func (r *ring) kubectl(input string, args ...string) string {
@@ -182,7 +188,7 @@ func (r *ring) kubectl(input string, args ...string) string {
 
 func (r *ring) helm(verb string, args ...string) string {
 	r.t.Helper()
-	return r.api.run(r.t, "", "helm", append([]string{"-n", r.namespace, verb, "chord", repository + "/deploy/chart"}, args...)...)
+	return r.api.run(r.t, "", "helm", append([]string{"-n", r.namespace, verb, "chord", r.chart}, args...)...)
 }
 
 // exec runs a program of the image in the first pod.

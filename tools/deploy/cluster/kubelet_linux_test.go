@@ -17,7 +17,7 @@ import (
 const (
 	nodeCount      = 6
 	zoneCount      = 3
-	volumesPerNode = 2 // one for each scenario
+	volumesPerNode = 6 // enough for all scenarios
 )
 
 // kubelet plays the kubelets of all nodes. Volumes are local to their nodes.
@@ -48,8 +48,8 @@ func startKubelet(t *testing.T, api *controlPlane) *kubelet {
 	return k
 }
 
-// checkUntainted returns an error while a node has the taint with which every node starts. The spread constraint ignores
-// tainted nodes, so two pods could get their volumes on the same node, and could not be scheduled there again.
+// checkUntainted returns an error while a node has the taint with which every node starts. The scheduler avoids tainted
+// nodes, so the first pods would all get their volumes on the same node.
 func (k *kubelet) checkUntainted() error {
 	var list corev1.NodeList
 	if err := k.api.get("/api/v1/nodes", &list); err != nil {

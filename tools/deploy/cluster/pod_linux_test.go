@@ -16,13 +16,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// missingTag is the tag of an image that cannot be pulled.
+const missingTag = "missing"
+
 // pod is the life cycle of a pod with one container. A real kubelet would restart a server that exits or fails its
-// liveness probe. Here, both fail the test.
+// liveness probe. Here, both fail the test. The failure of a Job is reported to the control plane.
 type pod struct {
 	corev1.Pod // as it was scheduled
 	kubelet    *kubelet
 	number     int    // unique among all pods
 	volume     string // the directory of its persistent volume
+	exitCode   int    // of a Job that has failed
 
 	power       context.Context // ends when the node is lost
 	powerOff    context.CancelFunc
@@ -47,6 +51,9 @@ func (p *pod) live() {
 }
 
 func (p *pod) run() error {
+	if strings.HasSuffix(p.container().Image, ":"+missingTag) {
+		return nil // the pod stays pending
+	}
 	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
 		err := p.mountVolumes() // a Secret may not exist yet
 		if err == nil {
@@ -84,7 +91,11 @@ func (p *pod) runContainer() (corev1.PodPhase, error) {
 	if err := p.report(corev1.PodPending, false); err != nil {
 		return "", err
 	}
-	cmd, err := p.start(p.power, log, log, append([]string{"/usr/bin/chordd"}, p.args()...))
+	command := p.container().Command
+	if command == nil {
+		command = []string{"/usr/bin/chordd"} // the image's entry point
+	}
+	cmd, err := p.start(p.power, log, log, slices.Concat(command, p.args()))
 	if err != nil {
 		return "", err
 	}
@@ -108,6 +119,9 @@ func (p *pod) runContainer() (corev1.PodPhase, error) {
 	case <-alive.Done():
 		if p.Spec.RestartPolicy == corev1.RestartPolicyAlways {
 			return "", fmt.Errorf("the container exited: %w", context.Cause(alive))
+		}
+		if p.exitCode = cmd.ProcessState.ExitCode(); p.exitCode != 0 {
+			return corev1.PodFailed, nil
 		}
 	}
 	if !cmd.ProcessState.Success() {
@@ -153,10 +167,11 @@ func (p *pod) report(phase corev1.PodPhase, ready bool) error {
 		status = corev1.ConditionTrue
 	}
 	condition := object{"type": "Ready", "status": status, "lastTransitionTime": time.Now().UTC().Format(time.RFC3339)}
-	return p.kubelet.api.request(http.MethodPatch, p.url()+"/status", object{
-		"metadata": object{"uid": p.UID},
-		"status":   object{"phase": phase, "podIP": p.ip(), "podIPs": []object{{"ip": p.ip()}}, "conditions": []object{condition}},
-	}, nil)
+	fields := object{"phase": phase, "podIP": p.ip(), "podIPs": []object{{"ip": p.ip()}}, "conditions": []object{condition}}
+	if phase == corev1.PodFailed {
+		fields["containerStatuses"] = []object{{"name": p.container().Name, "state": object{"terminated": object{"exitCode": p.exitCode}}}}
+	}
+	return p.kubelet.api.request(http.MethodPatch, p.url()+"/status", object{"metadata": object{"uid": p.UID}, "status": fields}, nil)
 }
 
 // probeAll runs the container's probes while it is alive.

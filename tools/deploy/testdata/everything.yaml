@@ -18,3 +18,5 @@ config:
   evict: ["17=512MiB", "18=1GiB,allkeys-lfu"]
   allow-flush: true
   max-value-bytes: 4194304
+podSecurityContext: {runAsUser: 1000}
+snapshots: {enabled: true, existingClaim: backups, keep: 3}
