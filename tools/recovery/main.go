@@ -24,6 +24,14 @@ type options struct {
 	trials         []trial
 }
 
+// chord and valkeyCLI return the clients that belong to the two servers.
+func (o *options) chord() string {
+	dir, _ := filepath.Split(o.chordd)
+	return dir + "chord"
+}
+
+func (o *options) valkeyCLI() string { return strings.TrimSuffix(o.valkey, "server") + "cli" }
+
 func main() {
 	o, err := parse(os.Args[1:])
 	if err != nil {
@@ -40,7 +48,7 @@ func parse(args []string) (*options, error) {
 	var o options
 	flags := flag.NewFlagSet("recovery", flag.ExitOnError)
 	flags.StringVar(&o.chordd, "chordd", "chordd", "the `program` to measure")
-	flags.StringVar(&o.valkey, "valkey", "valkey-server", "the `program` that the trial rebuild is compared with")
+	flags.StringVar(&o.valkey, "valkey", "valkey-server", "the `program` that the trials rebuild and snapshot are compared with")
 	flags.StringVar(&o.dir, "dir", "", "the `directory` for saved rings and logs (required)")
 	flags.IntVar(&o.port, "port", 21400, "the first of 25 loopback ports")
 	flags.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest wait for one step of a trial")
@@ -85,6 +93,12 @@ func parse(args []string) (*options, error) {
 	if slices.ContainsFunc(o.trials, func(t trial) bool { return t.name == "rebuild" }) {
 		_, err := exec.LookPath(o.valkey)
 		require(err == nil, "-valkey: %v", err)
+	}
+	if slices.ContainsFunc(o.trials, func(t trial) bool { return t.name == "snapshot" }) {
+		for _, program := range []string{o.chord(), o.valkey, o.valkeyCLI()} {
+			_, err := exec.LookPath(program)
+			require(err == nil, "the trial snapshot: %v", err)
+		}
 	}
 	return &o, errors.Join(problems...)
 }

@@ -28,8 +28,7 @@ func start(log string, died func(error), program string, args ...string) (*proce
 	defer file.Close()
 	cmd := exec.Command(program, args...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = file, file, endsWithParent()
-	// The caller's environment must not change the servers' defaults.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "CHORD") })
+	cmd.Env = environment()
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -42,6 +41,11 @@ func start(log string, died func(error), program string, args ...string) (*proce
 		}
 	}()
 	return p, nil
+}
+
+// environment omits the caller's variables that would change the programs' defaults.
+func environment() []string {
+	return slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "CHORD") })
 }
 
 func (p *process) signal(s syscall.Signal) {

@@ -22,6 +22,7 @@ var trials = []trial{
 	{"start", "the owner starts after kill -9", (*bench).startAfterKill},
 	{"grow", "the ring grows from three servers to five, under load", (*bench).grow},
 	{"rolling", "all servers restart in turn, under load", (*bench).rollingRestart},
+	{"snapshot", "five servers are saved, and restored into three and into one", (*bench).snapshot},
 }
 
 const (

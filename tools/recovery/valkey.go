@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,28 +20,8 @@ func (b *bench) fullSync(ctx context.Context) (seconds float64, version string, 
 		return 0, "", err
 	}
 	defer c.close()
-	var reply string
-	startUntil := func(server int, wanted []string, args ...string) error {
-		if err := os.Mkdir(c.dataDir(server), 0o700); err != nil {
-			return err
-		}
-		// By default, a primary waits 5 s for more replicas, which would flatter Chord.
-		args = append(args, "--repl-diskless-sync-delay", "0", "--save", "", "--dir", c.dataDir(server),
-			"--bind", "127.0.0.1", "--port", strconv.Itoa(c.port(server, redisPort)))
-		if err := c.run(server, b.valkey, args...); err != nil {
-			return err
-		}
-		return b.await(ctx, b.valkey, func(ctx context.Context) (err error) {
-			reply, err = info(ctx, c.addr(server, redisPort))
-			for _, text := range wanted {
-				if err == nil && !strings.Contains(reply, text) {
-					err = fmt.Errorf("INFO lacks %q", text)
-				}
-			}
-			return err
-		})
-	}
-	if err := startUntil(primary, nil); err != nil {
+	reply, err := c.startValkey(ctx, primary, nil)
+	if err != nil {
 		return 0, "", err
 	}
 	// Valkey reports its own version after that of the Redis that it is compatible with.
@@ -54,6 +35,57 @@ func (b *bench) fullSync(ctx context.Context) (seconds float64, version string, 
 	c.clients.steady(ctx, lightRate)
 	began := time.Now()
 	synced := []string{"master_link_status:up", fmt.Sprintf("db0:keys=%d,", b.data.keys)}
-	err = startUntil(replica, synced, "--replicaof", "127.0.0.1", strconv.Itoa(c.port(primary, redisPort)))
+	_, err = c.startValkey(ctx, replica, synced, "--replicaof", "127.0.0.1", strconv.Itoa(c.port(primary, redisPort)))
 	return time.Since(began).Seconds(), version, err
+}
+
+// rdbTimes loads a Valkey, and measures the seconds that "valkey-cli --rdb" needs, and then those from the start of a
+// new server until it has loaded that file.
+func (b *bench) rdbTimes(ctx context.Context) (save, load float64, err error) {
+	ctx, c, err := newCluster(ctx, b.options, b.data, "valkey")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer c.close()
+	if _, err := c.startValkey(ctx, 0, nil); err != nil {
+		return 0, 0, err
+	}
+	c.clients.use(c.addr(0, redisPort))
+	if err := c.clients.load(ctx); err != nil {
+		return 0, 0, err
+	}
+	loadCtx, stopClients := context.WithCancel(ctx)
+	c.clients.steady(loadCtx, lightRate)
+	used, err := b.command(ctx, b.valkeyCLI(), "-h", "127.0.0.1", "-p", strconv.Itoa(c.port(0, redisPort)), "--rdb", filepath.Join(c.dataDir(0), "copy.rdb"))
+	stopClients()
+	if err != nil {
+		return 0, 0, err
+	}
+	c.killAll()
+	began := time.Now()
+	_, err = c.startValkey(ctx, 0, []string{"\nloading:0", fmt.Sprintf("db0:keys=%d,", b.data.keys)}, "--dbfilename", "copy.rdb")
+	return used.seconds, time.Since(began).Seconds(), err
+}
+
+// startValkey starts a server, and returns its reply to INFO once that has the wanted texts.
+func (c *cluster) startValkey(ctx context.Context, server int, wanted []string, args ...string) (reply string, err error) {
+	if err := os.MkdirAll(c.dataDir(server), 0o700); err != nil {
+		return "", err
+	}
+	// By default, a primary waits 5 s for more replicas, which would flatter Chord.
+	args = append(args, "--repl-diskless-sync-delay", "0", "--save", "", "--dir", c.dataDir(server),
+		"--bind", "127.0.0.1", "--port", strconv.Itoa(c.port(server, redisPort)))
+	if err := c.run(server, c.options.valkey, args...); err != nil {
+		return "", err
+	}
+	err = c.options.await(ctx, c.options.valkey, func(ctx context.Context) (err error) {
+		reply, err = info(ctx, c.addr(server, redisPort))
+		for _, text := range wanted {
+			if err == nil && !strings.Contains(reply, text) {
+				err = fmt.Errorf("INFO lacks %q", text)
+			}
+		}
+		return err
+	})
+	return reply, err
 }
