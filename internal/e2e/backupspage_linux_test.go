@@ -60,14 +60,14 @@ func (m *machine) run(lines string) string {
 	return string(out)
 }
 
-// TestBackupsPage plays the backups of docs/backup.md through, with the commands that are there: three machines are
+// TestBackupsPage plays the backups of docs/server-backups.md through, with the commands that are there: three machines are
 // backed up while clients write, and lost, and the ring comes back on three others, for the clients that it had.
 func TestBackupsPage(t *testing.T) {
 	fullTier(t)
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make machines")
 	}
-	page, err := os.ReadFile("../../docs/backup.md")
+	page, err := os.ReadFile("../../docs/server-backups.md")
 	if err != nil {
 		t.Fatal(err)
 	}

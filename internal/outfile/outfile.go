@@ -117,6 +117,9 @@ func (f *File) Discard() {
 	f.Close()
 }
 
+// SetPath changes where Commit puts the file, for a name that depends on the contents. The directory must be the same.
+func (f *File) SetPath(path string) { f.path = path }
+
 // Commit puts the file in its place, durably, and closes it. After an error the old one is as it was, unless the error
 // says something else.
 func (f *File) Commit() error {

@@ -33,14 +33,14 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "save", Arity: 1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "fails, because Chord writes no RDB file. Use [`chord backup`](backup.md) or `chord export`",
+			Differs: "fails, because Chord writes no RDB file. Use [`chord snapshot save`](backup.md) or `chord export`",
 		},
 		serve: save,
 	},
 	{
 		spec: spec{
 			Name: "bgsave", Syntax: "[SCHEDULE]", Arity: -1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "fails, because Chord writes no RDB file. Use [`chord backup`](backup.md) or `chord export`",
+			Differs: "fails, because Chord writes no RDB file. Use [`chord snapshot save`](backup.md) or `chord export`",
 		},
 		serve: save,
 	},
