@@ -30,7 +30,7 @@ See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
 		Args: cobra.ArbitraryArgs,
 		RunE: cli.Help,
 	}
-	cmd.AddCommand(newSnapshotVerify(a), newSnapshotRestore(a))
+	cmd.AddCommand(newSnapshotSave(a), newSnapshotVerify(a), newSnapshotRestore(a))
 	return cmd
 }
 

@@ -18,7 +18,7 @@ type Header struct {
 	Cluster    string         `json:"cluster"`
 	Placement  ring.Placement `json:"placement"`
 	DataFormat int            `json:"data_format"`  // the newest format that a record may have
-	Clock      uint64         `json:"clock,string"` // the latest Version.Time that the ring had issued
+	Clock      uint64         `json:"clock,string"` // a Version.Time; the ring had issued no later one
 }
 
 // Totals counts the contents of a snapshot.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
@@ -37,6 +38,8 @@ var callable = map[string]string{
 	"chord.v1.ProgramService/Run": "p", "chord.v1.ProgramService/Claim": "p", "chord.v1.ScriptService/Script": "p",
 	"chord.v1.ObserveService/Observe": "po", "chord.v1.BridgeService/Connect": "p", "chord.v1.SnapshotService/Snapshot": "o",
 	"chord.v1.AccessService/Enter": "n", "chord.v1.AccessService/Login": "ocl", "chord.v1.AccessService/Access": "o", "chord.v1.AccessService/Revoke": "o",
+	"chord.v1.RestoreService/CheckRestore": "o", "chord.v1.RestoreService/AdvanceRestore": "o",
+	"chord.v1.RestoreService/LoadRecords": "o", "chord.v1.RestoreService/FinishLoad": "o",
 	"grpc.health.v1.Health/Check": "poc", "grpc.health.v1.Health/Watch": "poc", "grpc.health.v1.Health/List": "poc",
 	"grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      "o",
 	"grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": "o",
@@ -59,6 +62,7 @@ func TestRights(t *testing.T) {
 	}
 	local := &self.Local{Addr: lis.Addr().String(), Config: node.DefaultConfig()}
 	self.SetLinks(local, noRoutes{})
+	restoring.Attach(local, restoring.NewFence(restoring.State{}, nil))
 	s := NewServer(local, nil, ServerOptions{Access: access.NewGuard(certificates(keys)), Admin: &AdminOptions{}, Observe: func(*chordv1.ObserveRequest) *chordv1.ObserveResponse { return nil }})
 	RegisterScripts(s, chordv1.UnimplementedScriptServiceServer{})
 	go func() { _ = s.Serve(lis) }()
