@@ -161,7 +161,8 @@ func (p *pod) start(ctx context.Context, stdout, stderr io.Writer, command []str
 	user := p.Spec.SecurityContext
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "/", p.environment(), stdout, stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: p.root(), Credential: &syscall.Credential{Uid: uint32(*user.RunAsUser), Gid: uint32(*user.RunAsGroup)}}
+	credential := &syscall.Credential{Uid: uint32(*user.RunAsUser), Gid: uint32(*user.RunAsGroup), Groups: []uint32{uint32(*user.FSGroup)}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: p.root(), Credential: credential}
 	network, err := os.Open("/run/netns/" + p.network())
 	if err != nil {
 		return nil, err
