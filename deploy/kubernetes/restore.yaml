@@ -27,7 +27,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           command: [/usr/bin/chord]
-          args: [snapshot, restore, "--server=chord-0.chord:7400", /snapshots] # or a file in it, if it has several rings
+          args: [snapshot, restore, "--server=chord-0.chord:7400", /snapshots] # or /snapshots/FILE
           workingDir: /snapshots
           env:
             - {name: CHORD_CONTEXT, value: /secret/secret}
