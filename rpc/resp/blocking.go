@@ -30,6 +30,8 @@ type blockedCommand struct {
 	busy    time.Duration // spent on attempts, as opposed to waiting
 
 	together bool       // it has several keys, and one program can use them all
+	claimed  bool       // its first attempt has made a claim on each key that had no waiting clients
+	overdue  bool       // it has timed out, and makes its last attempt
 	servedBy *waitQueue // whose round has ended its wait
 	deferred *pipeline  // holds the first attempt, if an event loop has sent it and attempt has not completed it
 	memory   argStore   // of args
@@ -133,10 +135,29 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 	for i, key := range c.Keys {
 		names[i] = c.prefix + string(key)
 	}
+	if c.wide() {
+		return s.awaitWide(c, names)
+	}
+	reply, err := s.tryKeys(c, names)
+	if err != nil || len(reply) > 0 {
+		return reply, err
+	}
+	return s.block(c, names)
+}
+
+// tryKeys tries each key in order, for a client that is in no wait queue. The reply is empty if it has found nothing.
+func (s *session) tryKeys(c *blockedCommand, names []string) ([]byte, error) {
+	var missing map[string]bool
 	for next := 0; next < len(names); {
 		i := next
-		step, needed := s.firstStep(c, i, names[i])
 		next++
+		if i == fewKeys && !c.together { // one round trip for the rest, instead of one for each
+			missing, _ = s.door.waitQueues.findMissing(names[i:], skipTimeout) // the attempts report any error
+		}
+		if missing[names[i]] {
+			continue
+		}
+		step, needed := s.firstStep(c, i, names[i])
 		if !needed && c.deferred == nil {
 			continue
 		}
@@ -155,13 +176,16 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 			return replies[0], nil
 		}
 	}
-	return s.block(c, names)
+	return nil, nil
 }
 
 // firstStep returns the step that tries key i, which has the given name in the ring, before the client waits. No step
 // is needed if earlier clients are about to take the key's elements.
 func (s *session) firstStep(c *blockedCommand, i int, name string) (step program.Step, needed bool) {
 	queues := &s.door.waitQueues
+	if c.overdue { // it has waited its turn
+		return c.step(program.Attempt, c.Keys[i], ticket{server: queues.server, insists: true, awaited: noKey}), true
+	}
 	insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
 	step = c.step(program.Attempt, c.Keys[i], ticket{server: queues.server, insists: insists})
 	busy, rightType := queues.busy(name, c.Form)
@@ -176,7 +200,7 @@ func (s *session) firstStep(c *blockedCommand, i int, name string) (step program
 	return step, true
 }
 
-// block waits in the queues of the keys, which the client has found empty. Its results are those of await.
+// block waits in the queues of the keys, which the client believes to be empty. Its results are those of await.
 func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
 	queues := &s.door.waitQueues
 	if !c.NoWait {
@@ -222,9 +246,13 @@ func (s *session) watchClient() {
 
 // step returns the step that tries one key for the command. It adds the command's times to the ticket.
 func (c *blockedCommand) step(kind program.Kind, key []byte, t ticket) program.Step {
-	step := program.Step{Kind: kind, RESP3: c.resp3, Prefix: c.prefix, Keys: [][]byte{key}, Args: c.args}
+	step := program.Step{Kind: kind, RESP3: c.resp3, Prefix: c.prefix, Keys: [][]byte{key}, Args: c.stepArgs()}
 	if !c.NoWait {
 		t.waited, t.timeout = time.Since(c.began), c.Timeout
+		t.standing = c.wide()
+		if t.standing && c.Timeout > 0 {
+			t.timeout += t.waited
+		}
 		step.Ticket = t.encode()
 	}
 	return step
@@ -272,11 +300,6 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	}
 	began := time.Now()
 	ctx := door.Own(s.door.waitQueues.popTimeouts.After(began))
-	if !g.mayWrite && steps[0].Ticket != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, announceTimeout)
-		defer cancel()
-	}
 	if memory := quota.From(commands[0].client); memory != nil {
 		ctx = memory.Account().Attach(ctx)
 	}

@@ -1,9 +1,6 @@
 package resp
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // A worker usually blocks on the same key again as soon as it has handled a job. A queue without clients
 // therefore keeps its watch for a while, which saves a lookup, a new stream and an attempt for every job.
@@ -15,6 +12,9 @@ const (
 	maxIdleChanges = 16
 	// maxIdleQueues limits the watches of keys that are used only once, such as the reply lists of remote calls.
 	maxIdleQueues = 256
+	// maxIdleKeys is how far the keys of one command can raise that limit. The watches of all queues must fit in the
+	// server's limit; see maxWaitQueues.
+	maxIdleKeys = 4096
 )
 
 // moment is a logical time. It advances whenever a key may have changed, or the last client leaves a queue.
@@ -34,12 +34,13 @@ func (l *waitQueues) touch(q *waitQueue) {
 	q.touched = l.clock
 }
 
-// park keeps the watch of a queue that its last client has left. The caller holds the lock.
-func (l *waitQueues) park(q *waitQueue) {
+// park keeps the watch of a queue that its last client has left. keys is the number of that client's keys, all of which
+// it will need again. The caller holds the lock.
+func (l *waitQueues) park(q *waitQueue, keys int) {
 	if l.byKey[q.queueName] != q { // its watch has failed
 		return
 	}
-	if len(l.idle) == maxIdleQueues {
+	if len(l.idle) >= maxIdleQueues+min(keys-1, maxIdleKeys) {
 		l.close(l.idle[0])
 	}
 	l.touch(q) // a client that has found the queue busy has made no attempt
@@ -62,7 +63,7 @@ func (l *waitQueues) unpark(q *waitQueue) {
 	}
 	q.expiry.Stop()
 	q.expiry, q.due, q.size, q.pause = nil, false, minRound, 0
-	l.idle = slices.DeleteFunc(l.idle, func(other *waitQueue) bool { return other == q })
+	l.idle = removeItem(l.idle, q)
 }
 
 func (q *waitQueue) isIdle() bool { return q.expiry != nil }

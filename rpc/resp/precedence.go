@@ -90,7 +90,8 @@ func (s *session) yield(ctx context.Context, cmd *command, args [][]byte) {
 		ahead = l.occupied()
 	default:
 		keys := cmd.keysIn(args)
-		if !slices.ContainsFunc(keys, l.awaited.mayContain) {
+		widePop := len(keys) > fewKeys && cmd.ParseBlocking != nil && cmd.Flags&redis.Blocks != 0 && !s.pipeline.atomic // see awaitWide
+		if widePop || !slices.ContainsFunc(keys, l.awaited.mayContain) {
 			return
 		}
 		named, ahead = l.affecting(cmd, s.prefix(), keys)
@@ -238,8 +239,8 @@ func (l *waitQueues) serveFirst(ctx context.Context, queues []*waitQueue) {
 }
 
 // serveOlder waits until the clients that are ahead of a round's leader on the keys that it prefers have made an
-// attempt. The leader could otherwise take their elements.
-func (l *waitQueues) serveOlder(r *round) {
+// attempt. The leader could otherwise take their elements. It skips the keys that have just been found missing.
+func (l *waitQueues) serveOlder(r *round, missing map[string]bool) {
 	leader, until := r.waiters[0], time.Now().Add(maxYield)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,7 +250,9 @@ func (l *waitQueues) serveOlder(r *round) {
 		if q == r.queue {
 			return
 		}
-		l.awaitAttempts(q, now, leader, until)
+		if !missing[q.key] {
+			l.awaitAttempts(q, now, leader, until)
+		}
 	}
 }
 

@@ -2,12 +2,15 @@ package resp
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // round is one attempt for each of the first clients of a queue.
@@ -17,6 +20,8 @@ type round struct {
 	// announces is set if the key does not exist. The round then only tells the owner how long the first client has
 	// waited, because the owner could otherwise give every element to a nearer server before this one sees it.
 	announces bool
+	// announced holds the queues of such a round: its own, and all others in which its client has an announcement due.
+	announced []*waitQueue
 	// covers is the moment up to which the round sees all writes. It is 0 if clients of a stream remain untried.
 	covers moment
 }
@@ -37,6 +42,11 @@ func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
 		return nil, false
 	}
 	q := r.queue
+	if r.announces {
+		r.announced = w.takeAnnouncements()
+	} else {
+		q.claimed = time.Time{} // a pop uses up the claim
+	}
 	q.due, q.changed, q.running = false, false, true
 	if q.stream {
 		if r.waiters = q.takeUntried(); len(q.untried) == 0 {
@@ -45,17 +55,37 @@ func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
 		return r, false
 	}
 	r.covers = l.clock
+	size := q.size
+	if w.command.wide() && !q.backlog { // attempts are expensive, and one more shows whether elements remain
+		size = min(size, countFound(w.queues)+1)
+	}
 	for _, other := range q.clients {
 		if other.command.Form != w.command.Form {
 			continue
 		}
-		full := len(r.waiters) == q.size || len(r.waiters) > 0 && r.announces
+		full := len(r.waiters) == size || len(r.waiters) > 0 && r.announces
 		if full || other.inRound || !w.command.sharesRound(other.command, q) {
 			break
 		}
 		other.inRound, r.waiters = true, append(r.waiters, other)
 	}
 	return r, false
+}
+
+// takeAnnouncements returns the queues in which the client must lead an announcement, and counts those as made. The
+// client must have no other round due.
+func (w *waiter) takeAnnouncements() (queues []*waitQueue) {
+	var claimed time.Time
+	if w.command.wide() {
+		claimed = w.command.deadlineFrom(time.Now())
+	}
+	for _, q := range w.queues {
+		if q.due && !q.running && q.first() == w {
+			q.due, q.changed, q.claimed = false, false, claimed
+			queues = append(queues, q)
+		}
+	}
+	return queues
 }
 
 // onlyAnnounces reports whether the next round has no reason to expect an element.
@@ -83,7 +113,7 @@ func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
 			w.signal() // another of its keys may be due
 		}
 	}
-	q.running = false
+	q.running, q.backlog = false, q.found && served == len(r.waiters)
 	if !r.announces && (q.stream || served < len(r.waiters)) {
 		q.tried = max(q.tried, r.covers)
 	}
@@ -120,21 +150,34 @@ func (s *session) lead(r *round) {
 	case r.queue.stream:
 		err = s.leadStreams(r, replies)
 	case r.announces:
-		err = s.announce(r)
+		s.announce(r)
+		err = nil
 	default:
 		err = s.leadPops(r, replies)
 	}
 }
 
-// announce tells the owner how long the client of a round has waited.
-func (s *session) announce(r *round) error {
-	if !s.door.atOwner() {
-		return nil
-	}
+// announce tells the owners, in one batch, how long the client of a round has waited. It ignores failures.
+func (s *session) announce(r *round) {
 	c := r.waiters[0].command
-	step := c.step(program.Check, c.Keys[c.index(r.queue)], ticket{server: s.door.waitQueues.server})
-	_, err := s.attempt(r.queue.key, []*blockedCommand{c}, []program.Step{step})
-	return err
+	if !s.door.atOwner() || c.client.Err() != nil {
+		return
+	}
+	var groups []*group
+	for _, q := range r.announced {
+		name := []byte(q.key)
+		if len(groups) == 0 || !c.together {
+			groups = append(groups, new(group))
+		}
+		g := groups[len(groups)-1]
+		step := c.step(program.Check, name[len(c.prefix):], ticket{server: s.door.waitQueues.server})
+		g.keys, g.program.Steps = append(g.keys, name), append(g.program.Steps, step)
+	}
+	ctx, cancel := context.WithTimeout(door.Own(context.Background()), announceTimeout)
+	defer cancel()
+	x := s.newDispatch(ctx, true)
+	x.rights = nil // see checkBlocking
+	x.runAll(nil, groups)
 }
 
 // index returns the position of a queue's key among the keys of the command.
@@ -158,9 +201,18 @@ func (c *blockedCommand) sharesRound(other *blockedCommand, q *waitQueue) bool {
 // leadPops sets the reply of each client that gets an element. A client pops from its first key that is not empty, and
 // the watch of that key may not have reported yet, so a client also tries the keys that it prefers to the round's.
 func (s *session) leadPops(r *round, replies [][]byte) error {
-	s.door.waitQueues.serveOlder(r)
-	leader := r.waiters[0].command
+	queues, leader := &s.door.waitQueues, r.waiters[0].command
+	var missing map[string]bool
+	if leader.wide() {
+		if names := queues.costlyPreferences(r); len(names) > 1 {
+			missing, _ = queues.findMissing(names, skipTimeout) // the attempts report any error
+		}
+	}
+	queues.serveOlder(r, missing)
 	for _, key := range leader.preferredApart(r.queue) {
+		if missing[leader.prefix+string(key)] {
+			continue
+		}
 		if err := s.popForUnserved(r, key, replies); err != nil {
 			return err
 		}
@@ -183,7 +235,11 @@ func (s *session) popForUnserved(r *round, key []byte, replies [][]byte) error {
 		if c.together {
 			keys = c.Keys[:c.index(r.queue)+1]
 		}
-		step := c.step(program.Attempt, key, ticket{server: s.door.waitQueues.server, insists: len(keys) > 1 || name != r.queue.key})
+		t := ticket{server: s.door.waitQueues.server, insists: len(keys) > 1 || name != r.queue.key}
+		if c.wide() {
+			t.awaited = r.queue.key
+		}
+		step := c.step(program.Attempt, key, t)
 		step.Keys = keys
 		commands, steps, places = append(commands, c), append(steps, step), append(places, i)
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"sync"
@@ -46,7 +47,8 @@ type claim struct {
 	since   time.Time // when the server's first client began to wait
 	until   time.Time // when that client's timeout expires; zero if it has none
 	renewed time.Time
-	insists bool // see ticket
+
+	insists, standing bool // see ticket
 }
 
 // ticket describes a blocked client to the owner. It holds durations, because the servers' clocks may differ.
@@ -56,26 +58,41 @@ type ticket struct {
 	// insists makes the attempt wait for older claims (see reserved) instead of finding the key empty. Those claims may
 	// be from clients that have left, and this client would time out or pop from a key that it ranks lower.
 	insists bool
+	// standing makes a claim stand for the server's later clients too, so that the server need not renew it on each key
+	// whenever a client times out. The timeout then covers those clients, and they inherit the age of the claim.
+	standing bool
+	// awaited is the key, in the ring, for which a wide pop was woken. If it is set, the attempt waits for its turn on
+	// that key, and ignores the claims on the others. In a burst, each server would otherwise find some element reserved
+	// for another, and would keep repeating its expensive program.
+	awaited string
 }
 
+// ticketBytes is the size of a ticket without standing and awaited, which earlier releases neither send nor read.
 const ticketBytes = 25
 
 func (t ticket) encode() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketBytes), t.server)
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketBytes+1+len(t.awaited)), t.server)
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(t.waited)), uint64(t.timeout))
+	b = append(b, 0, 0)
 	if t.insists {
-		return append(b, 1)
+		b[24] = 1
 	}
-	return append(b, 0)
+	if t.standing {
+		b[25] = 1
+	}
+	return append(b, t.awaited...)
 }
 
-// claimOf decodes a ticket. Later releases may append to it.
+// awaitedKey returns the field awaited of an encoded ticket.
+func awaitedKey(ticket []byte) []byte { return ticket[min(len(ticket), ticketBytes+1):] }
+
+// claimOf decodes a ticket.
 func claimOf(b []byte, now time.Time) (c claim, ok bool) {
 	if len(b) < ticketBytes {
 		return c, false
 	}
 	c = claim{server: binary.BigEndian.Uint64(b), since: now.Add(-time.Duration(binary.BigEndian.Uint64(b[8:]))), renewed: now}
-	c.insists = b[24] != 0
+	c.insists, c.standing = b[24] != 0, len(b) > ticketBytes && b[25] != 0
 	if timeout := time.Duration(binary.BigEndian.Uint64(b[16:])); timeout > 0 {
 		c.until = c.since.Add(timeout)
 	}
@@ -87,6 +104,9 @@ func (t *turns) allow(key, ticket []byte, elements int, now time.Time) bool {
 	mine, ok := claimOf(ticket, now)
 	if !ok {
 		return true
+	}
+	if awaited := awaitedKey(ticket); len(awaited) > 0 {
+		mine.insists = !bytes.Equal(key, awaited)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,7 +128,7 @@ func (t *turns) allow(key, ticket []byte, elements int, now time.Time) bool {
 // yields to the older claims of other servers. Any other client has a claim of its own, and waits for its turn.
 func (t *turns) reserved(key, ticket []byte, now time.Time) bool {
 	mine, blocks := claimOf(ticket, now)
-	if t.claimed.Load() == 0 || blocks && !mine.insists {
+	if t.claimed.Load() == 0 || blocks && !mine.insists || len(awaitedKey(ticket)) > 0 {
 		return false
 	}
 	t.mu.Lock()
@@ -122,8 +142,9 @@ func (t *turns) reserved(key, ticket []byte, now time.Time) bool {
 	if len(c.list) == 0 {
 		t.drop(string(key))
 	}
+	since := c.seniority(mine, now)
 	reserved := slices.ContainsFunc(c.list, func(other claim) bool {
-		return !blocks || other.server != mine.server && other.since.Before(mine.since)
+		return !blocks || other.server != mine.server && other.since.Before(since)
 	})
 	if reserved && (c.kept.IsZero() || abandoned) {
 		c.kept = now
@@ -135,6 +156,18 @@ func (t *turns) reserved(key, ticket []byte, now time.Time) bool {
 func (t *turns) drop(key string) {
 	delete(t.byKey, key)
 	t.claimed.Store(int32(len(t.byKey)))
+}
+
+// seniority returns since when a client counts as waiting. Standing claims can be older than any client that still
+// waits, so all servers would yield to each other if their clients did not inherit that age.
+func (c *claims) seniority(mine claim, now time.Time) time.Time {
+	for _, other := range c.list {
+		inherits := mine.standing && other.standing && other.server == mine.server && !c.void(other, now)
+		if inherits && other.since.Before(mine.since) {
+			return other.since
+		}
+	}
+	return mine.since
 }
 
 // abandoned reports whether elements have been kept for too long.
@@ -167,7 +200,7 @@ func (t *turns) add(key string) *claims {
 // allow reports whether the client may take one of the elements. Otherwise it records the client's claim.
 func (c *claims) allow(mine claim, elements int, now time.Time) bool {
 	abandoned := c.abandoned(now)
-	older, first := 0, mine
+	older, first, since := 0, mine, c.seniority(mine, now)
 	c.list = slices.DeleteFunc(c.list, func(other claim) bool {
 		switch {
 		case other.server == mine.server:
@@ -177,7 +210,7 @@ func (c *claims) allow(mine claim, elements int, now time.Time) bool {
 			return true
 		case c.void(other, now):
 			return true
-		case other.since.Before(mine.since):
+		case other.since.Before(since):
 			older++
 		}
 		return false

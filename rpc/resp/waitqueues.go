@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/deadline"
@@ -42,6 +43,8 @@ type waitQueues struct {
 	clock moment
 	wait  int // clients
 
+	trying atomic.Int32 // wide pops that are making their first attempts
+
 	// See precedence.go.
 	awaited awaitedKeys
 	sources map[string]map[string]int32 // the number of blocked moves, by destination and source
@@ -70,6 +73,12 @@ type waitQueue struct {
 	wanted   moment        // a command waits until tried reaches it
 	tried    moment        // the start of the last round that left no client with something to get
 	progress chan struct{} // closed when a round ends or a client leaves; may be nil
+
+	// See widepops.go.
+	backlog bool      // the last round has served all its clients, and the key still exists
+	claimed time.Time // until when the owner keeps a standing claim of this server
+	missing moment    // the start of the last survey that did not find the key
+	survey  *survey   // the latest, while it is in flight
 
 	// While the queue has no clients.
 	expiry      *time.Timer
@@ -122,8 +131,12 @@ func (q *waitQueue) first() *waiter {
 
 // schedule makes a round due.
 func (q *waitQueue) schedule() {
+	w := q.first()
 	q.due = q.known || q.urgent()
-	if w := q.first(); w != nil && q.due {
+	if w != nil && w.command.wide() && q.onlyAnnounces() {
+		q.due = q.claimed.Before(w.command.deadlineFrom(w.command.began))
+	}
+	if w != nil && q.due {
 		w.signal()
 	}
 }
@@ -148,7 +161,7 @@ func (l *waitQueues) waiting() int {
 
 // join appends a client to the queues of its keys. The caller must call leave.
 func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
-	w := &waiter{command: c, wake: make(chan struct{}, 1)}
+	w := &waiter{command: c, queues: make([]*waitQueue, 0, len(keys)), wake: make(chan struct{}, 1)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait++
@@ -173,7 +186,14 @@ func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
 // enqueue appends a client to one queue. The client needs another attempt, unless the watch has been open since before
 // its first attempt and has reported nothing. The caller holds the lock.
 func (l *waitQueues) enqueue(q *waitQueue, w *waiter) {
-	tried := q.known && q.touched <= w.command.arrived && (q.stream || q.isIdle() && !q.found)
+	c := w.command
+	tried := q.known && q.touched <= c.arrived && (q.stream || q.isIdle() && !q.found) && !c.wide()
+	if len(q.clients) == 0 {
+		q.claimed = time.Time{}
+		if c.wide() && c.claimed && q.touched <= c.arrived {
+			q.claimed = c.deadlineFrom(c.began)
+		}
+	}
 	l.unpark(q)
 	w.queues, q.clients = append(w.queues, q), append(q.clients, w)
 	if tried {
@@ -225,15 +245,25 @@ func (l *waitQueues) remove(w *waiter) {
 	for _, q := range w.queues {
 		q.advance()
 		wasFirst := q.first() == w
-		q.clients = slices.DeleteFunc(q.clients, func(other *waiter) bool { return other == w })
-		q.untried = slices.DeleteFunc(q.untried, func(other *waiter) bool { return other == w })
+		q.clients, q.untried = removeItem(q.clients, w), removeItem(q.untried, w)
 		if len(q.clients) == 0 {
-			l.park(q)
+			l.park(q, len(w.queues))
 		} else if wasFirst {
 			q.schedule()
 		}
 	}
 	w.queues = nil
+}
+
+// removeItem removes an item from a list. That takes constant time for the first item, which is the usual one to leave.
+func removeItem[T any](list []*T, item *T) []*T {
+	i := slices.Index(list, item)
+	if i < 0 {
+		return list
+	}
+	copy(list[1:], list[:i])
+	list[0] = nil
+	return list[1:]
 }
 
 // scheduleLater makes a round due after a pause, if the key still has elements by then. The caller holds the lock.
@@ -269,6 +299,7 @@ func (l *waitQueues) open(name queueName) *waitQueue {
 			defer l.mu.Unlock()
 			news := q.known || r.Found // the first client has just told the owner that it waits
 			q.known, q.found, q.form, q.pause = true, r.Found, r.Form, 0
+			q.backlog = q.backlog && r.Found
 			l.touch(q)
 			if q.idleChanges++; q.isIdle() && q.idleChanges >= maxIdleChanges {
 				l.close(q)
@@ -277,7 +308,7 @@ func (l *waitQueues) open(name queueName) *waitQueue {
 				q.retryAll()
 			}
 			if news || q.stream {
-				q.changed = true
+				q.changed, q.claimed = true, time.Time{}
 				q.schedule()
 			}
 			return nil
