@@ -15,9 +15,13 @@ import (
 )
 
 const (
-	// patience is how long a call to another process may take. Then that is left out until it answers again: what is
-	// published meanwhile, its clients miss.
+	// patience is how long a call to another process may take. After that, no command waits for it until it responds.
 	patience = 2 * time.Second
+	// keepFor is how long messages are kept for a server that does not respond.
+	keepFor = 10 * time.Second
+	// forgetAfter is how long such a server is remembered at least. It must exceed keepFor, because a repeated call from
+	// a forgotten server would be delivered again.
+	forgetAfter = time.Minute
 	// prompt is how long a command waits for other processes, whatever it asks them: less than any client waits for it.
 	prompt = time.Second
 	// look is how often a process looks who is next to it in the ring.
@@ -117,7 +121,8 @@ func (b *Bus) run() {
 		b.forget(next)
 		b.meet(next)
 		for _, p := range b.peers {
-			if time.Now().After(p.next) {
+			retry := p.down && (len(p.posts) > 0 || slices.Contains(next, p.addr))
+			if retry || time.Now().After(p.next) {
 				p.ask = true
 				b.call(p)
 			}
@@ -173,8 +178,9 @@ func (b *Bus) forget(next []string) {
 		}
 	}
 	for addr, p := range b.peers {
-		if p.down && !p.calling && !named[addr] {
+		if p.down && !p.calling && !named[addr] && time.Since(p.contact) > forgetAfter {
 			delete(b.peers, addr)
+			b.heed()
 		}
 	}
 }

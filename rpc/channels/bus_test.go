@@ -300,7 +300,7 @@ func TestFailures(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("somebody waits for the dead: %v", took)
 		}
-		time.Sleep(time.Minute) // they are forgotten
+		time.Sleep(2 * time.Minute) // they are forgotten
 		w.set(func() { w.mute["p02"] = false })
 		time.Sleep(20 * time.Second)
 		for _, addr := range []string{"p00", "p02", "p05"} {
@@ -342,8 +342,7 @@ func TestPrompt(t *testing.T) {
 	})
 }
 
-// A process that is slow, but answers, gets all that is published. One that stands still for a moment misses only the
-// messages of the call that has failed.
+// A process that is slow, but answers, gets all that is published. So does one that hangs for a moment.
 func TestSlow(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, 2)
@@ -365,14 +364,14 @@ func TestSlow(t *testing.T) {
 
 		w.set(func() { delete(w.slow, "p01"); w.mute["p01"] = true })
 		var publishing sync.WaitGroup
-		publishing.Go(func() { publish(w.buses["p00"], "a", "lost") })
+		publishing.Go(func() { publish(w.buses["p00"], "a", "repeated") })
 		time.Sleep(100 * time.Millisecond)
 		publishing.Go(func() { publish(w.buses["p00"], "a", "kept") })
 		time.Sleep(100 * time.Millisecond)
 		w.set(func() { w.mute["p01"] = false })
 		publishing.Wait()
 		time.Sleep(10 * time.Second)
-		hears(t, e, "kept")
+		hears(t, e, "repeated", "kept")
 	})
 }
 
@@ -471,15 +470,18 @@ func TestLostAnswers(t *testing.T) {
 			defer w.mu.Unlock()
 			return r.IntN(3) == 0
 		}
-		e := new(ear)
+		e, seen := new(ear), make(map[string]bool)
 		for i := range 200 {
 			topic := channels.Topic{Name: fmt.Sprint(i % 7)}
 			if err := w.buses["p00"].Subscribe(e, []channels.Topic{topic}, func(channels.Topic) {}); err != nil {
 				t.Fatal(err)
 			}
 			publish(w.buses["p01"], topic.Name, fmt.Sprint(i))
-			if heard := e.take(); len(heard) > 1 {
-				t.Fatalf("heard %q", heard)
+			for _, text := range e.take() {
+				if seen[text] {
+					t.Fatalf("heard %q twice", text)
+				}
+				seen[text] = true
 			}
 			if i%3 == 0 {
 				w.buses["p00"].Unsubscribe(e, topic)

@@ -5,6 +5,10 @@
 // publishes a message, the client's server sends the message directly to each server that has a subscriber. Delivery is
 // at most once.
 //
+// A message stays in the sender's queue until the other server has acknowledged it, and a failed call is repeated. If
+// the queue gets too long or too old, the sender drops messages and reports their topics in its next call. The other
+// server then disconnects the subscribers of those topics. See docs/decisions/0051-many-clients.md.
+//
 // Keyspace notifications are delivered like other messages. When a key is deleted or expires, the server that owns the
 // key publishes the notification, provided that some client in the ring has subscribed to keyspace notifications.
 // If clients have enabled more events than those two, their server reads all events from the change feed instead.

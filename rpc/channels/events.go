@@ -23,7 +23,8 @@ const (
 type events struct {
 	messages []*Message
 	bytes    int
-	telling  bool // a task publishes them
+	missed   *wants // the numbers of those that were dropped; may be nil
+	telling  bool   // a task publishes them
 }
 
 // notifications returns the messages for a change, which refer to its key. Chord's internal keys have none.
@@ -65,7 +66,7 @@ func (b *Bus) heed() {
 
 // Gone publishes a keyspace notification for a key that was deleted or has expired. Gone does not block, and publishes
 // nothing for the keys that Chord uses internally. If more than 64 MiB of notifications are already queued, the new
-// notification is dropped.
+// notification is dropped; see [Listener].
 func (b *Bus) Gone(key []byte, expired bool) {
 	change := feed.Change{Key: bytes.Clone(key), Event: feed.Del}
 	if expired {
@@ -77,7 +78,15 @@ func (b *Bus) Gone(key []byte, expired bool) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.events.bytes > maxLate || b.life.Err() != nil {
+	if b.life.Err() != nil {
+		return
+	}
+	if b.events.bytes > maxLate {
+		for _, m := range messages {
+			for _, number := range numbersOf(m) {
+				b.events.missed = b.events.missed.with(number)
+			}
+		}
 		return
 	}
 	b.events.messages = append(b.events.messages, messages...)
@@ -92,7 +101,7 @@ func (b *Bus) Gone(key []byte, expired bool) {
 func (b *Bus) tellEvents() {
 	for {
 		b.mu.Lock()
-		messages := b.events.messages
+		messages, missed := b.events.messages, b.events.missed
 		b.events = events{telling: len(messages) > 0}
 		b.mu.Unlock()
 		if len(messages) == 0 {
@@ -101,6 +110,21 @@ func (b *Bus) tellEvents() {
 		for some := range slices.Chunk(messages, maxPosts) { // the lock is not held for long
 			b.Publish(some)
 		}
+		if missed != nil {
+			b.reportMissed(missed)
+		}
+	}
+}
+
+// reportMissed informs the subscribers on all servers that messages with some numbers were never published.
+func (b *Bus) reportMissed(missed *wants) {
+	b.here.reportMissed(missed)
+	numbers := missed.differences(new(wants))
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range b.peers {
+		p.miss(numbers)
+		b.call(p)
 	}
 }
 

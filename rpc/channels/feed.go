@@ -48,15 +48,17 @@ func (b feedBus) Server() *follow.Server { return b.feed }
 func (b feedBus) Supersede(f *follow.Follower) { b.follower.Store(f) }
 
 func (b feedBus) Notify(c feed.Change, classes feed.Classes) {
+	topics := make(burst)
 	for _, m := range notifications(c, classes) {
-		b.here.deliver(m)
+		b.here.deliver(m, topics)
 	}
+	b.here.endBurst(topics)
 }
 
 // deliver is here.deliver for a message from the server at addr. It skips a notification that the feed carries too.
-func (b *Bus) deliver(addr string, m *Message) (receivers int) {
+func (b *Bus) deliver(addr string, m *Message, topics burst) (receivers int) {
 	if f := b.follower.Load(); f != nil && m.Audience != AllPorts && f.Reads(addr) {
 		return 0
 	}
-	return b.here.deliver(m)
+	return b.here.deliver(m, topics)
 }

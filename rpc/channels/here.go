@@ -62,7 +62,9 @@ type News struct {
 	Notices [2]*door.Notice
 }
 
-// Listener is a subscriber.
+// Listener is a subscriber. It may have two more methods, to which the rules for Hear apply too:
+//   - EndOfNews() follows each burst of calls of Hear, so that the subscriber can send the messages together.
+//   - Missed() reports that a server has dropped messages that may have been for the subscriber.
 type Listener interface {
 	// Hear is called by the Bus to deliver a message to the subscriber. Hear must not block, and must not add or remove
 	// subscriptions.
@@ -105,6 +107,7 @@ func (h *here) confirm(l Listener, topics []Topic, early *backlog, told func(Top
 	for _, n := range early.news {
 		l.Hear(n)
 	}
+	endNews(l)
 	return repeated
 }
 
@@ -130,6 +133,7 @@ func (h *here) add(l Listener, t Topic) (added bool) {
 func (h *here) remove(l Listener, t Topic) (removed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	endNews(l) // a burst in progress will not find it
 	return h.drop(l, t)
 }
 
@@ -153,9 +157,33 @@ func (h *here) hasCapacity(bytes int) bool {
 	return h.bytes+bytes <= maxSubscribed
 }
 
+// burst holds the topics on which some messages have been delivered. It must be passed to endBurst.
+type burst map[Topic]struct{}
+
+// endBurst informs the subscribers of the topics that no more messages follow for now.
+func (h *here) endBurst(topics burst) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for t := range topics {
+		for l := range h.topics[t.Kind][t.Name] {
+			endNews(l)
+		}
+	}
+}
+
+func endNews(l Listener) {
+	if l, ok := l.(interface{ EndOfNews() }); ok {
+		l.EndOfNews()
+	}
+}
+
 // deliver gives a message to all who want it, and returns how many times.
-func (h *here) deliver(m *Message) (receivers int) {
+func (h *here) deliver(m *Message, topics burst) (receivers int) {
 	h.wanted(m, func(t Topic, by map[Listener]struct{}) {
+		if len(by) == 0 {
+			return
+		}
+		topics[t] = struct{}{}
 		receivers += len(by)
 		n := &News{Topic: t, Message: m}
 		for l := range by {
@@ -163,6 +191,27 @@ func (h *here) deliver(m *Message) (receivers int) {
 		}
 	})
 	return receivers
+}
+
+// reportMissed informs the subscribers of all topics with one of the numbers, which may be nil.
+func (h *here) reportMissed(missed *wants) {
+	if missed == nil {
+		return
+	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for kind, names := range h.topics {
+		for name, listeners := range names {
+			if !missed.has(Topic{Kind(kind), name}.number()) {
+				continue
+			}
+			for l := range listeners {
+				if l, ok := l.(interface{ Missed() }); ok {
+					l.Missed()
+				}
+			}
+		}
+	}
 }
 
 // wanted names the topics that a message is for, and who has subscribed to them.

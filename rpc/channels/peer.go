@@ -3,7 +3,6 @@ package channels
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,8 +14,9 @@ import (
 // keep their order, and many cost little more than one.
 type peer struct {
 	addr     string
-	down     bool // it does not answer: nobody waits for it
-	answered bool // it has said what its clients want to hear
+	down     bool      // it does not answer: nobody waits for it
+	answered bool      // it has said what its clients want to hear
+	contact  time.Time // of the latest successful call in either direction
 	next     time.Time
 	pause    time.Duration // between calls while it is down
 	around   []string      // whom it knows
@@ -33,44 +33,26 @@ type peer struct {
 
 	calling   bool // a call is under way
 	ask, tell bool // there has to be another: to hear of it and others, or to tell it what is wanted here
-	posts     []*post
-	waiting   int // bytes of posts
+	outbox
 
 	inbox sync.Mutex // held while what it has sent is delivered
 	last  relayed    // protected by inbox
 }
 
-// relayed is the latest Relay that a server has sent here. The server repeats it if a change of the route loses the
-// response.
+// relayed is the latest Relay that a server has sent here. The server repeats it if the response is lost.
 type relayed struct {
 	process, turn uint64
 	response      *chordv1.RelayResponse
 }
-
-// post is a message on its way to a process.
-type post struct {
-	*chordv1.Publication
-	of *publishing
-	i  int // of the message
-}
-
-// size is how many bytes a post takes, roughly.
-func (p *post) size() int { return len(p.GetChannel()) + len(p.GetMessage()) + overhead }
-
-// In one call.
-const (
-	maxPosts     = 1000
-	maxPostBytes = 1 << 20 // unless a single one has more
-)
 
 // heard reports whether the process knows that a number is wanted here, and will not be told otherwise.
 func (p *peer) heard(number uint32) bool {
 	return p.knows > 0 && p.told.has(number) && (!p.calling || p.telling.has(number))
 }
 
-// wantsAny reports whether a process that answers wants to hear one of some numbers.
+// wantsAny reports whether a process wants to hear one of some numbers.
 func (p *peer) wantsAny(numbers []uint32) bool {
-	return !p.down && p.version > 0 && p.wants.any(numbers)
+	return p.version > 0 && p.wants.any(numbers)
 }
 
 // call has a process told what there is to tell. The caller holds the lock.
@@ -80,9 +62,9 @@ func (b *Bus) call(p *peer) {
 	}
 	p.calling = true
 	b.tasks.Go(func() {
-		for q, posts := b.request(p); q != nil; q, posts = b.request(p) {
+		for q := b.request(p); q != nil; q = b.request(p) {
 			answer, err := b.send(p.addr, q)
-			b.settle(p, q, posts, answer, err)
+			b.settle(p, q, answer, err)
 		}
 	})
 }
@@ -90,7 +72,7 @@ func (b *Bus) call(p *peer) {
 // redial is how long a process is tried again that was not reached: a connection may have been closed for want of use.
 const redial = 300 * time.Millisecond
 
-// send makes a call. What may have arrived is not sent again.
+// send makes a call.
 func (b *Bus) send(addr string, q *chordv1.RelayRequest) (answer *chordv1.RelayResponse, err error) {
 	ctx, cancel := context.WithTimeout(b.life, patience)
 	defer cancel()
@@ -103,12 +85,20 @@ func (b *Bus) send(addr string, q *chordv1.RelayRequest) (answer *chordv1.RelayR
 }
 
 // request returns the next call to a process, nil if there is nothing to say.
-func (b *Bus) request(p *peer) (*chordv1.RelayRequest, []*post) {
+func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !p.ask && !p.tell && len(p.posts) == 0 || b.life.Err() != nil {
+	failed := p.down || p.unsettled != nil
+	if failed && len(p.posts) > 0 && time.Since(p.posts[0].published) > keepFor {
+		p.dropAll()
+	}
+	needed := p.ask || p.tell || !p.down && (len(p.posts) > 0 || p.missed != nil)
+	if !needed || b.life.Err() != nil {
 		p.calling = false
-		return nil, nil
+		return nil
+	}
+	if p.unsettled != nil { // the same turn keeps the peer from delivering its messages twice
+		return p.unsettled
 	}
 	b.turn++
 	p.telling = b.wants
@@ -119,36 +109,25 @@ func (b *Bus) request(p *peer) (*chordv1.RelayRequest, []*post) {
 		Addr: b.setup.Addr, Process: b.process, Turn: b.turn, Ask: p.ask, Unaware: p.version == 0,
 		Wants: &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
 	}
-	n := 0
-	for size := 0; n < min(len(p.posts), maxPosts); n++ {
-		if size += p.posts[n].size(); n > 0 && size > maxPostBytes {
-			break
-		}
-		p.waiting -= p.posts[n].size()
-		q.Publications = append(q.Publications, p.posts[n].Publication)
-	}
-	posts := p.posts[:n]
-	p.posts, p.ask, p.tell = slices.Clone(p.posts[n:]), false, false
-	return q, posts
+	p.fill(q)
+	p.ask, p.tell = false, false
+	return q
 }
 
 // settle takes in the answer to a call.
-func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, posts []*post, answer *chordv1.RelayResponse, err error) {
+func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResponse, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	defer b.news.Broadcast()
 	defer b.heed()
-	for i, post := range posts {
-		receivers := 0
-		if i < len(answer.GetReceivers()) {
-			receivers = int(answer.GetReceivers()[i])
-		}
-		post.of.answered(post.i, receivers)
-	}
 	if err != nil {
 		b.leaveOut(p)
 		return
 	}
+	if p.unsettled == q {
+		p.acknowledge(answer.GetReceivers())
+	}
+	p.contact = time.Now()
 	p.down, p.pause, p.next = false, 0, time.Now().Add(greetEvery*time.Duration(max(manyProcesses, len(b.peers)))/manyProcesses)
 	p.told, p.knows = p.telling, q.GetWants().GetUntil()
 	if answer.GetUnaware() {
@@ -164,17 +143,16 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, posts []*post, answer *ch
 	p.answered = p.answered || q.GetAsk()
 }
 
-// leaveOut gives up a process until it answers again. What waits for it is still sent once, as it may only have stood
-// still. The caller holds the lock.
+// leaveOut stops waiting for a process until it answers again. Its messages stay queued. The caller holds the lock.
 func (b *Bus) leaveOut(p *peer) {
-	if p.down {
-		for _, post := range p.posts {
-			post.of.answered(post.i, 0)
-		}
-		p.posts, p.waiting = nil, 0
+	for _, post := range p.posts {
+		post.answer(0)
+	}
+	if len(p.unsettled.GetPublications()) == 0 {
+		p.abandonRequest()
 	}
 	p.tell, p.ask = false, !p.down // once more at once
-	p.down, p.version, p.knows = true, 0, 0
+	p.down, p.knows = true, 0
 	p.next = time.Now().Add(p.pause)
 	p.pause = min(max(2*p.pause, look/4), greetEvery)
 }

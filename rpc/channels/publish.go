@@ -1,7 +1,7 @@
 package channels
 
 import (
-	"slices"
+	"time"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
@@ -25,17 +25,19 @@ func (p *publishing) answered(i, receivers int) {
 // Messages from the same caller arrive in order. Each message is delivered at most once.
 //
 // Publish waits up to one second for other servers to respond. If a server does not respond in time, the counts omit
-// that server's subscribers. Those subscribers may receive the messages late or not at all.
+// that server's subscribers. Those subscribers receive the messages late or, if the server stays behind, not at all;
+// see [Listener].
 func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	ctx, cancel := b.promptly()
 	defer cancel()
 	b.enter(ctx)
 	all := &publishing{receivers: make([]int, len(messages)), over: make(chan struct{})}
 	b.post(all, messages)
-	here := make([]int, len(messages))
+	here, topics := make([]int, len(messages)), make(burst)
 	for i, m := range messages {
-		here[i] = b.deliver(b.setup.Addr, m)
+		here[i] = b.deliver(b.setup.Addr, m, topics)
 	}
+	b.here.endBurst(topics)
 	select {
 	case <-all.over:
 	case <-ctx.Done():
@@ -61,23 +63,32 @@ func (b *Bus) Receivers(m *Message) (receivers int) {
 func (b *Bus) post(all *publishing, messages []*Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	now := time.Now()
 	for i, m := range messages {
 		var posted *chordv1.Publication
 		numbers := numbersOf(m)
 		for _, p := range b.peers {
-			if !p.wantsAny(numbers) {
+			unknown := p.version == 0 && !p.down // it has yet to report its subscriptions
+			if !unknown && !p.wantsAny(numbers) {
+				continue
+			}
+			if p.down && p.waiting > maxKept {
+				p.miss(numbers)
 				continue
 			}
 			if posted == nil {
 				posted = &chordv1.Publication{Channel: m.Channel, Message: m.Text, Shard: m.Shard, Audience: uint32(m.Audience)}
 			}
-			waits := &post{posted, all, i}
+			waits := &post{Publication: posted, published: now, i: i}
 			p.posts, p.waiting = append(p.posts, waits), p.waiting+waits.size()
-			all.posts++
+			if !p.down {
+				waits.of = all
+				all.posts++
+			}
 		}
 	}
 	for _, p := range b.peers {
-		if len(p.posts) > 0 {
+		if len(p.posts) > 0 && !p.down {
 			b.call(p)
 		}
 	}
@@ -86,22 +97,12 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 	}
 }
 
-// maxLate is how many bytes may wait for a process for which nobody waits any more.
-const maxLate = 64 << 20
-
 // giveUp leaves messages to slow processes to themselves. Where too many wait already, they are not sent any more. The
 // caller holds the lock.
 func (b *Bus) giveUp(all *publishing) {
 	for _, p := range b.peers {
-		if p.waiting <= maxLate {
-			continue
+		if p.waiting > maxLate {
+			p.drop(func(waits *post) bool { return waits.of == all })
 		}
-		p.posts = slices.DeleteFunc(p.posts, func(waits *post) bool {
-			if waits.of != all {
-				return false
-			}
-			p.waiting -= waits.size()
-			return true
-		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -12,6 +13,10 @@ import (
 var _ chordv1.ChannelServiceServer = (*Bus)(nil)
 
 var errLate = errors.New("the request arrived out of order, after a newer one from the same server")
+
+// relaySlice is how long a Relay keeps delivering messages. With many subscribers, a whole request can take so long that
+// the caller would consider this server down, and could not announce its own subscriptions in time.
+const relaySlice = 100 * time.Millisecond
 
 // Relay implements ChannelService. It records the subscriptions of the calling server, and delivers the messages in the
 // request to local subscribers. A repetition of the latest request gets the same response, and delivers nothing.
@@ -23,7 +28,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	p.inbox.Lock()
 	defer p.inbox.Unlock()
 	if last := p.last; last.response != nil && last.process == q.GetProcess() && last.turn == q.GetTurn() {
-		return last.response, nil // after an error, the caller would stop sending messages here for a while
+		return last.response, nil
 	}
 	answer, err := b.take(p, q)
 	if err != nil {
@@ -32,9 +37,19 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	if q.GetAsk() {
 		answer.Around = b.around()
 	}
-	for _, m := range q.GetPublications() {
+	var missed *wants
+	for _, number := range q.GetMissed() {
+		missed = missed.with(number % allNumbers)
+	}
+	b.here.reportMissed(missed)
+	began, topics := time.Now(), make(burst)
+	defer b.here.endBurst(topics)
+	for i, m := range q.GetPublications() {
+		if i > 0 && q.GetDivisible() && time.Since(began) > relaySlice {
+			break
+		}
 		told := &Message{Channel: m.GetChannel(), Text: m.GetMessage(), Shard: m.GetShard(), Audience: Audience(m.GetAudience())}
-		receivers := b.deliver(p.addr, told)
+		receivers := b.deliver(p.addr, told, topics)
 		answer.Receivers = append(answer.Receivers, uint32(receivers))
 		if receivers == 0 {
 			b.unwanted(p, told)
@@ -61,13 +76,16 @@ func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, er
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.process != q.GetProcess() {
+		if p.process != 0 && p.down { // its clients have reconnected, and must not get old messages
+			p.reset()
+		}
 		p.process, p.turn, p.version = q.GetProcess(), 0, 0
 	}
 	defer b.heed()
 	if q.GetTurn() <= p.turn {
 		return nil, errLate
 	}
-	p.turn = q.GetTurn()
+	p.turn, p.contact = q.GetTurn(), time.Now()
 	answer := &chordv1.RelayResponse{Unaware: !p.hear(q.GetWants())}
 	if p.down { // it is there, after all
 		p.down, p.pause, p.ask = false, 0, true

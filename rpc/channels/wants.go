@@ -20,6 +20,15 @@ func (w *wants) has(number uint32) bool { return w[number/64]&(1<<(number%64)) !
 // change takes a number in, or out.
 func (w *wants) change(number uint32) { w[number/64] ^= 1 << (number % 64) }
 
+// with adds a number, and returns w. If w is nil, it returns a new set.
+func (w *wants) with(number uint32) *wants {
+	if w == nil {
+		w = new(wants)
+	}
+	w[number/64] |= 1 << (number % 64)
+	return w
+}
+
 // differences returns the numbers that only one of the two has.
 func (w *wants) differences(other *wants) (list []uint32) {
 	for i, word := range w {

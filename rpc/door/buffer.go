@@ -11,10 +11,13 @@ const (
 var buffers = sync.Pool{New: func() any { return &buffer{bytes: make([]byte, 0, smallBuffer)} }}
 
 type buffer struct {
-	bytes  []byte
-	ended  func()  // called when the buffer is given back; nil: nobody waits for that
-	notice *Notice // whose bytes these are; nil: they are the buffer's own
+	bytes   []byte
+	ended   func()      // called when the buffer is given back; nil: nobody waits for that
+	notices noticeBatch // in place of bytes
 }
+
+// size returns how many bytes the client will receive.
+func (b *buffer) size() int { return len(b.bytes) + b.notices.length }
 
 func getBuffer() *buffer { return buffers.Get().(*buffer) }
 
@@ -23,7 +26,7 @@ func (b *buffer) recycle() {
 		b.ended()
 		b.ended = nil
 	}
-	if size := cap(b.bytes); b.notice == nil && size >= smallBuffer && size <= keptBuffer {
+	if size := cap(b.bytes); size >= smallBuffer && size <= keptBuffer {
 		b.bytes = b.bytes[:0]
 		buffers.Put(b)
 	}

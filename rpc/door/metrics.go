@@ -45,7 +45,7 @@ func NewMetrics(protocol string) *Metrics {
 		conns:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "chord_door_connections", Help: "Open connections.", ConstLabels: labels}),
 		accepted: counter("chord_door_connections_total", "Accepted connections."),
 		refused:  counter("chord_door_refused_connections_total", "Connections rejected because the connection limit was reached."),
-		slow:     counter("chord_door_cut_connections_total", "Connections closed because the client did not read its replies or did not finish a command."),
+		slow:     counter("chord_door_cut_connections_total", "Connections closed because the client did not read its replies, did not finish a command, or missed pub/sub messages."),
 		panics:   counter("chord_door_panics_total", "Commands that panicked. Any value above 0 indicates a bug."),
 		in:       counter("chord_door_received_bytes_total", "Bytes received from clients."),
 		out:      counter("chord_door_sent_bytes_total", "Bytes sent to clients."),

@@ -26,7 +26,13 @@ type Teller interface {
 var _ Teller = (*conn)(nil)
 
 // Tell implements Teller.
-func (c *conn) Tell(n *Notice) { c.replies.tell(n) }
+func (c *conn) Tell(n *Notice) {
+	r := &c.replies
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addNotice(n)
+	r.sendPending()
+}
 
 // OnReplied sets a function that is called after replies have been sent or queued, so that a push message can follow
 // them. all says that every command so far has been answered. The function may be nil. It may call Tell, but must not
@@ -39,32 +45,122 @@ func (c *conn) replied(all bool) {
 	}
 }
 
-// perNotice is what it takes, besides its bytes, that a notice waits for a client. It does so for each.
-const perNotice = 100
+// The limits of a batch of notices. A larger notice is a batch of its own.
+const (
+	maxBatchBytes   = min(smallBuffer, maxDirectTLS)
+	maxBatchNotices = 256
+)
 
-// size returns how many bytes count for a buffer.
-func (b *buffer) size() int {
-	if b.notice != nil {
-		return len(b.bytes) + perNotice
-	}
-	return len(b.bytes)
+// The memory of a queued notice, besides its bytes.
+const (
+	perNotice    = 48
+	perRecipient = 16 // a pointer in a slice that may be half empty
+)
+
+// noticeBatch is consecutive notices for one client, which are sent with one write.
+type noticeBatch struct {
+	list   []*Notice
+	length int // in bytes
 }
 
-func (r *replies) tell(n *Notice) {
-	r.metrics.sent(len(n.bytes))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	written := 0
-	if !r.writing && r.err == nil {
-		written, r.err = r.socket.writeNow(n.bytes)
-	}
-	if r.err != nil || written == len(n.bytes) && !r.socket.behind() {
+func (b *noticeBatch) fits(n *Notice) bool {
+	return len(b.list) < maxBatchNotices && b.length+len(n.bytes) <= maxBatchBytes
+}
+
+func (b *noticeBatch) add(n *Notice) {
+	b.list, b.length = append(b.list, n), b.length+len(n.bytes)
+}
+
+// join passes the bytes of the batch to use, which must not keep them.
+func (b *noticeBatch) join(use func(bytes []byte)) {
+	if len(b.list) == 1 {
+		use(b.list[0].bytes)
 		return
 	}
-	r.put(&buffer{bytes: n.bytes, notice: n}, written)
-	if r.bytes > maxUnread || !r.memory.allows(r.bytes) {
-		r.cut, r.err = true, net.ErrClosed
-		r.metrics.cut()
-		r.socket.abort()
+	joined := getBuffer()
+	defer joined.recycle()
+	for _, n := range b.list {
+		joined.bytes = append(joined.bytes, n.bytes...)
 	}
+	use(joined.bytes)
+}
+
+// retain records that the notice is queued for another client, and returns the memory that this adds.
+func (n *Notice) retain() int {
+	if waiting := n.waiting.Add(1); waiting > 1 {
+		return perRecipient
+	}
+	return perRecipient + perNotice + len(n.bytes)
+}
+
+// release undoes retain, and returns the memory that this frees.
+func (n *Notice) release() int {
+	if waiting := n.waiting.Add(-1); waiting > 0 {
+		return perRecipient
+	}
+	return perRecipient + perNotice + len(n.bytes)
+}
+
+// The caller of the following methods holds the lock.
+
+// addNotice adds a notice to the pending batch or, if the client is behind, to the queue. A full batch is written by
+// the caller, so that a publisher cannot outrun the server's own writes.
+func (r *replies) addNotice(n *Notice) {
+	if !r.pending.fits(n) {
+		r.sendPending()
+	}
+	switch {
+	case r.err != nil:
+	case r.writing:
+		r.queueNotice(n)
+	default:
+		r.pending.add(n)
+		if r.pending.length >= maxBatchBytes {
+			r.sendPending()
+		}
+	}
+}
+
+// sendPending writes as much of the pending batch as it can without blocking, and queues the rest.
+func (r *replies) sendPending() {
+	if len(r.pending.list) == 0 {
+		return
+	}
+	batch, written := r.pending, 0
+	r.pending = noticeBatch{}
+	r.metrics.sent(batch.length)
+	batch.join(func(bytes []byte) { written, r.err = r.socket.writeNow(bytes) })
+	if r.err == nil && (written < batch.length || r.socket.behind()) {
+		r.put(&buffer{notices: batch}, written)
+		r.limitBacklog()
+	}
+}
+
+// queueNotice appends a notice to the queue. It leaves the first buffer alone, which the writer uses without the lock.
+func (r *replies) queueNotice(n *Notice) {
+	r.metrics.sent(len(n.bytes))
+	last := len(r.queue) - 1
+	extends := last > 0 && r.queue[last].notices.list != nil && r.queue[last].notices.fits(n)
+	if !extends {
+		r.put(new(buffer), 0)
+		last++
+	}
+	r.queue[last].notices.add(n)
+	r.bytes += len(n.bytes)
+	r.memory.hold(n.retain())
+	r.limitBacklog()
+}
+
+// limitBacklog disconnects a client that has too many unread notices. Unlike replies, they cannot be held back.
+func (r *replies) limitBacklog() {
+	if r.full() {
+		r.cutOff()
+	}
+}
+
+// cutOff disconnects the client, and sends it nothing more.
+func (r *replies) cutOff() {
+	r.cut, r.err, r.pending = true, net.ErrClosed, noticeBatch{}
+	r.metrics.cut()
+	r.socket.abort()
 }

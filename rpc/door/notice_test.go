@@ -51,7 +51,7 @@ func TestSlowListener(t *testing.T) {
 
 // Of what many are told, each takes memory for its place in the line, however short it is.
 func TestManyShortNotices(t *testing.T) {
-	const size, notices, memory = 8 << 20, 50_000, 32 << 20 // the first is more than the system takes for a client
+	const size, notices, memory = 8 << 20, 50_000, 24 << 20 // the first is more than the system takes for a client
 	clients, to := tellers(t, door.NewMemory(memory), 10)
 	tell := func(n *door.Notice) {
 		for _, each := range to {
@@ -68,7 +68,7 @@ func TestManyShortNotices(t *testing.T) {
 			kept++
 		}
 	}
-	if most := memory / (notices * 100); kept > most {
+	if most := (memory - 2*size - notices*48) / (notices * 16); kept > most {
 		t.Errorf("%d slow clients were kept, there is room for %d", kept, most)
 	}
 }

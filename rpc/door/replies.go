@@ -36,6 +36,9 @@ type replies struct {
 	large    int       // buffers in the queue that count against the budget for reads
 	watching bool      // a call of watch is scheduled
 	progress time.Time // when the current piece began to be written
+
+	pending    noticeBatch // precedes any later reply; empty while writing or err is set
+	subscriber subscriberState
 }
 
 func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
@@ -51,10 +54,11 @@ func (r *replies) send(b *buffer) {
 }
 
 // direct reports whether a reply can go straight to the socket. The caller holds the lock.
-func (r *replies) direct() bool { return !r.writing && r.err == nil }
+func (r *replies) direct() bool { return !r.writing && r.err == nil && len(r.pending.list) == 0 }
 
 // sendRest is send for a buffer whose first n bytes have been written. The caller holds the lock.
 func (r *replies) sendRest(b *buffer, n int) {
+	r.sendPending()
 	r.metrics.sent(len(b.bytes))
 	if r.direct() && n < len(b.bytes) {
 		more, err := r.socket.writeNow(b.bytes[n:])
@@ -72,11 +76,11 @@ func (r *replies) sendRest(b *buffer, n int) {
 func (r *replies) put(b *buffer, written int) {
 	r.queue = append(r.queue, b)
 	r.bytes += b.size()
-	if b.notice != nil && b.notice.waiting.Add(1) > 1 {
-		r.memory.hold(perNotice) // others hold its bytes
-	} else {
-		r.memory.hold(b.size())
+	held := len(b.bytes)
+	for _, n := range b.notices.list {
+		held += n.retain()
 	}
+	r.memory.hold(held)
 	if b.ended != nil {
 		if r.large++; !r.watching {
 			r.watching = true
@@ -112,11 +116,11 @@ func (r *replies) drop(b *buffer) {
 	if b.ended != nil {
 		r.large--
 	}
-	if b.notice != nil && b.notice.waiting.Add(-1) > 0 {
-		r.memory.hold(-perNotice)
-	} else {
-		r.memory.hold(-b.size())
+	freed := len(b.bytes)
+	for _, n := range b.notices.list {
+		freed += n.release()
 	}
+	r.memory.hold(-freed)
 }
 
 // write drains the queue, skipping done bytes of its first buffer, until it is empty or the client has stalled.
@@ -140,10 +144,16 @@ func (r *replies) write(done int) {
 		b := r.queue[0]
 		r.mu.Unlock()
 
-		err := r.writeAll(b.bytes[done:])
+		var err error
+		if b.notices.list == nil {
+			err = r.writeAll(b.bytes[done:])
+		} else {
+			b.notices.join(func(bytes []byte) { err = r.writeAll(bytes[done:]) })
+		}
 		done = 0
 
 		r.mu.Lock()
+		r.queue[0] = nil
 		r.queue = r.queue[1:]
 		r.drop(b)
 		if r.err = err; errors.Is(err, os.ErrDeadlineExceeded) {
@@ -161,7 +171,7 @@ func (r *replies) writeAll(b []byte) error {
 	for len(b) > 0 || r.socket.behind() {
 		r.mu.Lock()
 		r.progress = time.Now()
-		_ = r.socket.SetWriteDeadline(r.progress.Add(r.writeTimeout))
+		r.limitWrite()
 		r.mu.Unlock()
 		if len(b) == 0 {
 			return r.socket.catchUp()
@@ -216,6 +226,7 @@ func (r *replies) stalledFor() time.Duration {
 func (r *replies) flush() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.sendPending()
 	for r.writing {
 		r.fewer.Wait()
 	}

@@ -50,6 +50,7 @@ type Server struct {
 
 	rejections zerolog.Logger // logs at most one line per second
 	loops      eventLoops
+	flusher    flusher
 
 	mu        sync.Mutex
 	stopping  bool

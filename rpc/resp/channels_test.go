@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -167,5 +168,27 @@ func TestChannelRights(t *testing.T) {
 		writer.say("publish a/b x", ":1")
 		writer.say("publish b x", refused+"write a/ only")
 		writer.say("subscribe a/b", "*3 $9 subscribe $3 a/b :1")
+	})
+}
+
+// A subscriber for which another server has dropped messages is disconnected before the next message.
+func TestSubscriberWithGapIsDisconnected(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		ring := startRing(t, 2)
+		bus, sender := ring[0].Channels, ring[1].Core.Nodes()[0].Addr
+		c := open(t, ring[0], Config{Channels: bus})()
+		c.say("subscribe a", "*3 $9 subscribe $1 a :1")
+		wanted, err := bus.Relay(t.Context(), &chordv1.RelayRequest{Addr: sender, Turn: 1, Unaware: true})
+		if err == nil {
+			_, err = bus.Relay(t.Context(), &chordv1.RelayRequest{
+				Addr: sender, Turn: 2, Missed: wanted.GetWants().GetChanged(), Publications: []*chordv1.Publication{{Channel: []byte("a")}},
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
+			t.Errorf("got %q, %v", got, err)
+		}
 	})
 }

@@ -73,6 +73,13 @@ type subscriber struct {
 	topics   [channels.Shard + 1]map[string]struct{} // by kind
 }
 
+// subscriberConn is what the connections of a door.Server offer besides door.Teller.
+type subscriberConn interface {
+	Deliver(n *door.Notice)
+	Flush()
+	Abort()
+}
+
 // busy reports whether there is any subscription.
 func (c *subscriber) busy() bool {
 	return len(c.topics[channels.Channel])+len(c.topics[channels.Pattern])+len(c.topics[channels.Shard]) > 0
@@ -98,7 +105,27 @@ func (c *subscriber) Hear(n *channels.News) {
 	if *notice == nil {
 		*notice = door.NewNotice(encodeMessage(n, c.v3.Load()))
 	}
-	c.Tell(*notice)
+	if conn, ok := c.Teller.(subscriberConn); ok {
+		conn.Deliver(*notice)
+	} else {
+		c.Tell(*notice)
+	}
+}
+
+// EndOfNews sends the messages that Hear has collected; see channels.Listener.
+func (c *subscriber) EndOfNews() {
+	if conn, ok := c.Teller.(subscriberConn); ok {
+		conn.Flush()
+	}
+}
+
+// Missed disconnects a client that may have missed messages. The protocol has no other way to tell it.
+func (c *subscriber) Missed() {
+	if conn, ok := c.Teller.(subscriberConn); ok {
+		conn.Abort()
+	} else {
+		go c.Close() // which may block
+	}
 }
 
 // mayHear reports whether a client may receive a message. A keyspace notification requires read access to its key.

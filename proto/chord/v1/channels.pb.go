@@ -22,14 +22,18 @@ const (
 )
 
 type RelayRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`         // address of the caller
-	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"` // changes whenever the caller restarts
-	Turn          uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`        // increases with each call; a call that arrives after a later one is ignored
-	Wants         *Wants                 `protobuf:"bytes,4,opt,name=wants,proto3" json:"wants,omitempty"`       // subscriptions of the caller's clients
-	Ask           bool                   `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`          // the caller requests the callee's neighbors
-	Unaware       bool                   `protobuf:"varint,6,opt,name=unaware,proto3" json:"unaware,omitempty"`  // the caller also requests the callee's subscriptions
-	Publications  []*Publication         `protobuf:"bytes,7,rep,name=publications,proto3" json:"publications,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Addr         string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`         // address of the caller
+	Process      uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"` // changes whenever the caller restarts
+	Turn         uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`        // increases with each call; a call that arrives after a later one is ignored
+	Wants        *Wants                 `protobuf:"bytes,4,opt,name=wants,proto3" json:"wants,omitempty"`       // subscriptions of the caller's clients
+	Ask          bool                   `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`          // the caller requests the callee's neighbors
+	Unaware      bool                   `protobuf:"varint,6,opt,name=unaware,proto3" json:"unaware,omitempty"`  // the caller also requests the callee's subscriptions
+	Publications []*Publication         `protobuf:"bytes,7,rep,name=publications,proto3" json:"publications,omitempty"`
+	// The callee may deliver only the first publications, and then returns fewer receivers. The caller sends the rest again.
+	Divisible bool `protobuf:"varint,8,opt,name=divisible,proto3" json:"divisible,omitempty"`
+	// The numbers (see Wants) for which the caller has dropped messages. The callee disconnects their subscribers.
+	Missed        []uint32 `protobuf:"varint,9,rep,packed,name=missed,proto3" json:"missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +113,20 @@ func (x *RelayRequest) GetUnaware() bool {
 func (x *RelayRequest) GetPublications() []*Publication {
 	if x != nil {
 		return x.Publications
+	}
+	return nil
+}
+
+func (x *RelayRequest) GetDivisible() bool {
+	if x != nil {
+		return x.Divisible
+	}
+	return false
+}
+
+func (x *RelayRequest) GetMissed() []uint32 {
+	if x != nil {
+		return x.Missed
 	}
 	return nil
 }
@@ -461,7 +479,7 @@ var File_chord_v1_channels_proto protoreflect.FileDescriptor
 
 const file_chord_v1_channels_proto_rawDesc = "" +
 	"\n" +
-	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xde\x01\n" +
+	"\x17chord/v1/channels.proto\x12\bchord.v1\"\x94\x02\n" +
 	"\fRelayRequest\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x12\n" +
@@ -469,7 +487,9 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\x05wants\x18\x04 \x01(\v2\x0f.chord.v1.WantsR\x05wants\x12\x10\n" +
 	"\x03ask\x18\x05 \x01(\bR\x03ask\x12\x18\n" +
 	"\aunaware\x18\x06 \x01(\bR\aunaware\x129\n" +
-	"\fpublications\x18\a \x03(\v2\x15.chord.v1.PublicationR\fpublications\"\x86\x01\n" +
+	"\fpublications\x18\a \x03(\v2\x15.chord.v1.PublicationR\fpublications\x12\x1c\n" +
+	"\tdivisible\x18\b \x01(\bR\tdivisible\x12\x16\n" +
+	"\x06missed\x18\t \x03(\rR\x06missed\"\x86\x01\n" +
 	"\rRelayResponse\x12\x18\n" +
 	"\aunaware\x18\x01 \x01(\bR\aunaware\x12%\n" +
 	"\x05wants\x18\x02 \x01(\v2\x0f.chord.v1.WantsR\x05wants\x12\x16\n" +
