@@ -29,15 +29,18 @@ type budget struct {
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 
 	tables int // of the store
-	conns  int // of Chord's clients
-	doors  int // connections of clients of Redis and of memcached: half of both
+	conns  int // of the clients of all ports together
 }
 
 const (
 	// ownFiles are the listeners, logs, and tables that are being written.
 	ownFiles = 64
 	// minConns is how many clients may come in however few files there are.
-	minConns = 8
+	minConns = 24
+	// memoryPerConn is about three times the memory of an idle connection.
+	memoryPerConn = 32 << 10
+	// maxRPCClients limits the clients of the ring's own port, whose connections need much more memory.
+	maxRPCClients = 10_000
 )
 
 // newBudget divides so many bytes and files. 0 bytes stand for as many as anybody needs.
@@ -54,8 +57,7 @@ func newBudget(memory int64, files int) budget {
 		tables:    min(max(files/4, 64), 1000),
 	}
 	clients := files - ownFiles - files/4 - b.tables
-	b.conns = min(max(clients/2, minConns), 10_000)
-	b.doors = min(max(clients/4, minConns), 10_000)
+	b.conns = min(max(clients, minConns), share(memoryPerConn, 12_000, 100_000))
 	return b
 }
 

@@ -24,8 +24,8 @@ func TestBudgetFits(t *testing.T) {
 	}
 	for _, files := range []int{256, 512, 1024, 4096, 20_000, 1 << 20} {
 		b := newBudget(0, files)
-		all := ownFiles + files/4 + b.tables + b.conns + 2*b.doors
-		if all > files || b.conns < minConns || b.doors < minConns {
+		all := ownFiles + files/4 + b.tables + b.conns
+		if all > files || b.conns < minConns {
 			t.Errorf("%d files: the shares are %d: %+v", files, all, b)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/sentinel"
 	"github.com/chordkv/chord/internal/sharedscripts"
@@ -106,7 +107,7 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringSer
 		reads /= 2
 	}
 	memory := door.NewMemoryWithReads(int64(max(d.budget.frontends, 4*d.cfg.MaxValueBytes)), int64(max(reads, 16*d.cfg.MaxValueBytes)))
-	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)
+	conns := d.connections.Limit()
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout, MemcachedDB: d.cfg.MemcachedDB,
@@ -123,12 +124,19 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringSer
 	for _, a := range d.cfg.doors() {
 		server := configure(a.setting)
 		server.Open = d.gate.Guard(a.setting, server.Open)
-		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: door.NewServer(server)})
+		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: d.newServer(server)})
 	}
-	d.tunnels = door.NewServer(configure(frontend.Resp)) // not gated, because operators need the error replies
+	d.tunnels = d.newServer(configure(frontend.Resp)) // not gated, because operators need the error replies
 	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
 	protocols.ShareScripts(sharedscripts.Server{Addr: d.local.Addr, Process: d.core, RPC: ringServer, Peers: d.localClient.member.peers})
 	return nil
+}
+
+// newServer returns a server whose connections count against the budget of all ports.
+func (d *doors) newServer(cfg door.Config) *door.Server {
+	s := door.NewServer(cfg)
+	connlimit.ShareDoor(s, d.connections)
+	return s
 }
 
 // tell has clients hear of keys that are deleted or expire. The channels are there before the process has any.

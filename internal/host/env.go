@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/internal/host/evict"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
@@ -23,6 +24,8 @@ type env struct {
 	options Options
 	budget  budget
 	started time.Time
+
+	connections *connlimit.Budget // of the clients of all ports
 
 	log         zerolog.Logger
 	logThrottle telemetry.Throttle

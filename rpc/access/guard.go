@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/chordkv/chord/internal/connlimit"
 )
 
 // Reasons for refusing a request.
@@ -33,7 +35,8 @@ type Guard struct {
 	mu          sync.Mutex
 	revoked     []Revocation // one a name
 	visits      map[*Visit]struct{}
-	connections map[string]int // visits by Grant.ID
+	connections map[string]int    // visits by Grant.ID
+	budget      *connlimit.Budget // may be nil
 
 	saving sync.Mutex // orders changes of revoked
 	save   func([]Revocation)

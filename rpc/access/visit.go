@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/chordkv/chord/internal/connlimit"
 )
 
 // Visit is a connection that has authenticated with a token.
@@ -16,7 +18,17 @@ type Visit struct {
 }
 
 // maxVisits is how many connections one name may have: those of 256 clients, each of which has two when it is busy.
+// A server's budget of connections can raise the limit.
 const maxVisits = 2 * 256
+
+func init() {
+	connlimit.ShareGuard = func(guard any, b *connlimit.Budget) {
+		g := guard.(*Guard)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.budget = b
+	}
+}
 
 // ErrCrowded means that a server has rejected a connection or a request because a limit was reached. Close some
 // connections, retry later, or use another server.
@@ -36,8 +48,13 @@ func (g *Guard) Enter(t Token, addr string, disconnect func()) (*Visit, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	id := t.Grant.ID()
-	if g.connections[id] >= maxVisits {
+	switch n := g.connections[id]; {
+	case n < maxVisits:
+	case g.budget == nil:
 		return nil, fmt.Errorf("%s: %w", t.Grant.Who(), ErrCrowded)
+	case n >= g.budget.PerHolder():
+		g.budget.NoteRefusal()
+		return nil, &Refusal{Text: fmt.Sprintf("%s: the token's holder has reached the limit of %d connections", t.Grant.Who(), n), Err: ErrCrowded}
 	}
 	g.connections[id]++
 	g.visits[v] = struct{}{}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/internal/deadline"
 )
 
@@ -51,13 +52,19 @@ type Server struct {
 	rejections zerolog.Logger // logs at most one line per second
 	loops      eventLoops
 	flusher    flusher
+	port       *connlimit.Port
 
 	mu        sync.Mutex
 	stopping  bool
 	listeners map[net.Listener]struct{}
 	open      map[*conn]struct{}
+	refusing  int             // of the open connections; see maxRefused
 	admitted  context.Context // of new connections; ends with life, or at the next call of Disconnect
 	dismiss   context.CancelFunc
+}
+
+func init() {
+	connlimit.ShareDoor = func(server any, b *connlimit.Budget) { server.(*Server).port = b.NewPort() }
 }
 
 // timeoutSlack is the fraction of Config.Timeout (one 256th) by which a run may time out early, so that the runs of all
@@ -76,6 +83,7 @@ func NewServer(cfg Config) *Server {
 		cfg.Memory = NewMemory(0)
 	}
 	s := &Server{cfg: cfg, listeners: make(map[net.Listener]struct{}), open: make(map[*conn]struct{})}
+	s.port = connlimit.New(cfg.MaxConns, nil).NewPort()
 	s.timeouts.Timeout, s.timeouts.Slack = cfg.Timeout, cfg.Timeout/timeoutSlack
 	s.watchDelays.Timeout, s.watchDelays.Slack = watchDelay, watchDelay/2
 	s.rejections = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second})
@@ -149,16 +157,24 @@ func (s *Server) start(nc net.Conn, accepted bool) {
 	c.parking.disabled = !accepted
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	full := len(s.open) >= s.cfg.MaxConns
-	if s.stopping || len(s.open) >= s.cfg.MaxConns+min(s.cfg.MaxConns, maxRefused) {
+	if s.stopping {
 		_ = nc.Close() // nothing was read
 		return
 	}
+	admitted := s.port.Take()
+	if !admitted {
+		s.cfg.Metrics.rejected()
+		s.port.Budget.NoteRefusal()
+		if s.refusing >= min(s.cfg.MaxConns, maxRefused) {
+			_ = nc.Close() // nothing was read
+			return
+		}
+		s.refusing++
+	}
 	s.open[c], c.life = struct{}{}, s.admitted
 	s.conns.Go(func() {
-		defer s.forget(c)
-		if full {
-			s.cfg.Metrics.rejected()
+		defer s.forget(c, admitted)
+		if !admitted {
 			c.refuse(s.cfg.Full)
 			return
 		}
@@ -168,10 +184,15 @@ func (s *Server) start(nc net.Conn, accepted bool) {
 	})
 }
 
-func (s *Server) forget(c *conn) {
+func (s *Server) forget(c *conn, admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.open, c)
+	if admitted {
+		s.port.Add(-1)
+	} else {
+		s.refusing--
+	}
 }
 
 // Disconnect closes all current connections, and returns without waiting. Commands that are running finish and are

@@ -50,6 +50,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is out of space, so its writes go to other servers or are rejected'
           description: 'Free up or add space, or add a server. See https://github.com/chordkv/chord/blob/main/docs/operations.md#full-disk'
+      - alert: ChordClientsRefused
+        expr: 'sum by (instance, job) (increase(chord_door_refused_connections_total[5m])) > 0'
+        labels: {severity: now}
+        annotations:
+          summary: '{{ $labels.instance }} is refusing clients because it has too many connections'
+          description: 'Shrink the connection pools of the applications, or raise the server''s open-file limit. See https://github.com/chordkv/chord/blob/main/docs/limits.md#connections-and-memory'
       - alert: ChordSlowDisk
         expr: 'chord_store_strained == 1 and chord_store_writable == 1'
         for: 1m

@@ -76,6 +76,8 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 		p.Zone = inventory.GetZone()
 	}
 	p.Check = checkOf(s.GetCheck())
+	conns := m.GetConnections()
+	p.Connections = doctor.Connections{Open: int(conns.GetOpen()), Limit: int(conns.GetLimit()), Refusing: conns.GetRefusing()}
 	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
 	for _, e := range m.GetForced().GetElections() {
 		p.Forced = append(p.Forced, doctor.ForcedElection{At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed()})

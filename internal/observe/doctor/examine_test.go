@@ -126,6 +126,13 @@ func TestExamine(t *testing.T) {
 		{"two full disks", func(v *View) {
 			v.Processes[1].StoreError, v.Processes[2].StoreError = "no space left", "no space left"
 		}, "10.0.0.2:7400 is rejecting writes.", "store-refuses now id2: \nstore-refuses now id3: ", "no space left"},
+		{"connections to spare", func(v *View) { v.Processes[1].Connections = Connections{Open: 99, Limit: 100} }, "The ring is healthy.", "", ""},
+		{"no connections left", func(v *View) {
+			v.Processes[1].Connections = Connections{Open: 100, Limit: 100}
+		}, "10.0.0.2:7400 has no connections left for new clients.", "connections now id2: ; ", "its limit is 100"},
+		{"refused clients", func(v *View) {
+			v.Processes[1].Connections = Connections{Open: 88, Limit: 100, Refusing: true}
+		}, "10.0.0.2:7400 has refused clients in the last minute.", "connections now id2: ; ", "88 client connections"},
 		{"slow disk", func(v *View) { v.Processes[1].SlowStore = "of late a sync takes 1s" }, "10.0.0.2:7400 has a slow disk.", "slow-disk soon id2: ", "a sync takes 1s; other servers handle its writes"},
 		{"clock", func(v *View) {
 			v.Processes[1].ClockError, v.Processes[1].Run = "clocks too far apart", Run{Command: "sudo systemctl restart chordd.service"}

@@ -127,6 +127,16 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "connections", Severity: Now, find: tooManyConnections,
+			Means:   "A server has reached its limit on client connections, or has refused a client in the last minute.",
+			Do:      "Shrink the connection pools of the applications, or raise the server's open-file limit.",
+			Section: "limits.md#connections-and-memory",
+			Alerts: []Alert{{
+				Name: "ChordClientsRefused", Expr: "sum by (instance, job) (increase(chord_door_refused_connections_total[5m])) > 0",
+				Summary: "{{ $labels.instance }} is refusing clients because it has too many connections",
+			}},
+		},
+		{
 			ID: "slow-disk", Severity: Soon, find: slowStore,
 			Means:   "A server's disk is so slow that other servers handle its writes.",
 			Do:      "Check what else is using the disk. If nothing is, replace the disk.",

@@ -86,6 +86,8 @@ type Process struct {
 
 	Tombstones Tombstones `json:"tombstones,omitzero"` // zero for an earlier version
 
+	Connections Connections `json:"connections,omitzero"` // zero for an earlier version
+
 	Replication *replication.Status `json:"replication"` // nil for an earlier version
 
 	Forced   []ForcedElection `json:"forced,omitempty"`           // that it has won in the last day
@@ -101,6 +103,13 @@ type Process struct {
 	Troubles []Trouble `json:"troubles"`       // of the last ten minutes, the newest first
 	Links    []Link    `json:"links"`          // to the peers that it does not call directly; nil for an older version
 	Nodes    []Node    `json:"nodes,omitzero"` // in the order of the ring
+}
+
+// Connections describes the budget of client connections that all ports of a server share.
+type Connections struct {
+	Open     int  `json:"open"`
+	Limit    int  `json:"limit"`
+	Refusing bool `json:"refusing"` // the server has refused a client in the last minute
 }
 
 // ForcedElection is an election that gave up on a majority of the replicas.

@@ -126,6 +126,7 @@ type ObserveResponse struct {
 	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                 // only if requested
 	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                       // unset for older versions
 	Forced           *ForcedStatus          `protobuf:"bytes,50,opt,name=forced,proto3" json:"forced,omitempty"`                                     // unset for older versions
+	Connections      *ConnectionStatus      `protobuf:"bytes,60,opt,name=connections,proto3" json:"connections,omitempty"`                           // unset for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -293,6 +294,74 @@ func (x *ObserveResponse) GetForced() *ForcedStatus {
 	return nil
 }
 
+func (x *ObserveResponse) GetConnections() *ConnectionStatus {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+// ConnectionStatus describes the budget of client connections that all ports of a server share.
+type ConnectionStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Open          uint32                 `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Refusing      bool                   `protobuf:"varint,3,opt,name=refusing,proto3" json:"refusing,omitempty"` // a limit on connections has made the server refuse a client in the last minute
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConnectionStatus) Reset() {
+	*x = ConnectionStatus{}
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConnectionStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConnectionStatus) ProtoMessage() {}
+
+func (x *ConnectionStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConnectionStatus.ProtoReflect.Descriptor instead.
+func (*ConnectionStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ConnectionStatus) GetOpen() uint32 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *ConnectionStatus) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ConnectionStatus) GetRefusing() bool {
+	if x != nil {
+		return x.Refusing
+	}
+	return false
+}
+
 // ForcedStatus describes the forced elections that a server has won in the last day, and the records that it has set
 // aside after those of other servers.
 type ForcedStatus struct {
@@ -305,7 +374,7 @@ type ForcedStatus struct {
 
 func (x *ForcedStatus) Reset() {
 	*x = ForcedStatus{}
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +386,7 @@ func (x *ForcedStatus) String() string {
 func (*ForcedStatus) ProtoMessage() {}
 
 func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +399,7 @@ func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedStatus.ProtoReflect.Descriptor instead.
 func (*ForcedStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ForcedStatus) GetElections() []*ForcedElection {
@@ -359,7 +428,7 @@ type ForcedElection struct {
 
 func (x *ForcedElection) Reset() {
 	*x = ForcedElection{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +440,7 @@ func (x *ForcedElection) String() string {
 func (*ForcedElection) ProtoMessage() {}
 
 func (x *ForcedElection) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +453,7 @@ func (x *ForcedElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedElection.ProtoReflect.Descriptor instead.
 func (*ForcedElection) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ForcedElection) GetAtMs() int64 {
@@ -425,7 +494,7 @@ type PeerLinks struct {
 
 func (x *PeerLinks) Reset() {
 	*x = PeerLinks{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +506,7 @@ func (x *PeerLinks) String() string {
 func (*PeerLinks) ProtoMessage() {}
 
 func (x *PeerLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +519,7 @@ func (x *PeerLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
 func (*PeerLinks) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerLinks) GetIndirect() []*PeerLink {
@@ -476,7 +545,7 @@ type PeerLink struct {
 
 func (x *PeerLink) Reset() {
 	*x = PeerLink{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +557,7 @@ func (x *PeerLink) String() string {
 func (*PeerLink) ProtoMessage() {}
 
 func (x *PeerLink) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +570,7 @@ func (x *PeerLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
 func (*PeerLink) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerLink) GetAddr() string {
@@ -555,7 +624,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +636,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +649,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -639,7 +708,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +720,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +733,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -718,7 +787,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +799,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +812,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -822,7 +891,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +903,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +916,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -987,7 +1056,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1068,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1081,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -1094,7 +1163,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1175,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1188,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1182,7 +1251,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1263,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1276,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1285,7 +1354,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\xa5\x06\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xe3\x06\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1307,7 +1376,12 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\x12.\n" +
 	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\x12)\n" +
 	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\x12.\n" +
-	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\"c\n" +
+	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\x12<\n" +
+	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\"X\n" +
+	"\x10ConnectionStatus\x12\x12\n" +
+	"\x04open\x18\x01 \x01(\rR\x04open\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
+	"\brefusing\x18\x03 \x01(\bR\brefusing\"c\n" +
 	"\fForcedStatus\x126\n" +
 	"\telections\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\telections\x12\x1b\n" +
 	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"t\n" +
@@ -1413,50 +1487,52 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*ForcedStatus)(nil),     // 2: chord.v1.ForcedStatus
-	(*ForcedElection)(nil),   // 3: chord.v1.ForcedElection
-	(*PeerLinks)(nil),        // 4: chord.v1.PeerLinks
-	(*PeerLink)(nil),         // 5: chord.v1.PeerLink
-	(*Activity)(nil),         // 6: chord.v1.Activity
-	(*HotName)(nil),          // 7: chord.v1.HotName
-	(*SlowCommand)(nil),      // 8: chord.v1.SlowCommand
-	(*Happening)(nil),        // 9: chord.v1.Happening
-	(*Sample)(nil),           // 10: chord.v1.Sample
-	(*Trouble)(nil),          // 11: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 12: chord.v1.Acquaintance
-	nil,                      // 13: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 14: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 15: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 16: chord.v1.Inventory
+	(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
+	(*ForcedStatus)(nil),     // 3: chord.v1.ForcedStatus
+	(*ForcedElection)(nil),   // 4: chord.v1.ForcedElection
+	(*PeerLinks)(nil),        // 5: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 6: chord.v1.PeerLink
+	(*Activity)(nil),         // 7: chord.v1.Activity
+	(*HotName)(nil),          // 8: chord.v1.HotName
+	(*SlowCommand)(nil),      // 9: chord.v1.SlowCommand
+	(*Happening)(nil),        // 10: chord.v1.Happening
+	(*Sample)(nil),           // 11: chord.v1.Sample
+	(*Trouble)(nil),          // 12: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 13: chord.v1.Acquaintance
+	nil,                      // 14: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 15: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 16: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 17: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	14, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	15, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	9,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	10, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	11, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	12, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	16, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	6,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	4,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
-	2,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
-	3,  // 10: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
-	5,  // 11: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	13, // 12: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	7,  // 13: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	7,  // 14: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	8,  // 15: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 16: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 17: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	17, // [17:18] is the sub-list for method output_type
-	16, // [16:17] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	16, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	10, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	11, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	12, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	13, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	17, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	7,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	5,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	3,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
+	2,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
+	4,  // 11: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
+	6,  // 12: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	14, // 13: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	8,  // 14: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	8,  // 15: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	9,  // 16: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 17: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 18: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	18, // [18:19] is the sub-list for method output_type
+	17, // [17:18] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1472,7 +1548,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/tap"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
@@ -35,6 +36,17 @@ func New(addr string, guard *access.Guard, creds credentials.TransportCredential
 		return &Gate{credentials: c, limiter: c}
 	}
 	return &Gate{credentials: creds}
+}
+
+// Share makes the connections of clients count against a budget. Call it before the gate accepts connections.
+func (g *Gate) Share(b *connlimit.Budget) {
+	switch {
+	case g.port != nil:
+		g.port.limiter.share = b.NewPort()
+		connlimit.ShareGuard(g.port.guard, b)
+	case g.limiter != nil:
+		g.limiter.share = b.NewPort()
+	}
 }
 
 // TakeFrames makes the gate pass incoming frames streams to take, which must not block. longest is the maximum size of

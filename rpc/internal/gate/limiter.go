@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -37,9 +38,10 @@ func IsPeer(ctx context.Context) bool {
 // operators can still connect. A client over the limit is refused unless an idle client can be evicted. An evicted
 // client reconnects on its next call.
 type connLimiter struct {
-	credentials.TransportCredentials         // used in a plaintext ring
-	maxClients                       int     // maximum number of clients
-	framed                           *framed // nil if only HTTP/2 is accepted
+	credentials.TransportCredentials                 // used in a plaintext ring
+	maxClients                       int             // maximum number of clients
+	framed                           *framed         // nil if only HTTP/2 is accepted
+	share                            *connlimit.Port // counts the open connections; other ports can lower the limit on clients
 
 	mu      sync.Mutex
 	open    map[*clientConn]struct{} // excludes connections that turned out to come from servers
@@ -57,8 +59,15 @@ type clientConn struct {
 }
 
 func newConnLimiter(maxClients int) *connLimiter {
-	return &connLimiter{TransportCredentials: insecure.NewCredentials(), maxClients: maxClients, open: make(map[*clientConn]struct{})}
+	return &connLimiter{
+		TransportCredentials: insecure.NewCredentials(), maxClients: maxClients, open: make(map[*clientConn]struct{}),
+		share: connlimit.New(maxClients, nil).NewPort(),
+	}
 }
+
+// limit returns the current limit on clients. It is never below their number, so that the connections above the limit
+// remain for servers and operators. The caller holds the lock.
+func (c *connLimiter) limit() int { return max(min(c.maxClients, c.share.Allowed()), c.clients) }
 
 var errTooManyConns = errors.New("too many connections")
 
@@ -111,14 +120,16 @@ func (c *connLimiter) enter(conn net.Conn) (*clientConn, error) {
 	cc.Touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.open) >= c.maxClients {
-		full := len(c.open) >= c.maxClients+max(c.maxClients/4, 8)
+	if limit := c.limit(); len(c.open) >= limit {
+		full := len(c.open) >= limit+max(c.maxClients/4, 8)
 		evicted := c.evict(func(cc *clientConn, silent bool) bool { return !cc.client.Load() && (silent || full) })
 		if full && !evicted {
+			c.share.Budget.NoteRefusal()
 			return nil, errTooManyConns
 		}
 	}
 	c.open[cc] = struct{}{}
+	c.share.Add(1)
 	return cc, nil
 }
 
@@ -155,27 +166,29 @@ func (c *connLimiter) remove(cc *clientConn) {
 		return
 	}
 	delete(c.open, cc)
+	c.share.Add(-1)
 	if cc.client.Load() {
 		c.clients--
 	}
 }
 
-// admitClient counts a connection as a client, and reports false if the limit does not allow that.
-func (c *connLimiter) admitClient(cc *clientConn) bool {
+// admitClient counts a connection as a client, or returns an error if the limit does not allow that.
+func (c *connLimiter) admitClient(cc *clientConn) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, open := c.open[cc]; !open || cc.client.Load() {
-		return true
+		return nil
 	}
-	if c.clients >= c.maxClients {
+	if limit := c.limit(); c.clients >= limit {
 		evicted := c.evict(func(cc *clientConn, silent bool) bool { return silent && cc.client.Load() })
 		if !evicted {
-			return false
+			c.share.Budget.NoteRefusal()
+			return &access.Refusal{Text: fmt.Sprintf("this server has reached its limit of %d clients", limit), Err: access.ErrCrowded}
 		}
 	}
 	cc.client.Store(true)
 	c.clients++
-	return true
+	return nil
 }
 
 // AuthType implements credentials.AuthInfo.
@@ -209,9 +222,8 @@ func (cc *clientConn) begin(ctx context.Context, method string) (end func(), err
 	if sessionOf(ctx) == nil && IsPeer(ctx) { // an encrypted ring identifies servers by certificate instead
 		cc.limiter.leave(cc)
 	} else if !cc.client.Load() && strings.Contains(method, ".KVService/") {
-		admitted := cc.limiter.admitClient(cc)
-		if !admitted {
-			return nil, &access.Refusal{Text: fmt.Sprintf("this server has reached its limit of %d clients", cc.limiter.maxClients), Err: access.ErrCrowded}
+		if err := cc.limiter.admitClient(cc); err != nil {
+			return nil, err
 		}
 	}
 	if strings.HasSuffix(method, "/Batch") {

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/internal/raced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
@@ -77,6 +79,42 @@ func TestConnLimiter(t *testing.T) {
 		}
 		if _, err := silent.Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the silent one: %v", err)
+		}
+	})
+}
+
+// The budget of all ports replaces the limit of 512 connections for one token name, and lowers the limit on clients.
+func TestSharedBudget(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		guard := access.NewGuard(access.NewCertificates(access.NewKeys([]access.Secret{{1}}), access.CertificateOptions{Now: time.Now}))
+		g, budget := New("", guard, nil, MaxClients, zerolog.Nop()), connlimit.New(12_000, nil)
+		g.Share(budget)
+		admitted := func(try func() error) (n int) {
+			for ; n <= budget.Limit(); n++ {
+				if err := try(); errors.Is(err, access.ErrCrowded) {
+					break
+				}
+			}
+			if _, at := budget.Usage(); !at.Equal(time.Now()) {
+				t.Error("the refusal was not recorded")
+			}
+			time.Sleep(time.Second)
+			return n
+		}
+		logins := admitted(func() error {
+			_, err := guard.Enter(access.Token{}, "", nil)
+			return err
+		})
+		budget.NewPort().Add(11_800)
+		clients := admitted(func() error {
+			cc, err := g.port.limiter.enter(nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return g.port.limiter.admitClient(cc)
+		})
+		if logins != 10_500 || clients != 200 {
+			t.Errorf("got %d logins and %d clients, want 10500 and 200", logins, clients)
 		}
 	})
 }
