@@ -203,6 +203,7 @@ func (c *Command) KeysIn(args [][]byte) (keys [][]byte) {
 		if last < 0 {
 			last += len(args)
 		}
+		keys = slices.Grow(keys, max((last-c.Keys.First)/c.Keys.Step+1, 0))
 		for i := c.Keys.First; i <= last; i += c.Keys.Step {
 			keys = append(keys, args[i])
 		}
