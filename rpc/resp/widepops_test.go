@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -80,6 +81,7 @@ func TestIdleWorkersShareTheirReads(t *testing.T) {
 
 // Polling workers get each job once and promptly, and those of all servers take turns.
 func TestPollingWorkersTakeTurns(t *testing.T) {
+	testtier.FullOnly(t)
 	forEachLayout(t, func(t *testing.T, keys []string) {
 		doors := startDoors(t, 3)
 		done, jobs := make([]atomic.Int64, len(doors)), make(chan string, 100)
