@@ -48,7 +48,8 @@ func TestLongFanOut(t *testing.T) {
 			want = append(want, fmt.Sprint(i))
 			burst = append(burst, &channels.Message{Channel: []byte("a"), Text: []byte(want[i])})
 		}
-		w.buses["p00"].Publish(burst)
+		go w.buses["p00"].Publish(burst)
+		time.Sleep(50 * time.Millisecond)
 		late := listen(t, w.buses["p00"], channels.Channel, "b") // its announcement shares the calls with the burst
 		publish(w.buses["p01"], "b", "1")
 		time.Sleep(time.Minute)
