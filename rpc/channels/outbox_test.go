@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/rpc/channels"
 )
 
-// The tests in this file check rule 53: "A healthy ring drops no message for a subscriber that it keeps connected."
+// The tests in this file check rule 54: "A healthy ring drops no message for a subscriber that it keeps connected."
 
 // gapEar also records when it is told of missed messages. Each delivery to it takes the time cost.
 type gapEar struct {
