@@ -120,6 +120,9 @@ func (c *conn) serve() {
 			c.leave()
 			return
 		}
+		if err == nil {
+			c.extendInput()
+		}
 		closes := c.work()
 		switch {
 		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.latest.began) < lingerTimeout:
@@ -163,6 +166,7 @@ func (c *conn) drop(n int) {
 	} else if n > 0 && c.held > 0 && rest < cap(c.in.bytes)/4 {
 		next := make([]byte, rest, max(2*rest, smallBuffer)) // what a large command has left is the next one's
 		copy(next, c.in.bytes)
+		c.in.recycle()
 		c.in = &buffer{bytes: next}
 		c.release(min(cap(next), c.held))
 	}

@@ -49,7 +49,7 @@ func (c *conn) Defer(ctx context.Context, k *Keys, ops []node.Op, answers []node
 		}
 	}
 	if len(ops) > 1 {
-		if most, _ := k.reads(); part(ops, most) < len(ops) || !client.DistinctKeys(ops) {
+		if part(ops, maxReads, 0) < len(ops) || !client.DistinctKeys(ops) {
 			return false
 		}
 	}

@@ -64,7 +64,7 @@ type Run struct {
 const slowRun = 16
 
 const (
-	maxReads      = 32      // more values of 1 MiB would exceed the reply size limit
+	maxReads      = 32      // whose sizes are not known yet; each is charged when it arrives
 	minReads      = 1       // until the size of the client's values is known
 	maxRunReplies = 1 << 20 // bytes of replies to one run, roughly
 )
