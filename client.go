@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -81,7 +82,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte
 
 // Put sets the value of a key.
 //
-// A value larger than the ring's value size limit (1 MiB by default) is split into blocks. A Put of such a large value
+// A value larger than the ring's value size limit (16 MiB by default) is split into blocks. A Put of such a large value
 // cannot use [ExpireIn] or [IfVersion]. Append, Increment and Touch fail with [ErrConflict] on a key that holds a large
 // value. The transfer of each block is retried for up to a minute.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) error {
@@ -167,13 +168,19 @@ func (c *Client) do(ctx context.Context, o Op) Answer {
 
 // run executes an operation. A value above the ring's size limit is uploaded in blocks.
 func (c *Client) run(ctx context.Context, op node.Op) (node.Result, error) {
-	if op.Kind == node.OpPut && !op.Conditional() && op.TTL == 0 {
-		if h, err := c.ring.Hello(ctx); err == nil && len(op.Value) > h.MaxValueBytes {
-			u, err := chunk.Upload(ctx, c.ring, op.Key, bytes.NewReader(op.Value), int64(len(op.Value)), chunk.Options{})
-			return u.Result, err
+	if op.Kind != node.OpPut || op.Conditional() || op.TTL != 0 {
+		return chunk.Do(ctx, c.ring, op)
+	}
+	if h, err := c.ring.Hello(ctx); err != nil || len(op.Value) <= h.MaxValueBytes {
+		r, err := chunk.Do(ctx, c.ring, op)
+		// The owner has a lower limit than the Hello if it has less memory, or if the ring has switched back since.
+		refused := len(op.Value) > dataformat.ValueBytes8 && errors.Is(err, node.ErrInvalid) && !errors.Is(err, node.ErrUnknown)
+		if !refused {
+			return r, err
 		}
 	}
-	return chunk.Do(ctx, c.ring, op)
+	u, err := chunk.Upload(ctx, c.ring, op.Key, bytes.NewReader(op.Value), int64(len(op.Value)), chunk.Options{})
+	return u.Result, err
 }
 
 // answer converts the result of an operation to an Answer.

@@ -188,7 +188,7 @@ func testErrorsShowNoInternalKeys(t *testing.T) {
 		check(c.Txn(ctx, chord.Fenced("{cart}k", chord.Version{})), `"{cart}": not applied`)
 		check(c.Txn(ctx, chord.Fenced("{"+strings.Repeat(`"`, 100)+"}k", chord.Version{})), `"{\"`)
 	}
-	large := make([]byte, 4<<20)
+	large := make([]byte, 16<<20+1)
 	rand.Read(large)                                     // equal blocks would be stored once
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // an upload waits for free space
 	defer cancel()

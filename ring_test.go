@@ -321,7 +321,7 @@ func everything(t *testing.T, c *chord.Client) {
 		time.Sleep(time.Millisecond)
 	}
 
-	large := bytes.Repeat([]byte("large "), 1<<20)
+	large := bytes.Repeat([]byte("large "), 3<<20)
 	want("put a large value", c.Put(ctx, k("large"), large), nil)
 	value("large", string(large))
 	want("touch a large value", c.Touch(ctx, k("large"), time.Hour), chord.ErrConflict)
@@ -357,12 +357,26 @@ func everything(t *testing.T, c *chord.Client) {
 	}
 }
 
+// lowerValueLimit returns a ring to data format 8, after its client has learned the limit of format 9. Values above
+// 1 MiB must then be stored in blocks.
+func lowerValueLimit(t *testing.T, r *chord.Ring) {
+	conn, err := rpc.NewConn(r.Addr())
+	if err = errors.Join(err, r.Put(t.Context(), "first", nil)); err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := chordv1.NewFormatServiceClient(conn).DataFormat(t.Context(), &chordv1.DataFormatRequest{Format: 8, Newest: 9}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestLargeValueIsReplaced: who reads a large value gets it whole, though others take its place all the time, and who
 // watches it sees the last.
 func TestLargeValueIsReplaced(t *testing.T) { memnet.Bubble(t, testLargeValueIsReplaced) }
 
 func testLargeValueIsReplaced(t *testing.T) {
 	r := start(t, chord.Config{})
+	lowerValueLimit(t, r)
 	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1<<20+1) }
 	const last = 20
 	if err := r.Put(t.Context(), "photo", value(0)); err != nil {

@@ -8,10 +8,12 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// DataFormat describes a ring in format 8 whose switch to format 7 waits for a server that is down.
+// DataFormat describes a ring in format 9, which a large key keeps from returning to format 8. A request for format 9
+// finds it waiting for a server that is down.
 func (f *fakeAdmin) DataFormat(_ context.Context, request *chordv1.DataFormatRequest, _ ...grpc.CallOption) (*chordv1.DataFormatResponse, error) {
-	if request.GetFormat() == 7 {
-		return &chordv1.DataFormatResponse{Format: 7, Stage: "stopping", WaitingFor: []string{"10.0.0.3:7400"}}, f.err
+	if request.GetFormat() == 9 {
+		return &chordv1.DataFormatResponse{Format: 8, Stage: "fencing", WaitingFor: []string{"10.0.0.3:7400"}}, f.err
 	}
-	return &chordv1.DataFormatResponse{Format: 8, Stage: "active"}, f.err
+	const refusal = `10.0.0.2:7400 holds keys above 1024 bytes or values above 1048576 bytes (1, including "photo")`
+	return &chordv1.DataFormatResponse{Format: 9, Stage: "active", Refusal: refusal}, f.err
 }

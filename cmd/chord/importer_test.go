@@ -171,11 +171,11 @@ func TestImportResumeAfterKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer in.close()
-	entries, err := in.open(format.TSV, defaultLimits().readOptions(nil))
+	entries, err := in.open(format.TSV, lowestDefaults().readOptions(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := importConfig{limits: defaultLimits(), inFlight: 16, maxFailures: 10}
+	cfg := importConfig{limits: lowestDefaults(), inFlight: 16, maxFailures: 10}
 	var im *importer
 	var killed importCheckpoint
 	acked := make(map[string]bool) // when the checkpoint was taken

@@ -275,7 +275,7 @@ func TestRealRing(t *testing.T) {
 		t.Errorf("get of bytes: got %q", got)
 	}
 	runReal(t, cli.ExitNotFound, one, "get", "nothing")
-	runReal(t, cli.ExitUsage, one, "put", strings.Repeat("k", 1025), "v")
+	runReal(t, cli.ExitUsage, one, "put", strings.Repeat("k", 4097), "v")
 	runReal(t, cli.ExitUsage, one, "put", "k", "@missing")
 
 	out, _ := runReal(t, cli.ExitOK, one, "lookup", "hello", "--trace")

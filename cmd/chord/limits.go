@@ -6,7 +6,9 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -18,10 +20,10 @@ type limits struct {
 	forms                bool // it keeps flags and forms
 }
 
-func defaultLimits() limits {
-	cfg := node.DefaultConfig()
-	return limits{cfg.MaxKeyBytes, cfg.MaxValueBytes, true}
-}
+func defaultLimits() limits { return limits{dataformat.KeyBytes9, dataformat.ValueBytes9, true} }
+
+// lowestDefaults returns what a ring with default settings accepts in any data format, and with any amount of memory.
+func lowestDefaults() limits { return limits{dataformat.KeyBytes8, dataformat.ValueBytes8, true} }
 
 func limitsOf(h rpc.Hello) limits { return limits{h.MaxKeyBytes, h.MaxValueBytes, h.Forms} }
 
@@ -35,8 +37,8 @@ func (l limits) check(p format.Pair) error {
 	switch _, name := format.SplitKey(p.Key); {
 	case len(name) == 0:
 		return fmt.Errorf("%w: the key is empty", node.ErrInvalid)
-	case len(p.Key) > l.keyBytes:
-		return tooLong("the key", len(p.Key), l.keyBytes)
+	case keyspace.TooLong(p.Key, l.keyBytes):
+		return tooLong("the key", keyspace.Size(p.Key), l.keyBytes)
 	case node.IsJournal(p.Key):
 		return fmt.Errorf("%w: the key is reserved for transaction journals", node.ErrInvalid)
 	case p.Manifest && p.Expires != 0:
@@ -81,13 +83,13 @@ func tooLong(what string, size, most int) error {
 	return fmt.Errorf("%w: %s is %s bytes, but the limit is %s", errOversized, what, cli.GroupDigits(int64(size)), cli.GroupDigits(int64(most)))
 }
 
-// checkPair refuses a pair before anything of it is sent. What the default limits allow is left to the ring to judge;
+// checkPair refuses a pair before anything of it is sent. What the lowest defaults allow is left to the ring to judge;
 // beyond them it may have been configured to take more, so it is asked, and where nobody answers the defaults stand.
 func checkPair(ctx context.Context, c client, p format.Pair) error {
-	l := defaultLimits()
-	if l.check(p) == nil {
+	if lowestDefaults().check(p) == nil {
 		return nil
 	}
+	l := defaultLimits()
 	if len(p.Key) > 0 {
 		if h, err := c.Hello(ctx); err == nil {
 			l = limitsOf(h)

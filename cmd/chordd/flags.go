@@ -106,8 +106,8 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.DurationVar(&cfg.RepairEvery, "repair-interval", d.RepairEvery, "how often to compare replicas and repair differences while the ring is stable")
 	f.IntVar(&cfg.RepairRate, "repair-rate", d.RepairRate, "limit repair traffic to this many `BYTES` per second, for example 20M; 0 means no fixed limit, but client requests still have priority")
 	f.DurationVar(&cfg.ScrubEvery, "scrub-interval", d.ScrubEvery, "how often to scrub the disk, that is, read all stored data to detect corruption; 0 disables scrubbing")
-	f.IntVar(&cfg.MaxKeyBytes, "max-key-bytes", d.MaxKeyBytes, "maximum key size in `BYTES`")
-	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "maximum value size in `BYTES`")
+	f.IntVar(&cfg.MaxKeyBytes, "max-key-bytes", d.MaxKeyBytes, "maximum key size in `BYTES`; the default needs data format 9")
+	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "maximum value size in `BYTES`; the default needs data format 9 and 1 GiB of memory")
 
 	f.StringVar(&cfg.Resp, flagResp, d.Resp, "`HOST:PORT` for Redis clients, usually port 6379, or off (default: off, except with --dev)")
 	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. A Cluster client that connects to the --resp address is directed here (default: off, except with --dev)")

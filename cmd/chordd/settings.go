@@ -57,6 +57,8 @@ func (s *settings) load(environ []string) error {
 	}
 	s.cfg.Tidy()
 	_, s.cfg.FixedTombstoneGrace = s.origins[flagTombstone]
+	_, s.cfg.FixedKeyLimit = s.origins["max-key-bytes"]
+	_, s.cfg.FixedValueLimit = s.origins["max-value-bytes"]
 	s.cfg.StayOnStop = !s.cfg.LeaveOnStop && s.origin(flagLeave) != originDefault
 	s.adjustForPeerToPeer()
 	s.adjustForDev()

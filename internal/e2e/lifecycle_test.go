@@ -147,8 +147,8 @@ func TestLargeAndStrangeKeys(t *testing.T) {
 	}
 	for name, args := range map[string][]string{
 		"empty key":      {"put", "", "v"},
-		"1025-byte key":  {"put", strings.Repeat("k", 1025), "v"},
-		"value over max": {"put", "k", "@" + writeTSV(t, map[string]string{"k": strings.Repeat("v", 1<<20)})},
+		"4097-byte key":  {"put", strings.Repeat("k", 4097), "v"},
+		"value over max": {"put", "k", "@" + writeTSV(t, map[string]string{"k": strings.Repeat("v", 16<<20)})},
 	} {
 		if out := chord(t, append(args, "--server", server)...); out.code != 2 || out.stdout != "" || !strings.Contains(out.stderr, "bytes") && !strings.Contains(out.stderr, "empty") {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q; want 2, nothing, and the limit", name, out.code, out.stdout, out.stderr)

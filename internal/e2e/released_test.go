@@ -228,7 +228,7 @@ func TestFormat8Ring(t *testing.T) {
 	dir := unpack(t, "format8-ring.tar.gz")
 	ring := startArchivedRing(t, dir)
 	checkReleased(t, dir, ring[1])
-	waitForSingleShard(t, ring)
+	waitForFormat(t, ring, 9)
 
 	// Each paged collection got 800 elements, and the element "logged" just before the kill.
 	for _, db := range []string{"0", "16"} {
@@ -310,7 +310,7 @@ func TestBackupsWithCollections(t *testing.T) {
 			}
 			waitReady(t, ring...)
 			waitSettled(t, ring...)
-			waitForFormat8(t, ring)
+			waitForFormat(t, ring, 9)
 			checkReleased(t, dir, ring[1])
 		})
 	}

@@ -24,18 +24,18 @@ func (d *chordd) operate(args ...string) []string {
 	return args
 }
 
-// waitForFormat8 waits until every server has switched to data format 8 by itself.
-func waitForFormat8(t *testing.T, ring []*chordd) {
+// waitForFormat waits until every server has switched to a data format by itself.
+func waitForFormat(t *testing.T, ring []*chordd, want int) {
 	t.Helper()
 	for _, d := range ring {
-		eventually(t, time.Minute, d.name+" writes data format 8", func() error {
-			if got := mustChord(t, d.operate("data-format")...); got != "the ring uses data format 8\n" {
+		eventually(t, time.Minute, fmt.Sprint(d.name, " writes data format ", want), func() error {
+			if got := mustChord(t, d.operate("data-format")...); got != fmt.Sprintln("the ring uses data format", want) {
 				return errors.New(got)
 			}
 			return nil
 		})
-		if format := dataFormat(t, d); format != 8 {
-			t.Fatalf("%s writes data format 8, but its directory has format %d", d.name, format)
+		if format := dataFormat(t, d); format != want {
+			t.Fatalf("%s writes data format %d, but its directory has format %d", d.name, want, format)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func checkOldServerRefused(t *testing.T, ring []*chordd, d *chordd, was, oldData
 	data := d.data
 	d.program, d.data = was, oldData
 	d.start("--join", ring[0].listen)
-	if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(2<<10), "the ring uses data format 8") {
+	if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(2<<10), "the ring uses data format 9") {
 		t.Fatalf("the old server exits with code %d, or without the reason", code)
 	}
 	d.program, d.data = "", data
@@ -91,7 +91,10 @@ func checkBackupNeedsFormat8(t *testing.T, d *chordd) {
 		mustChord(t, d.operate("backup", backup)...)
 		mustRestore(t, backup, restored)
 		out, err := exec.Command(filepath.Join(binDir, "chordd"), "downgrade", restored.data).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "unfinished changes in data format 8") {
+		if err == nil { // only a journal prevents the step from format 9
+			out, err = exec.Command(filepath.Join(binDir, "chordd"), "downgrade", restored.data).CombinedOutput()
+		}
+		if err == nil || !strings.Contains(string(out), "unfinished changes in data format") {
 			return fmt.Errorf("chordd downgrade says: %s", out)
 		}
 		return nil
@@ -106,7 +109,7 @@ func TestDowngradeAfterCrash(t *testing.T) {
 	}
 	was := chorddOf(t, "2c016d55")
 	ring := startRedisRing(t, func(int, *chordd) {})
-	waitForFormat8(t, ring)
+	waitForFormat(t, ring, 9)
 	lists := startListClients(t, ring)
 	lists.waitForProgress(t)
 	checkBackupNeedsFormat8(t, ring[0])

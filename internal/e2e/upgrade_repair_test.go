@@ -18,7 +18,7 @@ func TestRepairsWithLastRelease(t *testing.T) {
 	fullTier(t)
 	was, current := chorddOf(t, "ec927ce1"), filepath.Join(binDir, "chordd")
 	ring := startRedisRing(t, func(_ int, d *chordd) { d.program = was })
-	waitForFormat8(t, ring)
+	waitForFormat(t, ring, 8)
 	keys := &knownKeys{values: make(map[string]string)}
 	keys.change(t, ring[0], 6000)
 	work := startWorkload(t, 1, ring, nil)
@@ -51,15 +51,16 @@ func TestRepairsWithLastRelease(t *testing.T) {
 	restart(1, current, keepDisk)
 	restart(2, was, keepDisk)
 	restart(2, was, loseDisk)
-	restart(2, current, keepDisk)
 
-	// Both builds have data format 8, so a server can also return without a conversion, even with ingested tables.
+	// While the ring has data format 8, a server can also return without a conversion, even with ingested tables.
 	restart(1, current, loseDisk)
 	ring[1].kill()
 	restart(1, was, keepDisk)
 	restart(1, current, keepDisk)
 
-	mustChord(t, ring[0].operate("data-format", "7")...)
+	restart(2, current, keepDisk)
+	waitForFormat(t, ring, 9)
+	mustChord(t, ring[0].operate("data-format", "8")...)
 	for i := range ring {
 		restart(i, was, func(d *chordd) {
 			for _, command := range [][2]string{{current, "downgrade"}, {was, "inspect"}} {

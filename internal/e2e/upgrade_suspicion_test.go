@@ -12,7 +12,7 @@ import (
 )
 
 // TestUpgradeFromFormat7 upgrades a ring of commit 2c016d55 under load, one server at a time. The ring must
-// switch to data format 8 and refuse an old server. Then the test downgrades one server, and in plaintext the others as
+// switch to data format 9 and refuse an old server. Then the test downgrades one server, and in plaintext the others as
 // well. No write may be lost or applied twice. A server must not suspect a running peer because the two have different
 // releases, but it must still notice when such a peer hangs, and when the peer returns.
 func TestUpgradeFromFormat7(t *testing.T) {
@@ -46,7 +46,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 			replaceProgram(t, ring, ring[1], "", load, func() {})
 			checkFormat7Kept(t, ring[0], ring[2])
 			replaceProgram(t, ring, ring[2], "", load, func() { oldData = copyData(t, ring[2]) })
-			waitForFormat8(t, ring)
+			waitForFormat(t, ring, 9)
 			if lists != nil {
 				checkBackupNeedsFormat8(t, ring[0])
 			}

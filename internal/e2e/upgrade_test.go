@@ -115,7 +115,7 @@ func upgradeAndBack(t *testing.T, was string, collections bool) {
 					checkNewFeaturesWork(t, ring)
 				}
 				waitTombstoneGrace(t, ring[0], 5*time.Minute)
-				waitForFormat8(t, ring)
+				waitForFormat(t, ring, 9)
 				mustChord(t, d.operate("data-format", "7")...)
 			case program == "":
 				waitTombstoneGrace(t, ring[0], time.Hour)
@@ -165,7 +165,7 @@ func waitForPrograms(t *testing.T, ring []*chordd) {
 // refuse the directory until then.
 func downgrade(t *testing.T, d *chordd, was string, to int) {
 	t.Helper()
-	for format := 8; format > to; format-- {
+	for format := 9; format > to; format-- {
 		d.program = was
 		d.start()
 		if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(1<<10), fmt.Sprint("format ", format)) {

@@ -25,6 +25,7 @@ type budget struct {
 	unread    int // unread replies to those, and again to servers; a quarter more each for large programs and their replies
 	frontends int // limit for each of: Redis and memcached commands in flight, and their backlog of unread replies
 	reads     int // values, pages, scripts and large replies of Redis and memcached clients; see also door.Memory
+	value     int // the largest new value, before rounding; see Config.limits
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 
@@ -54,6 +55,7 @@ func newBudget(memory int64, files int) budget {
 		unread:    share(20, 8<<20, 256<<20),
 		frontends: share(64, 4<<20, 256<<20),
 		reads:     share(4, 16<<20, 2<<30-1),
+		value:     int(min(max((memory-128<<20)/56, 1<<20), 16<<20)), // a busy server holds about 45 copies
 		tables:    min(max(files/4, 64), 1000),
 	}
 	clients := files - ownFiles - files/4 - b.tables

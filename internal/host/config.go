@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/typed"
@@ -65,6 +66,8 @@ type Config struct {
 	VNodes        int
 	MaxKeyBytes   int
 	MaxValueBytes int
+
+	FixedKeyLimit, FixedValueLimit bool // the limit was set explicitly, so it applies in every data format; see Config.limits
 
 	Resp          string // HOST:PORT for clients of Redis; empty or "off": none
 	RespCluster   string // HOST:PORT for those of Redis Cluster, which Resp sends there; empty or "off": none
@@ -138,7 +141,7 @@ func configFor(n node.Config) Config {
 		FingerBase: n.FingerBase, FingerCandidates: n.FingerCandidates, PeerToPeer: n.PeerToPeer,
 		StabilizeInterval: n.StabilizeInterval, FixFingersInterval: n.FixFingersInterval,
 		Minority: MinorityRefuse, ForgetDead: n.ForgetDead, Grace: n.Grace, CatchUp: n.CatchUp, TombstoneGrace: n.TombstoneGrace,
-		MaxKeyBytes: n.MaxKeyBytes, MaxValueBytes: n.MaxValueBytes,
+		MaxKeyBytes: dataformat.KeyBytes9, MaxValueBytes: dataformat.ValueBytes9,
 		RepairEvery: n.RepairInterval, RepairRate: n.RepairRate, ScrubEvery: p.ScrubInterval, CacheBytes: newBudget(Memory(), 0).cache,
 		RespTimeout: frontend.DefaultRespTimeout, MemcachedTimeout: frontend.DefaultMemcachedTimeout,
 		Admin: "127.0.0.1:7402", TLS: TLSAuto, StopTimeout: 30 * time.Second,

@@ -25,7 +25,8 @@ func (a *admin) newWitness(log *eventlog.Log, m *rpc.Metrics, counted *telemetry
 		Status:   func() *chordv1.StatusResponse { return a.server.Status() },
 		Repaired: counted.CopiedBytes,
 		Static: func(o *chordv1.ObserveResponse) {
-			o.MaxKeyBytes, o.MaxValueBytes = uint32(a.local.Config.MaxKeyBytes), uint32(a.local.Config.MaxValueBytes)
+			sizes := a.upgrade.Limits().Shared(a.upgrade.Step())
+			o.MaxKeyBytes, o.MaxValueBytes = uint32(sizes.Key), uint32(sizes.Value)
 			if a.member.stopping() { // other stopping servers must not count on this one; see findReceivers
 				o.Status.Ready, o.Status.Draining = false, true
 			}
@@ -75,7 +76,7 @@ func (a *admin) newDashboard() *dash.Dashboard {
 			}
 			return a.member.peers.Fetch(ctx, who, node.Ballot{}, wants)
 		},
-		Replicas: a.cfg.Replicas, MaxValueBytes: a.cfg.MaxValueBytes,
+		Replicas: a.cfg.Replicas, MaxValueBytes: a.upgrade.Limits().Affordable,
 	}
 	o.Encrypted = a.member.encryption.guard != nil
 	if a.gossiper.listener == nil {

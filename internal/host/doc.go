@@ -11,6 +11,7 @@
 //   - clock.go: comparing the clock with those of other servers
 //   - upgraded.go: finding out whether all servers run a current release
 //   - dataformat.go: saving the ring's data format, and converting records for a downgrade
+//   - limits.go: the size limits, which depend on that format and on the memory
 //   - localclient.go: operations from inside the program
 //   - doors.go: the Redis and memcached listeners
 //   - admin.go, adminhttp.go, dashboard.go: the endpoints for operators

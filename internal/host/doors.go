@@ -88,7 +88,7 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringSer
 		}
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
-	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.member.encryption.guard
+	keys.Guard = d.localClient.member.encryption.guard
 	keys.Activity = d.activity
 	if keys.Password, err = d.cfg.respPassword(); err != nil {
 		return err
@@ -102,14 +102,10 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr, ringSer
 	if d.cache != nil {
 		keys.Bounds = d.cache.Bound
 	}
-	reads := d.budget.reads
-	if d.cfg.Store == StoreMemory { // the records take 40% of the memory
-		reads /= 2
-	}
-	memory := door.NewMemoryWithReads(int64(max(d.budget.frontends, 4*d.cfg.MaxValueBytes)), int64(max(reads, 16*d.cfg.MaxValueBytes)))
+	memory := d.doorMemory()
 	conns := d.connections.Limit()
 	protocols := frontend.Protocols{
-		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
+		Keys: keys, Channels: d.channels, MaxValue: d.upgrade.Limits().Affordable, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout, MemcachedDB: d.cfg.MemcachedDB,
 		Status: d.core.Status, Expired: d.counted.Expired, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
 		Registry: registry,

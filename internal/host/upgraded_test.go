@@ -15,7 +15,7 @@ func upgraded(t *testing.T, addr string) error {
 	c := client(t, addr)
 	defer c.Close()
 	h, err := c.Hello(t.Context())
-	if err == nil && (!h.RingUpgraded || dataformat.Step(h.FormatStep).Format() != 8) {
+	if err == nil && (!h.RingUpgraded || dataformat.Step(h.FormatStep).Format() != dataformat.Current) {
 		err = errors.New(addr + " does not know that the ring is upgraded")
 	}
 	return err
@@ -25,7 +25,7 @@ func TestRingInOneProgramIsUpgraded(t *testing.T) { memnet.Bubble(t, testRingInO
 
 func testRingInOneProgramIsUpgraded(t *testing.T) {
 	for _, p := range runRing(t, []Config{inMemory(), inMemory()}, Options{}) {
-		if !p.upgrade.Complete() || p.upgrade.Format() != 8 {
+		if !p.upgrade.Complete() || p.upgrade.Format() != dataformat.Current {
 			t.Errorf("%s does not know that the ring is upgraded, or writes data format %d", p.Addr(), p.upgrade.Format())
 		}
 	}
@@ -50,7 +50,7 @@ func testUpgradeIsRemembered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !p.upgrade.Complete() || p.upgrade.Format() != 8 {
+	if !p.upgrade.Complete() || p.upgrade.Format() != dataformat.Current {
 		t.Error("the restarted server has forgotten that the ring is upgraded")
 	}
 	if err := p.release(); err != nil {

@@ -63,3 +63,17 @@ func DatabaseOf(key []byte) int {
 	}
 	return db
 }
+
+// longestKey is kv.LongestKey, which applies to the whole of a stored key.
+const longestKey = 64 << 10
+
+// TooLong reports whether a stored key exceeds a size limit, toward which the prefix of its database does not count.
+func TooLong(key []byte, limit int) bool { return len(key) > limit && Size(key) > limit }
+
+// Size returns how many bytes of a stored key count toward the size limit.
+func Size(key []byte) int {
+	if db := DatabaseOf(key); db > 0 && len(key) <= longestKey {
+		return len(key) - len(prefixes[db])
+	}
+	return len(key)
+}

@@ -71,6 +71,7 @@ var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
 	"internal/bulk", "internal/census", "internal/cut", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
+	"internal/dataformat",
 }
 
 // leaves returns the packages under internal that import nothing from the module, and so cannot break its layers.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,12 +17,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 // Downgrade converts a data directory to the previous data format, and reports whether there was anything to convert:
 //
+//   - From format 9 to 8, it changes no record. It rejects a directory that has a key or a value above the limits that
+//     the server has in format 8.
 //   - From format 8 to 7, it changes no record. It rejects a directory that has a record which requires format 8.
 //   - From format 7 to 6, it removes the receipts from the records. It rejects a directory that has streams.
 //
@@ -67,10 +71,10 @@ func downgrade(ctx context.Context, path string, read *atomic.Int64) (converted 
 	if err != nil || id.Format < receiptsFormat {
 		return false, err
 	}
-	if err := convert(ctx, filepath.Join(path, recordsName), id.Format, read); err != nil {
+	if err := convert(ctx, filepath.Join(path, recordsName), &id, read); err != nil {
 		return false, err
 	}
-	id.Format, id.FormatStep = id.Format-1, 0
+	id.Format, id.FormatStep = id.Format-1, uint64(dataformat.Step(id.FormatStep).Within(id.Format-1))
 	return true, replaceFile(name, id.encode())
 }
 
@@ -83,8 +87,8 @@ func checkOwner(info fs.FileInfo) error {
 	return nil
 }
 
-// convert prepares a store of the given format for the previous format.
-func convert(ctx context.Context, dir string, format int, read *atomic.Int64) (err error) {
+// convert prepares the store of a directory for the previous format.
+func convert(ctx context.Context, dir string, id *identity, read *atomic.Int64) (err error) {
 	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
 	o := p.pebbleOptions()
 	o.FS, o.ErrorIfNotExists = vfs.Default, true
@@ -92,15 +96,18 @@ func convert(ctx context.Context, dir string, format int, read *atomic.Int64) (e
 		return storeError("open "+dir, err)
 	}
 	defer func() { err = errors.Join(err, p.db.Close()) }()
-	if err := p.convertRecords(ctx, format, read); err != nil {
+	if err := p.convertRecords(ctx, id, read); err != nil {
 		return err
 	}
 	return p.writeOldTree()
 }
 
 // convertRecords keeps all versions and expiry times, so the hash tree's sums and the time index stay valid.
-func (p *Pebble) convertRecords(ctx context.Context, format int, read *atomic.Int64) error {
-	if format == dataformat.Current {
+func (p *Pebble) convertRecords(ctx context.Context, id *identity, read *atomic.Int64) error {
+	switch id.Format {
+	case dataformat.Current:
+		return p.refuseOversized(ctx, dataformat.Step(id.FormatStep), read)
+	case redo.Format:
 		return p.refuse(ctx, read, dataformat.IsRedo, `it holds unfinished changes in data format 8 (%d, including %q), which older builds cannot read; `+
 			`start the server with this build, run "chord data-format 7", and try again`)
 	}
@@ -111,6 +118,36 @@ func (p *Pebble) convertRecords(ctx context.Context, format int, read *atomic.In
 		return err
 	}
 	return errors.Join(p.eachRecord(ctx, read, p.removeReceipts), p.db.LogData(nil, pebble.Sync))
+}
+
+// refuseOversized fails if the store holds records that are too large for format 8, or a journal that may contain some.
+func (p *Pebble) refuseOversized(ctx context.Context, step dataformat.Step, read *atomic.Int64) error {
+	found := dataformat.Oversized{Limits: dataformat.Sizes{Key: dataformat.KeyBytes8, Value: dataformat.ValueBytes8}}
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(p.dir), dataformat.SizesFile))
+	if err == nil {
+		err = json.Unmarshal(text, &found.Limits)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read %s: %w", dataformat.SizesFile, err)
+	}
+	journals := false
+	err = p.eachRecord(ctx, read, func(_ []byte, r *kv.Record) error {
+		if found.Exceeds(r.Key, len(r.Value)) {
+			found.Add(r.Key, r.Tombstone)
+		}
+		journals = journals || kv.IsJournal(r.Key) && !r.Tombstone
+		return nil
+	})
+	const advice = `run "chord data-format 8", and try again`
+	switch {
+	case err != nil:
+		return err
+	case found.Refusal() != "":
+		return fmt.Errorf("it %s, which older builds cannot replicate; start the server with this build, delete those keys, %s", found.Refusal(), advice)
+	case found.NeedsPurge(), journals && step.Required() == dataformat.Current:
+		return errors.New("it holds unfinished changes in data format 9; start the server with this build, " + advice)
+	}
+	return nil
 }
 
 // eachRecord calls visit for each record and its disk key, until visit fails. It also fails if a record is corrupt.

@@ -24,15 +24,16 @@ func (d *Dir) AllowReceipts() error {
 
 // RaiseFormat durably raises the directory to data format 8, so that a program for format 7 refuses to open it. It must
 // succeed before the store writes a record of that format; see PebbleOptions.BeforeRedo. RaiseFormat also saves step
-// for FormatStep, unless a larger step is saved. After the first success, a call with step 0 returns at once.
+// for FormatStep, unless a larger step is saved. A step of the switch to format 9 raises the directory to that format.
+// After the first success, a call with step 0 returns at once.
 func (d *Dir) RaiseFormat(step uint64) error {
 	if step == 0 && d.redo.Load() {
 		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if id := d.id; id.Format < dataformat.Current || id.FormatStep < step {
-		id.Format, id.FormatStep = dataformat.Current, max(id.FormatStep, step)
+	if id, format := d.id, dataformat.Step(step).Directory(); id.Format < format || id.FormatStep < step {
+		id.Format, id.FormatStep = max(id.Format, format), max(id.FormatStep, step)
 		if err := d.save(id); err != nil {
 			return err
 		}

@@ -26,10 +26,11 @@ import (
 //	6  promises, which a program for format 5 would break
 //	7  receipts and streams, which would look corrupt
 //	8  the records of package redo, whose changes would be lost
+//	9  larger keys and values, which could not be sent to other servers
 //
 // OpenDir raises a directory to identityFormat only if the server belongs to no ring. A directory of a ring in an older
 // format keeps that format until the ring has been re-created, so the upgrade can be rolled back until then. A
-// directory reaches receiptsFormat only through Dir.AllowReceipts, and format 8 only through Dir.RaiseFormat.
+// directory reaches receiptsFormat only through Dir.AllowReceipts, and later formats only through Dir.RaiseFormat.
 const identityFormat = 6
 
 // receiptsFormat is the format of a directory whose records may have receipts. A program that supports only format 6
@@ -39,7 +40,7 @@ const receiptsFormat = 7
 // identity is the content of chord.json.
 type identity struct {
 	Format      int            `json:"format"`
-	FormatStep  uint64         `json:"format_step,omitempty"` // a dataformat.Step; only in format 8
+	FormatStep  uint64         `json:"format_step,omitempty"` // a dataformat.Step; from format 8 on
 	Process     hexID          `json:"process"`
 	Cluster     hexID          `json:"cluster"`             // zero until the server has joined a cluster
 	Placement   ring.Placement `json:"placement,omitempty"` // the cluster's key placement; SHA-256 if absent

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -216,6 +217,44 @@ func TestFormat8(t *testing.T) {
 		d, p = openWithReceipts(t, restored)
 		if got, _ := get(t, p, "key"); !equal(got, kept) || d.FormatStep() != 0 {
 			t.Errorf("got %+v and step %d, want %+v and step 0", got, d.FormatStep(), kept)
+		}
+	}
+}
+
+// Only a directory whose records fit the server's limits in format 8 returns to that format.
+func TestFormat9(t *testing.T) {
+	large, long := put("large", strings.Repeat("v", 1<<20+1), 1), put(strings.Repeat("k", 1025), "v", 1)
+	journal, held := put(string(kv.JournalOf([]byte("{tag}key"))), "changes", 1), dataformat.Upgraded.Next(dataformat.Held)
+	for _, c := range []struct {
+		record         kv.Record
+		step           dataformat.Step
+		flags, refusal string
+	}{
+		{large, held, "", `"large"`},
+		{large, held, `{"max_key_bytes":1024,"max_value_bytes":2000000}`, ""},
+		{long, held, "", `"kkkk`},
+		{tombstone(string(long.Key), 1), dataformat.Upgraded, "", ""},
+		{journal, dataformat.Upgraded, "", "unfinished changes"},
+		{journal, held, "", ""},
+	} {
+		path := t.TempDir()
+		d, p := openWithReceipts(t, path)
+		apply(t, p, c.record)
+		err := errors.Join(d.RaiseFormat(uint64(c.step)), d.RaiseFormat(1))
+		if c.flags != "" {
+			err = errors.Join(err, d.Keep(dataformat.SizesFile, []byte(c.flags)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		closeBoth(t, d, p)
+		converted, err := store.Downgrade(t.Context(), path, new(atomic.Int64))
+		if converted != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%.20q: got %v, want %q", c.record.Key, err, c.refusal)
+		}
+		wantFormat(t, path, map[bool]int{true: 8, false: 9}[converted])
+		if step := openDir(t, path, dirOptions()).FormatStep(); converted && step != uint64(dataformat.Active) {
+			t.Errorf("the downgraded directory has step %d", step)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -80,8 +81,8 @@ func (u *upload) begin(ctx context.Context, src io.Reader, size int64) error {
 	u.id, u.maxValue, u.manifest.BlockBytes = ring.Hash(u.key), hello.MaxValueBytes, min(BlockBytes, hello.MaxValueBytes/hashBytes*hashBytes)
 	m := Manifest{Size: max(size, 0), BlockBytes: u.manifest.BlockBytes}
 	switch {
-	case len(u.key) == 0 || len(u.key) > hello.MaxKeyBytes:
-		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", node.ErrInvalid, len(u.key), hello.MaxKeyBytes)
+	case len(u.key) == 0 || keyspace.TooLong(u.key, hello.MaxKeyBytes):
+		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", node.ErrInvalid, keyspace.Size(u.key), hello.MaxKeyBytes)
 	case keyBytes > hello.MaxKeyBytes || m.BlockBytes == 0:
 		return fmt.Errorf("%w: the ring's key or value size limit is too low to store a large value in blocks (each block needs a key of %d bytes)", node.ErrInvalid, keyBytes)
 	case m.encodedBytes() > int64(u.maxValue):

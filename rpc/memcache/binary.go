@@ -126,7 +126,7 @@ func (q *request) status() (s status, text string) {
 		s = keyExists
 	case o == notNumber:
 		s = notANumber
-	case door.FailureOf(q.err) == door.Invalid && q.appends():
+	case door.FailureOf(q.err) == door.Invalid && q.outgrowsLimit():
 		s = valueTooLarge
 	case door.FailureOf(q.err) == door.Full:
 		s = outOfMemory

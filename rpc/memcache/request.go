@@ -2,6 +2,7 @@ package memcache
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -80,7 +81,7 @@ func (q *request) trouble() string {
 	case door.Full:
 		return "SERVER_ERROR out of memory storing object"
 	case door.Invalid:
-		if q.appends() {
+		if q.outgrowsLimit() {
 			return tooLarge
 		}
 		return "SERVER_ERROR " + q.err.Error() // for example flags while there are older processes
@@ -124,3 +125,9 @@ func (q *request) replaces() bool {
 }
 
 func (q *request) appends() bool { return q.op.Kind == node.OpAppend || q.op.Kind == node.OpPrepend }
+
+// outgrowsLimit reports whether the size of its value is why a request was invalid. The ring's limit can be lower than
+// Config.MaxValue, for example during an upgrade.
+func (q *request) outgrowsLimit() bool {
+	return q.appends() || strings.Contains(q.err.Error(), "the value has")
+}

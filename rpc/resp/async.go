@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -134,7 +135,7 @@ func (s *session) onlyJoinsPipeline(cmd *command, args [][]byte) bool {
 // declaresKeys reports whether a script names its keys, so that this server need not run it to find them.
 func declaresKeys(args [][]byte) bool {
 	keys, _, _ := scriptKeys(args)
-	return len(keys) > 0
+	return len(redis.WithoutEmpty(keys)) > 0
 }
 
 // deferAll passes the pipeline's operations and programs to the event loop. If it reports false, it has changed

@@ -39,10 +39,16 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 		return false // READONLY asks for any replica, and compare-and-set would starve a read of busy keys
 	case cmd.ParseQuery != nil:
 		keys, _, err = cmd.ParseQuery(args)
-	case cmd.ParseKey != nil && s.oneTag(args[1:]) && severalKeys(args[1:]): // all arguments are keys, as in MGET
+	case cmd.ParseKey != nil && severalKeys(args[1:]) && s.oneTag(redis.WithoutEmpty(args[1:])): // all arguments are keys, as in MGET
 		keys = args[1:]
 	default:
 		return false
+	}
+	if err == nil && cmd.MissesEmptyKey() {
+		if keys = redis.WithoutEmpty(keys); len(keys) == 0 { // the command needs no owner
+			s.addUnrouted(ctx, args)
+			return true
+		}
 	}
 	if err == nil {
 		err = s.checkAtomic(ctx, keys)

@@ -24,6 +24,7 @@ type command struct {
 	mode mode
 	// oneStep is set if the command is always one step on one key, as most commands are.
 	oneStep bool
+	brief   bool // it is one of briefWrites
 
 	sub   []command // subcommands, selected by the first argument
 	serve serveFunc // runs the command at once
@@ -82,6 +83,7 @@ func newCommands(tables [][]command, metrics *door.Metrics) commands {
 			cmd.metric, cmd.stats = metrics.Command(cmd.Name), new(commandStats)
 			special := cmd.ParseBlocking != nil || cmd.ParseStreamRead != nil || cmd.ParseTxn != nil || cmd.ParseQuery != nil
 			cmd.oneStep = cmd.SingleKey() && !special
+			cmd.brief = slices.Contains(briefWrites, cmd.Name)
 			for i := range cmd.sub {
 				cmd.sub[i].metric, cmd.sub[i].stats = metrics.Command(cmd.sub[i].Name), new(commandStats)
 			}

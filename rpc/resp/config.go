@@ -64,7 +64,7 @@ func (s *session) parameters() [][2]string {
 		{"maxmemory", strconv.FormatInt(limit, 10)},
 		{"maxmemory-policy", policy},
 		{notifyEvents, ""}, // read from the ring only if it is asked for
-		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
+		{"proto-max-bulk-len", strconv.Itoa(d.maxValue())},
 		{"save", ""},
 		{"stream-node-max-bytes", strconv.Itoa(stream.NodeBytes)},
 		{nodeEntriesParameter, strconv.FormatInt(cmp.Or(d.streamNodeEntries.Load(), stream.NodeEntries), 10)},

@@ -155,12 +155,12 @@ func (x *dispatch) resume(g *group, a *node.Answer) {
 // full store, for example, admits a pop but not the push that was pipelined with it.
 //
 // In a single-shard database a program holds a whole pipeline, which usually fails only because it exceeds a size
-// limit. It is therefore split in halves, which takes far fewer round trips.
+// limit. It is therefore split in halves, which takes far fewer round trips. So is any other long program.
 //
 // If a step is postponed, so are the steps after it, which keeps them in order.
 func (x *dispatch) runSeparately(failed *group) (groups []*group) {
 	size := 1
-	if x.s.singleShard() {
+	if x.s.singleShard() || len(failed.steps) > maxConcurrent {
 		size = (len(failed.steps) + 1) / 2
 	}
 	for steps := range slices.Chunk(failed.steps, size) {
@@ -205,15 +205,17 @@ func (x *dispatch) prepare(g *group) {
 	g.program.Yields = x.atOwner
 	g.program.StreamNodeEntries = int(x.s.door.streamNodeEntries.Load())
 	if !g.mayWrite { // door.Keys charges such a reply when it arrives, and drops it if necessary, as it does for a get
-		g.program.ReplyLimit = x.oneValue()
+		g.program.ReplyLimit = x.mediumReply()
 		if x.atOwner { // otherwise large reads would fill the tag's queue with attempts whose replies are all dropped
-			g.program.ReadLimit = x.oneValue()
+			g.program.ReadLimit = x.mediumReply()
 		}
 	}
 }
 
-// oneValue returns the size of a reply with the largest possible value.
-func (x *dispatch) oneValue() int { return min(x.s.door.cfg.MaxValue+quota.Allowance, maxReplyBytes) }
+// mediumReply returns the size of the largest reply that a program may get without a credit; see quota.Borrow.
+func (x *dispatch) mediumReply() int {
+	return min(1<<20, x.s.door.cfg.MaxValue) + quota.Allowance
+}
 
 // encode returns the operation for the next attempt of a program.
 func (x *dispatch) encode(g *group) (node.Op, error) {

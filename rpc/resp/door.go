@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/observe/activity"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
@@ -67,6 +68,7 @@ type Door struct {
 	keyEvents keyEvents
 	tracked   tracking.Table
 
+	format      dataformat.SizeSwitch // Config.Upgrade, if it is one
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
@@ -114,6 +116,7 @@ func New(cfg Config) *Door {
 		waitQueues: waitQueues{keys: cfg.Keys, server: rand.Uint64()}, scripts: lua.New(),
 		cleanups: make(chan struct{}, maxCleanups),
 	}
+	d.format, _ = cfg.Upgrade.(dataformat.SizeSwitch)
 	d.instance = instance{time.Now(), newRunID()}
 	d.waitQueues.popTimeouts.Timeout, d.waitQueues.popTimeouts.Slack = popTimeout, popTimeoutSlack
 	if d.activity = cfg.Keys.Activity; d.activity == nil {
@@ -148,7 +151,7 @@ func (d *Door) session(c net.Conn, standalone bool) *session {
 		s.subscriber.audience = channels.StandalonePort
 	}
 	s.client.set(func(c *details) { c.who = s.visitor.Who() }) // a tunneled connection is already logged in
-	s.parser.MaxBulk, s.parser.Restores = d.cfg.MaxValue, true
+	s.parser.Restores = true
 	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
 	return s
 }

@@ -125,12 +125,13 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			w.Append(c.reply)
 		case c.steps == 1 && p.steps[next].whole != nil:
 			p.groupReply(w, &p.steps[next])
-		case c.cmd.oneStep && p.steps[next].group == nil:
+		case c.cmd.oneStep && c.steps == 1 && p.steps[next].group == nil:
 			p.answer(ctx, s, &p.steps[next], p.ops[next].Key, &answers[next], now.UnixMilli())
 			w.Finish(from)
 		default:
-			merger := c.cmd.Merger(w, c.steps)
+			merger := c.cmd.Merger(w, c.steps+len(c.misses))
 			for i := next; i < next+c.steps; i++ {
+				c.mergeMisses(w, &merger, i-next)
 				at := len(w.Out)
 				if st := &p.steps[i]; st.group != nil {
 					p.groupReply(w, st)
@@ -139,6 +140,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 				}
 				merger.Add(w, at)
 			}
+			c.mergeMisses(w, &merger, c.steps)
 			end := len(w.Out)
 			for merger.End(w); quota.Await(ctx, w.Err()); merger.End(w) {
 				w.Truncate(end)

@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/chordkv/chord/internal/recycle"
@@ -39,7 +40,7 @@ var transactionCommands = []command{
 
 // Limits on the bytes of commands that MULTI queues.
 const (
-	maxQueued    = 32 << 20
+	maxQueued    = node.MaxProgramBytes
 	maxAllQueued = 256 << 20 // of all clients; at most a quarter of the budget for reads
 )
 
@@ -84,8 +85,12 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	for _, a := range args {
 		size += len(a) + 32 // with the slice that holds it
 	}
-	if t.size+size > maxQueued || !s.mayQueue(size) {
-		return redis.Error("ERR the commands queued since MULTI exceed the size limit")
+	const exceeded = "ERR the commands queued since MULTI exceed the size limit"
+	if t.size+size > maxQueued {
+		return redis.Error(fmt.Sprintf("%s of %d MiB", exceeded, maxQueued>>20))
+	}
+	if !s.mayQueue(size) {
+		return redis.Error(fmt.Sprintf("%s that this server's memory allows (%d MiB for all clients)", exceeded, s.queueBudget()>>20))
 	}
 	d.queued.Add(int64(size))
 	t.selects = t.selects || cmd.Name == "select"
@@ -99,8 +104,10 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 
 // mayQueue reports whether the transactions of all clients together may grow by so many bytes.
 func (s *session) mayQueue(size int) bool {
-	return s.door.queued.Load()+int64(size) <= int64(min(maxAllQueued, s.Memory.PoolSize()/4))
+	return s.door.queued.Load()+int64(size) <= int64(s.queueBudget())
 }
+
+func (s *session) queueBudget() int { return min(maxAllQueued, s.Memory.PoolSize()/4) }
 
 // watchedBytes is the memory of a watched key besides its name. Watched keys count against maxAllQueued.
 const watchedBytes = 128

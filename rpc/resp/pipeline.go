@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -25,7 +24,7 @@ type pipeline struct {
 	ops   []node.Op // one for each step
 	args  [][]byte
 	size  int // bytes of keys and values
-	reads int // how many values will be read
+	reads int // steps whose replies may be large
 
 	buffered int // bytes of the replies that are already known
 
@@ -49,6 +48,9 @@ type pipeline struct {
 	blocked *blockedCommand // the last command, if it is a blocking pop
 	feeding feeding         // see precedence.go
 
+	sampled   int  // reads, when the run took its last command; see runlength.go
+	continues bool // the input goes on after the run
+
 	scriptSearch *scriptsearch.Search // of the run; nil until it needs one
 
 	// These fields save allocations.
@@ -70,6 +72,8 @@ type call struct {
 	err   error     // if set, the command is rejected with this error
 	reply []byte    // if set, the command has already run
 	out   *outgoing // what it publishes
+
+	misses []miss // see emptykey.go
 
 	// During EXEC; see keyless.go.
 	late  *command // replaces cmd if the command runs after the commit
@@ -125,10 +129,13 @@ func (p *pipeline) grow(commands int) {
 func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	args = p.keep(args)
 	c := call{cmd: cmd, args: args}
-	if cmd.oneStep {
+	switch {
+	case !cmd.oneStep:
+		c.err = p.stepPerKey(s, &c)
+	case len(args[cmd.Keys.First]) == 0 && cmd.MissesEmptyKey():
+		c.err = c.addMiss(args[cmd.Keys.First:])
+	default:
 		c.steps, c.err = 1, p.step(s, cmd, args[cmd.Keys.First:])
-	} else {
-		c.steps, c.err = p.stepPerKey(s, cmd, args)
 	}
 	if c.err != nil {
 		p.steps, p.ops = p.steps[:len(p.steps)-c.steps], p.ops[:len(p.ops)-c.steps]
@@ -137,13 +144,16 @@ func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	p.calls = append(p.calls, c)
 }
 
-// stepPerKey appends the steps of a command with several keys, and returns their number even after an error.
-func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps int, err error) {
+// stepPerKey appends the steps of a command with several keys, and counts them in its call even after an error.
+func (p *pipeline) stepPerKey(s *session, c *call) (err error) {
+	cmd, args := c.cmd, c.args
 	again := cmd.Repeats(args)
 	var skipped map[string]int
 	whole := cmd.EachKey(args, func(args [][]byte) {
 		switch key, n := args[0], skipped[string(args[0])]; {
 		case err != nil:
+		case len(key) == 0 && cmd.MissesEmptyKey():
+			err = c.addMiss(args)
 		case n+1 < again[string(key)]:
 			if skipped == nil {
 				skipped = make(map[string]int)
@@ -151,16 +161,16 @@ func (p *pipeline) stepPerKey(s *session, cmd *command, args [][]byte) (steps in
 			skipped[string(key)]++
 		case n > 0 && s.door.atOwner():
 			err = p.repeatedStep(s, cmd, args, n)
-			steps++
+			c.steps++
 		default:
 			err = p.step(s, cmd, args)
-			steps++
+			c.steps++
 		}
 	})
 	if !whole {
-		return 0, redis.WrongArity(cmd.Name)
+		return redis.WrongArity(cmd.Name)
 	}
-	return steps, err
+	return err
 }
 
 // repeatedStep appends the step for a key that MSET has named before. As in Redis, each mention has a keyspace event.
@@ -201,24 +211,11 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
 	if st.answer == nil && !op.Bare {
 		p.size += totalLen(args[1:])
-		if cmd.Name != "pfadd" || !p.repeatsKey() {
+		if !cmd.brief {
 			p.reads++
 		}
 	}
 	return err
-}
-
-// repeatsKey reports whether one of the recent steps has the command and the key of the last step. Such a PFADD reads no
-// further value and replies with one digit, so it need not end the run. Each run rewrites 12 KB for each of its counters.
-func (p *pipeline) repeatsKey() bool {
-	const recent = 64
-	last := len(p.steps) - 1
-	for i := last - 1; i >= max(0, last-recent); i-- {
-		if p.steps[i].cmd == p.steps[last].cmd && bytes.Equal(p.ops[i].Key, p.ops[last].Key) {
-			return true
-		}
-	}
-	return false
 }
 
 // addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.

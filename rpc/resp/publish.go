@@ -74,7 +74,7 @@ func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error
 	switch {
 	case len(args[1]) > maxChannel:
 		return nil, errChannel
-	case len(args[2]) > d.cfg.MaxValue:
+	case len(args[2]) > d.maxValue():
 		return nil, redis.ErrStringTooLong
 	}
 	return &channels.Message{Channel: bytes.Clone(args[1]), Text: bytes.Clone(args[2]), Shard: args[0][0]|0x20 == 's'}, nil

@@ -210,7 +210,7 @@ func (d *Door) runRename(t node.Tag, code []byte, runner *program.Runner, pool *
 	}
 	args := [][]byte{[]byte("del"), bytes.TrimPrefix(q.From, q.Prefix)}
 	removal := program.Program{Steps: []program.Step{{Kind: program.Command, Prefix: string(q.Prefix), Args: args}}}
-	batch, err := runner.Run(t, [][]byte{removal.Encode()})
+	batch, err := runner.RunHeld(t, [][]byte{removal.Encode()})
 	if events := feed.EventsOf(t); events != nil && len(events.List) > 0 {
 		events.List[0].Event = feed.RenameFrom
 	}

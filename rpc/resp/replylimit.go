@@ -12,13 +12,13 @@ import (
 // raise returns a higher reply limit for a program, and reserves the memory for such a reply.
 func (x *dispatch) raise(g *group) (int, error) {
 	limit, received := g.program.ReplyLimit, int(x.replyBytes.Load())
-	next := min(max(8*limit, x.oneValue()), maxReplyBytes-received)
+	next := min(max(8*limit, x.mediumReply()), maxReplyBytes-received)
 	switch memory := quota.From(x.ctx); {
 	case next <= limit, x.overflowed.Load():
 		return 0, door.ErrTooMuch
 	case g.local:
 		return x.reserve(limit, next)
-	case limit < x.oneValue() && memory.Take(2*next) == nil: // many such replies fit at once, even in a small pool
+	case limit < x.mediumReply() && memory.Take(2*next) == nil: // many such replies fit at once, even in a small pool
 		memory.Return(2 * next)
 		return next, nil
 	}

@@ -165,7 +165,7 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 		Keys: s.pipeline.keep(keys), Args: s.pipeline.keep(rest), Tracked: s.tracker.tracksReads(),
 	}}
 	whole.source, whole.sendSource = p.Source, isNew && len(p.Source) <= shortScript
-	if len(keys) == 0 {
+	if keys = redis.WithoutEmpty(keys); len(keys) == 0 {
 		key := s.probe(ctx, whole.Step)
 		if key == nil {
 			return

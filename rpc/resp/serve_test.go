@@ -34,7 +34,7 @@ func TestReplies(t *testing.T) {
 			{"mset a 3 b 4 a 1 b 2", "+OK"},
 			{"exists a a x", ":2"},
 			{"del a a b x", ":2"},
-			{"get ''", "-ERR empty keys are not supported"},
+			{"set '' v", "-ERR empty keys are not supported"},
 			{`get "\x00chord.db"`, `-ERR keys that begin with \x00chord. are reserved for internal use`},
 		},
 		{

@@ -13,12 +13,6 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// Limits on a run, which is the commands that are executed before their replies are sent.
-const (
-	maxRun      = 1024
-	maxRunBytes = 1 << 20
-)
-
 // session is the state of one client connection. A server may have many thousands of idle ones, so it is kept small.
 type session struct {
 	door    *Door
@@ -42,6 +36,7 @@ type session struct {
 	replica    bool // it is on the replica port, which is a stand-alone port too
 	noTouch    bool // CLIENT NO-TOUCH
 	closes     bool // close the connection after the replies
+	stretched  bool // see stretchFactor
 	ownTimeout bool // see door.Run.OwnTimeout
 
 	eventTopics int32 // the number of subscriptions to keyspace notifications
@@ -81,7 +76,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 // beginRun borrows a pipeline, and the run's buffer for replies.
 func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
-	s.pipeline.began = now
+	s.pipeline.began, s.parser.MaxBulk = now, s.door.maxValue()
 	s.client.active.Store(now.UnixMilli())
 	if s.cluster {
 		s.slots = s.door.slots()
@@ -99,7 +94,7 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 		r.Skip = s.parser.Skip
 		if err != nil {
 			p.taken += n
-			p.addError(failureOf(err))
+			p.addError(s.parseFailure(err))
 			s.closes, s.tx.broken = !errors.Is(err, request.ErrTooLarge) && !quota.Refused(err), s.tx.open
 			continue
 		}
@@ -130,6 +125,7 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 			break
 		}
 	}
+	p.continues = p.taken < len(in)
 	return true
 }
 
@@ -150,6 +146,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	if s.client.inMulti.Load() != queued {
 		s.client.inMulti.Store(queued)
 	}
+	s.predict()
 	p.renewed, p.scriptSearch = nil, nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
@@ -162,16 +159,6 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
-}
-
-// takesMore reports whether the current run may take another command.
-func (s *session) takesMore(r *door.Run) bool {
-	p := s.pipeline
-	waits := s.waits != nil || p.blocked != nil
-	if s.closes || waits || r.Skip != 0 || len(p.calls) >= maxRun || p.size >= maxRunBytes {
-		return false
-	}
-	return !r.Enough(p.reads, s.replyBytes())
 }
 
 // replyBytes returns the size of the replies that the current run has produced so far.

@@ -21,7 +21,7 @@ func TestSeveralSets(t *testing.T) {
 			{"sintercard 2 a b limit 1", ":1"},
 			{"sintercard 2 a nosuch limit 0", ":0"},
 			{"sintercard 2 a plain", wrongType},
-			{"sintercard 2 a ''", "-ERR empty keys are not supported"},
+			{"sintercard 2 a ''", ":0"},
 			{"multi", "+OK"},
 			{"srem a 2", "+QUEUED"},
 			{"sinter a b", "+QUEUED"},

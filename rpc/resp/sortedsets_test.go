@@ -105,7 +105,7 @@ func TestSortedSetsJoin(t *testing.T) {
 			{"zunion 2 k l foo", "-ERR syntax error"},
 			{"zunion 0 k", "-ERR at least 1 input key is needed for 'zunion' command"},
 			{"zunion 3 k l", "-ERR syntax error"},
-			{"zunion 1 ''", "-ERR empty keys are not supported"},
+			{"zunionstore '' 1 a", "-ERR empty keys are not supported"},
 			{"zunion 1 k weights x", "-ERR weight value is not a float"},
 			{"command getkeys zunion 2 k l weights 1 2", "*2 $1 k $1 l"},
 			{"multi", "+OK"},

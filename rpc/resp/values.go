@@ -93,6 +93,9 @@ func (d *Door) cleanUp(cleanup *collection.Cleanup) {
 func (s *session) gets(keys [][]byte) ([]node.Op, error) {
 	ops := make([]node.Op, len(keys))
 	for i, key := range keys {
+		if len(key) == 0 { // see Door.getAll
+			continue
+		}
 		if err := s.checkKey(key); err != nil {
 			return nil, err
 		}
@@ -114,7 +117,7 @@ func (d *Door) tryReadAll(ctx context.Context, gets []node.Op, do func(values []
 		quota.From(ctx).Release() // the values of the previous round
 		values, old, now := make([]*redis.Value, len(gets)), make([]node.Result, len(gets)), time.Now().UnixMilli()
 		var budget readBudget
-		for i, a := range d.keys.DoAll(ctx, gets) {
+		for i, a := range d.getAll(ctx, gets) {
 			if a.Err != nil {
 				return a.Err
 			}

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// maxValue is the value limit of the ring under test, and the default of --max-value-bytes.
+// maxValue is the value limit of the ring under test.
 const maxValue = 1 << 20
 
 // byteThresholds lists, by package, the constants at which a value, a reply or a commit takes a different code path.

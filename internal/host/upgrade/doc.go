@@ -7,5 +7,5 @@
 // handshake only after a hint that the server at some address may have changed.
 //
 // The same handshakes move the ring through the stages of package dataformat; see format.go. There, a server is ready
-// for data format 8 if it sets node.Hello.DataFormat.
+// for a data format if its node.Hello.DataFormat is at least that format.
 package upgrade

@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/redo"
 )
 
 const (
 	// recountPerServer lengthens the time between two surveys of a large ring that delay the same step.
 	recountPerServer = 100 * time.Millisecond
-	// drainPause precedes each search of the store. It lets the writes finish that began in format 8.
+	// drainPause precedes each search of the store. It lets the writes finish that began in the newer format.
 	drainPause = time.Second
 )
 
-var _ dataformat.Switch = (*Tracker)(nil)
+var _ dataformat.SizeSwitch = (*Tracker)(nil)
 
 // Step implements dataformat.Switch.
 func (t *Tracker) Step() dataformat.Step { return dataformat.Step(t.step.Load()) }
@@ -26,7 +27,10 @@ func (t *Tracker) Step() dataformat.Step { return dataformat.Step(t.step.Load())
 func (t *Tracker) Format() int { return t.Step().Format() }
 
 // Logs reports whether large collections may have logs. It never blocks.
-func (t *Tracker) Logs() bool { return t.Format() == dataformat.Current }
+func (t *Tracker) Logs() bool { return t.Format() >= redo.Format }
+
+// Limits implements dataformat.SizeSwitch.
+func (t *Tracker) Limits() dataformat.Limits { return t.limits }
 
 // Drained implements dataformat.Switch.
 func (t *Tracker) Drained() bool {
@@ -56,18 +60,48 @@ func (t *Tracker) Adopt(step dataformat.Step) error {
 // Request implements dataformat.Switch.
 func (t *Tracker) Request(format int) error {
 	step := t.Step()
-	stage, back := step.Stage(), format == dataformat.Previous
-	switch {
-	case back && stage == dataformat.Waiting: // the stages of the way back would lock out the old servers
-		return fmt.Errorf("the ring has not switched to data format %d, because not all of its servers are known to support that format", dataformat.Current)
-	case back && stage < dataformat.Stopping:
-		return t.Adopt(step.Next(dataformat.Stopping))
-	case !back && stage == dataformat.Held:
-		return t.Adopt(step.Next(dataformat.Waiting))
-	case !back && stage >= dataformat.Stopping: // records of format 8 may remain, so old servers must stay out
-		return t.Adopt(step.Next(dataformat.Fencing))
+	next := step
+	for newer := redo.Format; newer <= format; newer++ {
+		switch next.StageOf(newer) {
+		case dataformat.Held:
+			next = next.NextOf(newer, dataformat.Waiting)
+		case dataformat.Stopping, dataformat.Draining: // records of that format may remain, so old servers must stay out
+			next = next.NextOf(newer, dataformat.Fencing)
+		}
 	}
-	return nil
+	if format == dataformat.Current {
+		return t.Adopt(next)
+	}
+	switch stage := step.StageOf(format + 1); {
+	case step.Required() > format+1:
+		return fmt.Errorf("the ring must return to data format %d first; use the chord command of the servers' build", format+1)
+	case stage == dataformat.Waiting && format == dataformat.Oldest: // the stages of the way back would lock out the old servers
+		return fmt.Errorf("the ring has not switched to data format %d, because not all of its servers are known to support that format", format+1)
+	case stage == dataformat.Fencing, stage == dataformat.Active:
+		next = next.NextOf(format+1, dataformat.Stopping)
+	}
+	return t.Adopt(next)
+}
+
+// refusal holds the arguments of Refuse.
+type refusal struct {
+	step   dataformat.Step
+	reason string
+}
+
+// Refuse implements dataformat.SizeSwitch.
+func (t *Tracker) Refuse(step dataformat.Step, reason string) {
+	if t.Step() < step.Next(dataformat.Stopping) {
+		t.refusal.Store(&refusal{step, reason})
+	}
+}
+
+// Refusal implements dataformat.SizeSwitch.
+func (t *Tracker) Refusal() string {
+	if r := t.refusal.Load(); r != nil && t.Step() < r.step.Next(dataformat.Stopping) {
+		return r.reason
+	}
+	return ""
 }
 
 // Laggards implements dataformat.Switch.
@@ -94,7 +128,7 @@ func (p *peer) delays(step dataformat.Step) bool {
 	case !p.silent.IsZero():
 		return !p.gone()
 	case step.Stage() == dataformat.Waiting:
-		return p.format < dataformat.Current
+		return p.format < step.Newer()
 	case step.Stage() == dataformat.Draining && p.step == step:
 		return !p.drained
 	}
@@ -103,13 +137,16 @@ func (p *peer) delays(step dataformat.Step) bool {
 
 // advance takes all steps for which the ring is ready.
 func (t *Tracker) advance(ctx context.Context) {
-	// Bound: each round takes a step, and at most two consecutive stages are not stable.
+	// Bound: each round takes a step, and at most four consecutive stages are not stable.
 	for step := t.Step(); t.mayLeave(step); step = t.Step() {
 		members, ready := t.count(ctx, step)
+		if t.Step() != step { // a handshake has brought a later step, to which the count does not apply
+			continue
+		}
 		if !ready {
 			return
 		}
-		if err := t.Adopt(step + 1); err != nil { // Ring.Stepped has logged it
+		if err := t.Adopt(step.Next(step.Stage() + 1)); err != nil { // Ring.Stepped has logged it
 			return
 		}
 		if t.Step().Stable() {
@@ -121,7 +158,7 @@ func (t *Tracker) advance(ctx context.Context) {
 // mayLeave reports whether this server is ready for the next step, and is responsible for taking it.
 func (t *Tracker) mayLeave(step dataformat.Step) bool {
 	switch stage := step.Stage(); {
-	case step.Stable(), stage == dataformat.Waiting && !t.Complete(), stage == dataformat.Draining && !t.Drained():
+	case step.Stable(), step.StageOf(redo.Format) == dataformat.Waiting && !t.Complete(), stage == dataformat.Draining && !t.Drained():
 		return false
 	}
 	return t.ring.Surveys()
@@ -155,24 +192,48 @@ func (t *Tracker) count(ctx context.Context, step dataformat.Step) (members []st
 	return members, ctx.Err() == nil && len(t.Laggards()) == 0
 }
 
-// drain removes the records of format 8 from the store whenever the ring returns to format 7, until ctx ends. That
-// includes the stage Held, for a server that was down during the stage Draining.
+// drain removes the records of the newer format from the store whenever the ring switches back, until ctx ends. For
+// format 8 that includes the stage Held, for a server that was down during the stage Draining. Records of format 9
+// cannot be converted, and canceling the switch that late would lock out the servers that are already downgraded.
 func (t *Tracker) drain(ctx context.Context) {
 	for ctx.Err() == nil {
 		var due <-chan time.Time
 		step := t.Step()
-		if step.Stage() >= dataformat.Draining && !t.Drained() {
+		converts := step.Stage() == dataformat.Held && step.Newer() == redo.Format
+		if (step.Stage() == dataformat.Draining || converts) && !t.Drained() {
 			due = time.After(drainPause)
 		}
 		select {
 		case <-due:
-			clean := t.ring.Drain(ctx)
-			if clean {
+			clean, reason := t.ring.Drain(ctx, step.Newer())
+			if reason != "" {
+				t.cancel(ctx, step, reason)
+			} else if clean {
 				t.drained.Store(uint64(step))
 				t.wakeUp()
 			}
 		case <-t.stepped:
 		case <-ctx.Done():
 		}
+	}
+}
+
+// cancel ends a switch back in the stage Draining. The operator may be watching any server, so a handshake first
+// carries the reason to all of them.
+func (t *Tracker) cancel(ctx context.Context, step dataformat.Step, reason string) {
+	t.Refuse(step, reason)
+	members, err := t.ring.Members(ctx)
+	if err != nil { // the next search finds the reason again
+		return
+	}
+	announce := func() {
+		for batch := range slices.Chunk(members, maxHandshakes) {
+			t.ring.Greet(ctx, batch)
+		}
+	}
+	announce()
+	if t.Step() == step {
+		_ = t.Adopt(step.Next(dataformat.Fencing)) // Ring.Stepped logs a failure, and the search is then repeated
+		announce()
 	}
 }

@@ -32,7 +32,7 @@ func stageAfter(t *testing.T, d time.Duration, tracker *Tracker, want dataformat
 	if got, gotLaggards := tracker.Step().Stage(), tracker.Laggards(); got != want || !slices.Equal(gotLaggards, laggards) {
 		t.Fatalf("got the stage %v, delayed by %v; want %v, delayed by %v", got, gotLaggards, want, laggards)
 	}
-	if got := tracker.Logs(); got != (want == dataformat.Active) {
+	if got := tracker.Logs(); got != (tracker.Step().StageOf(8) == dataformat.Active) {
 		t.Fatalf("in the stage %v, Logs returns %v", want, got)
 	}
 }
@@ -89,6 +89,12 @@ func TestFormatGoesBack(t *testing.T) {
 		tracker, _ := r.start(t)
 		stageAfter(t, 0, tracker, dataformat.Active)
 		r.set("a", drainedServer(1))
+		r.set("b", drainedServer(2))
+		if err := tracker.Request(7); err == nil {
+			t.Fatal("the ring has skipped format 8 on its way back")
+		}
+		request(t, tracker, 8)
+		stageAfter(t, 5*time.Second, tracker, dataformat.Held)
 		r.set("b", nil)
 		request(t, tracker, 7)
 		stageAfter(t, time.Minute, tracker, dataformat.Stopping, "b")
@@ -102,21 +108,53 @@ func TestFormatGoesBack(t *testing.T) {
 		stageAfter(t, 2*forgetAfter, tracker, dataformat.Held)
 
 		r.set("b", format7(2))
-		request(t, tracker, 8)
+		request(t, tracker, 9)
 		stageAfter(t, time.Minute, tracker, dataformat.Waiting, "b")
 		r.set("b", server(2, true))
 		stageAfter(t, 2*time.Second, tracker, dataformat.Active)
 	})
 }
 
-// Records of format 8 may remain when the way back is canceled, so the ring must keep refusing old servers.
+// Records of the newer format may remain when the way back is canceled, so the ring must keep refusing old servers.
 func TestCanceledWayBackKeepsFence(t *testing.T) {
 	withRing(t, server(2, true), func(t *testing.T, r *fakeRing) {
 		tracker, _ := r.start(t)
 		stageAfter(t, 0, tracker, dataformat.Active)
 		r.set("b", nil)
-		request(t, tracker, 7)
 		request(t, tracker, 8)
+		request(t, tracker, 9)
 		stageAfter(t, time.Minute, tracker, dataformat.Fencing, "b")
+	})
+}
+
+func TestFormat9WaitsForFormat8Server(t *testing.T) {
+	old := server(2, true)
+	old.DataFormat = 8
+	withRing(t, old, func(t *testing.T, r *fakeRing) {
+		tracker, _ := r.start(t)
+		stageAfter(t, time.Minute, tracker, dataformat.Waiting, "b")
+		request(t, tracker, 8)
+		if step := tracker.Step(); step != dataformat.Step(dataformat.Active) {
+			t.Errorf("got step %d, want the one in which that server's own ring rests", step)
+		}
+		r.set("b", server(2, true))
+		stageAfter(t, 2*time.Second, tracker, dataformat.Active)
+	})
+}
+
+func TestLargeRecordCancelsWayBack(t *testing.T) {
+	withRing(t, drainedServer(2), func(t *testing.T, r *fakeRing) {
+		r.oversized = "a large key"
+		r.set("a", drainedServer(1))
+		tracker, _ := r.start(t)
+		stageAfter(t, 0, tracker, dataformat.Active)
+		for range 2 {
+			request(t, tracker, 8)
+			before := tracker.Refusal()
+			stageAfter(t, time.Minute, tracker, dataformat.Active)
+			if after := tracker.Refusal(); before != "" || after != r.oversized {
+				t.Errorf("the refusal is %q at the start, and %q at the end", before, after)
+			}
+		}
 	})
 }

@@ -28,8 +28,11 @@ type Ring interface {
 	Changed(State)
 	// Stepped durably saves a step of the switch between data formats, before the Tracker acts on it.
 	Stepped(dataformat.Step) error
-	// Drain has the local store's records of format 8 converted. It reports whether it found none.
-	Drain(ctx context.Context) (clean bool)
+	// Drain has the local store's records of a format converted to the previous one. It reports whether it found none,
+	// or why it cannot convert them.
+	Drain(ctx context.Context, format int) (clean bool, refusal string)
+	// Limits returns the server's size limits.
+	Limits() dataformat.Limits
 }
 
 // State is what a server remembers across restarts.
@@ -57,6 +60,9 @@ type Tracker struct {
 	drained atomic.Uint64 // the latest step in which Ring.Drain found nothing
 	stepped chan struct{} // signals a new step to drain
 	saving  sync.Mutex    // held while a step is saved
+
+	limits  dataformat.Limits
+	refusal atomic.Pointer[refusal] // the latest; nil if there has been none
 
 	countedStep dataformat.Step // the step of the latest count
 	recountAt   time.Time       // when that count is repeated, even if servers still lag
@@ -86,7 +92,7 @@ type peer struct {
 	format      int
 	step        dataformat.Step
 	drained     bool
-	olderMember bool // it was a member and could not read format 8, so it counts even while the ring has dropped it
+	olderMember bool // it was a member and could not read the current format, so it counts even while the ring has dropped it
 	counted     bool // it was a member at the latest count
 }
 
@@ -109,7 +115,7 @@ func (p *peer) obsolete(known bool) bool {
 
 // New returns a Tracker that starts from the given State and step.
 func New(ring Ring, from State, step dataformat.Step) *Tracker {
-	t := &Tracker{ring: ring, wake: make(chan struct{}, 1), stepped: make(chan struct{}, 1), peers: make(map[string]*peer)}
+	t := &Tracker{ring: ring, limits: ring.Limits(), wake: make(chan struct{}, 1), stepped: make(chan struct{}, 1), peers: make(map[string]*peer)}
 	t.step.Store(uint64(step))
 	for _, s := range from.Old {
 		t.peers[s.Addr] = &peer{id: s.ID, release: old, hinted: true}
@@ -141,7 +147,7 @@ func (t *Tracker) Assume() error {
 	clear(t.peers)
 	t.mu.Unlock()
 	t.publish(true)
-	return t.Adopt(dataformat.Step(dataformat.Active))
+	return t.Adopt(dataformat.Upgraded)
 }
 
 // Hint reports that the server at addr is new to this server, or may have restarted. It never blocks.
@@ -225,9 +231,8 @@ func (t *Tracker) record(g *node.Greeting, began time.Time) {
 	p.id, p.silent, p.release = g.Process.String(), time.Time{}, old
 	p.format, p.step, p.drained = g.DataFormat, dataformat.Step(g.FormatStep), g.FormatDrained
 	p.olderMember = g.Member && g.DataFormat < dataformat.Current
-	if g.DataFormat >= dataformat.Current { // it may have moved to this address while it was upgraded
-		maps.DeleteFunc(t.peers, func(_ string, q *peer) bool { return q.id == p.id && q.olderMember })
-	}
+	// The server may have moved to this address while it was upgraded.
+	maps.DeleteFunc(t.peers, func(_ string, q *peer) bool { return q.id == p.id && q.olderMember && q.format < p.format })
 	if g.Programs {
 		p.release = current
 		// The server may have moved to this address while it was upgraded.

@@ -22,13 +22,14 @@ type fakeRing struct {
 	large      bool                   // another server surveys
 	saved      State
 	step       dataformat.Step
-	redo       int // searches of the store that will find a record of format 8
+	redo       int    // searches of the store that will find a record of format 8
+	oversized  string // why the store cannot return to format 8
 	handshakes int
 	surveys    int
 }
 
 func server(id byte, programs bool) *node.Hello {
-	return &node.Hello{Process: node.Identity{Process: [16]byte{id}}, Member: true, Programs: programs, DataFormat: map[bool]int{true: 8}[programs]}
+	return &node.Hello{Process: node.Identity{Process: [16]byte{id}}, Member: true, Programs: programs, DataFormat: map[bool]int{true: 9}[programs]}
 }
 
 func (r *fakeRing) Greet(_ context.Context, addrs []string) (greetings []node.Greeting) {
@@ -76,12 +77,17 @@ func (r *fakeRing) Stepped(step dataformat.Step) error {
 	return nil
 }
 
-func (r *fakeRing) Drain(context.Context) bool {
+func (r *fakeRing) Drain(_ context.Context, format int) (bool, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if format == 9 {
+		return r.oversized == "", r.oversized
+	}
 	r.redo--
-	return r.redo < 0
+	return r.redo < 0, ""
 }
+
+func (*fakeRing) Limits() dataformat.Limits { return dataformat.Limits{} }
 
 func (r *fakeRing) set(addr string, h *node.Hello) {
 	r.mu.Lock()

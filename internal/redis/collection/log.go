@@ -228,7 +228,7 @@ func (c *Collection) canLog() bool {
 		return false
 	}
 	freesSpace := c.all.size < -logPages*c.sizes.Page || len(p.gone)-p.older > 4*logPages
-	return c.loggedSize() <= c.sizes.Most && !freesSpace
+	return c.loggedSize() <= c.sizes.headRoom() && !freesSpace
 }
 
 // loggedSize returns the size of a head with the log.

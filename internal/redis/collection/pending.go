@@ -3,7 +3,7 @@ package collection
 // This file tells a caller that applies many commands before one write when to stop.
 
 // maxChanged is how many bytes of modified pages fit in a head. An update that exceeds it relocates its pages.
-func (p *pages) maxChanged() int { return p.sizes.Most / 4 }
+func (p *pages) maxChanged() int { return p.sizes.headRoom() / 4 }
 
 // Crowded reports whether the update should be stored before more commands join it. Otherwise the modified pages may
 // not fit in the head, and would move to other keys, which is slower and can leave tombstones. The pages

@@ -40,7 +40,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	retired := p.retire()
 	dropped := slices.Concat(p.gone[p.older:], p.segments)
 	p.deleteGone()
-	p.gone = p.gone[:min(len(p.gone), p.sizes.Most/4/8)] // a Cleanup or a Sweep deletes the others
+	p.gone = p.gone[:min(len(p.gone), p.sizes.headRoom()/4/8)] // a Cleanup or a Sweep deletes the others
 	p.checkDuration()
 	if p.err != nil {
 		return nil, p.err

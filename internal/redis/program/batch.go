@@ -21,6 +21,7 @@ const (
 	maxExecution    = 2 * time.Millisecond  // without the time spent waiting for reads
 	maxElapsed      = 50 * time.Millisecond // with that time
 	maxBatchReplies = 256 << 10             // bytes
+	maxBatchJournal = 512 << 10             // bytes
 )
 
 // smallResult is the size of a typical result, in bytes.
@@ -68,6 +69,9 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b.now = b.clock
 	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
 	b.backing.Sizes.Runtime, b.backing.Arena = t, b.arena
+	if r.cfg.MaxValue != nil {
+		b.backing.Sizes.Most = min(b.backing.Sizes.Most, r.cfg.MaxValue())
+	}
 	b.backing.Reserve, _ = t.(redis.Reserve)
 	b.backing.Events = feed.EventsOf(t)
 	b.charge(ctx, quota.From(ctx))
@@ -202,9 +206,9 @@ func (b *batch) executeAll(programs [][]byte, mayEnd bool) error {
 }
 
 // full reports whether the batch has become expensive to write or to answer. The writes of several keys go through a
-// journal, whose limit is twice that of a value.
+// journal, which must be staged if it is large.
 func (b *batch) full() bool {
-	return b.crowded || len(b.out.Out) > maxBatchReplies || len(b.entries) > 1 && b.journalBytes > b.backing.Sizes.Most/2
+	return b.crowded || len(b.out.Out) > maxBatchReplies || len(b.entries) > 1 && b.journalBytes > min(b.backing.Sizes.Most/2, maxBatchJournal)
 }
 
 // replies returns the results of the programs, followed by failed unless that is nil.

@@ -83,6 +83,9 @@ func (b *batch) releaseOperands() error {
 // value returns the value of a key in the step's database.
 func (b *batch) value(name []byte) (*redis.Value, error) {
 	x := &b.current
+	if len(name) == 0 && x.missesEmpty {
+		return redis.NewValue(redis.Backing{Sizes: b.backing.Sizes, Memory: b.memory}, new(node.Result), b.now.UnixMilli()), nil
+	}
 	if err := b.admit(name); err != nil {
 		return nil, err
 	}
@@ -149,6 +152,7 @@ func (b *batch) values(names ...[]byte) ([]*redis.Value, error) {
 
 // command runs a command whose number of arguments is valid.
 func (b *batch) command(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
+	b.current.missesEmpty = cmd.MissesEmptyKey()
 	switch {
 	case cmd.ParseTxn != nil:
 		keys, do, err := cmd.ParseTxn(args)
@@ -224,11 +228,17 @@ func (b *batch) eachKey(w *redis.Reply, cmd *redis.Command, args [][]byte) (err 
 	}
 	// All names are checked first, because a command that replies with an error must change nothing. The values are
 	// then used one at a time, so that those of deleted keys can be shed.
-	if _, err := b.value(names[0]); err != nil { // this fixes the hash tag of a script that has none yet
-		return err
+	checked := names
+	if b.current.missesEmpty {
+		checked = redis.WithoutEmpty(names)
 	}
-	for _, name := range names[1:] {
-		if err := b.admit(name); err != nil {
+	for i, name := range checked {
+		if i == 0 { // this fixes the hash tag of a script that has none yet
+			_, err = b.value(name)
+		} else {
+			err = b.admit(name)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -242,6 +252,9 @@ func (b *batch) eachKey(w *redis.Reply, cmd *redis.Command, args [][]byte) (err 
 		b.count(cmd, v)
 		do(v, w)
 		all.Add(w, at)
+		if cmd.Name == "mget" && !b.script.running && len(w.Out) > b.current.replyEnd { // the rest would be read in vain
+			return ErrReplyTooLarge
+		}
 		if err := b.releaseOperands(); err != nil {
 			return err
 		}

@@ -21,14 +21,16 @@ type execution struct {
 	scripts    []*lua.Program // of the script steps, in order
 	nextScript int
 
-	step     *Step
-	index    int            // of step
-	used     []*entry       // by the program
-	adds     bool           // the current command only adds to its key
-	operands []*entry       // of the current command
-	values   []*redis.Value // of some operands
-	key      []byte         // scratch space for a key with its prefix
+	step        *Step
+	index       int            // of step
+	used        []*entry       // by the program
+	adds        bool           // the current command only adds to its key
+	missesEmpty bool           // the current command treats the empty key as missing
+	operands    []*entry       // of the current command
+	values      []*redis.Value // of some operands
+	key         []byte         // scratch space for a key with its prefix
 
+	replyEnd     int // the length of batch.out at which the current step exceeds ReplyLimit
 	hits, misses int
 	pageBytes    int // that count against ReadLimit
 	listed       int // keys that count against maxListed
@@ -59,6 +61,7 @@ func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 		x.step, x.index = &x.Steps[i], i
 		w.Out, w.RESP3 = append(w.Out, 0, 0, 0, 0), x.step.RESP3
 		from := len(w.Out)
+		x.replyEnd, x.missesEmpty = from+room, false
 		if err := b.step(w); err != nil {
 			return false, err
 		}

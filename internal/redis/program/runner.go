@@ -20,6 +20,8 @@ import (
 type Config struct {
 	// Sizes holds the limits of collections. Sizes.Most is the size limit for any value. Each batch reads it anew.
 	Sizes *collection.Sizes
+	// MaxValue lowers Sizes.Most to what the ring's data format allows. It may be nil.
+	MaxValue func() int
 	// Scripts is the script cache. If it is nil, the runner has its own.
 	Scripts *lua.Scripts
 	// Memory is charged for what [Runner.Run] reads and replies. If it is nil, there is no limit.
@@ -104,9 +106,6 @@ func NewRunner(cfg Config) *Runner {
 	return r
 }
 
-// maxMemoryWait limits how long a program, and so its tag, waits for memory.
-const maxMemoryWait = 500 * time.Millisecond
-
 // Run implements [node.Runner]. If a page of a collection is missing, the error matches both [node.ErrCondition] and
 // [collection.ErrStale]. An error that does not come from [node.Tag.Get] concerns only the first program.
 //
@@ -114,49 +113,28 @@ const maxMemoryWait = 500 * time.Millisecond
 //
 // [node.Batch.Done] is nil unless the outcome of the commit matters to the runner. If it is nil, t is not used again.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
+	owner, _ := t.(parker)
+	return r.run(t, owner, programs)
+}
+
+// RunHeld is like Run, but keeps the tag while it waits for memory. It is for a caller that has had an effect already.
+func (r *Runner) RunHeld(t node.Tag, programs [][]byte) (node.Batch, error) {
+	return r.run(t, nil, programs)
+}
+
+func (r *Runner) run(t node.Tag, owner parker, programs [][]byte) (node.Batch, error) {
 	b := r.newOwnerBatch(t)
 	if key, ok := redo.CheckpointKey(programs[0]); ok {
 		// A checkpoint is not charged, because other operations wait for it. The limits of a log bound its memory.
 		return b.checkpoint(key)
 	}
-	done, err := b.runCharged(programs)
+	done, err := b.runCharged(owner, programs)
 	if done.Done != nil && !b.awaitsOutcome() {
 		b.settle()
 		b.recycle()
 		done.Done = nil
 	}
 	return done, err
-}
-
-// runCharged is like run, but charges the runner's pool, if there is one, and waits for memory.
-func (b *batch) runCharged(programs [][]byte) (node.Batch, error) {
-	if b.scope == nil {
-		return b.run(programs)
-	}
-	b.settles = true
-	b.charge(b.scope, b.scope)
-	var done node.Batch
-	defer func() {
-		if done.Done == nil {
-			b.settle()
-		}
-	}()
-	var patience context.Context
-	for {
-		var err error
-		if done, err = b.run(programs); !quota.Refused(err) {
-			return done, err
-		}
-		if patience == nil {
-			var cancel context.CancelFunc
-			patience, cancel = context.WithTimeout(b.scope.Account().Context(), maxMemoryWait)
-			defer cancel()
-		}
-		if !quota.Await(patience, err) {
-			return node.Batch{Replies: []node.Reply{{Value: encodeFailure(err)}}}, nil
-		}
-		b.restart()
-	}
 }
 
 // RunContext is like Run for a caller that commits the batch itself. It charges the [quota.Scope] of ctx for all that

@@ -83,8 +83,9 @@ func (b *batch) runScript(w *redis.Reply) error {
 	if s.RESP3 {
 		sc.call.RESP = 3
 	}
-	if sc.anchor, sc.err, sc.known = nil, nil, nil; len(s.Keys) > 0 {
-		sc.anchor = s.Keys[0]
+	sc.anchor, sc.err, sc.known = nil, nil, nil
+	if keys := redis.WithoutEmpty(s.Keys); len(keys) > 0 {
+		sc.anchor = keys[0]
 	}
 	s.ReadOnly = s.ReadOnly || p.ReadOnly
 	sc.wrote, sc.exempt = false, p.AllowOOM
@@ -139,7 +140,8 @@ func (b *batch) TimeLeft() time.Duration {
 // checkDeclared checks the keys that a script declares. They are read only if the script uses them.
 func (b *batch) checkDeclared(s *Step) error {
 	x := &b.current
-	for _, name := range s.Keys {
+	keys := redis.WithoutEmpty(s.Keys)
+	for _, name := range keys {
 		if err := checkKey(s.Prefix, name); err != nil {
 			return err
 		}
@@ -148,7 +150,7 @@ func (b *batch) checkDeclared(s *Step) error {
 			return err
 		}
 	}
-	if len(s.Keys) > 1 && !singleShard(s.Prefix) && !redis.OneTag(s.Keys) {
+	if len(keys) > 1 && !singleShard(s.Prefix) && !redis.OneTag(keys) {
 		return redis.ErrCrossSlot
 	}
 	return nil

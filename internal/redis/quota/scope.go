@@ -46,6 +46,17 @@ func (s *Scope) PoolSize() int {
 	return s.account.pool.size
 }
 
+// Contended reports whether any account is waiting for memory.
+func (s *Scope) Contended() bool {
+	if s == nil {
+		return false
+	}
+	p := s.account.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue) > 0
+}
+
 // ShouldSettle reports whether the account uses so much memory that it should be settled before its next command.
 // Otherwise the commands of a long pipeline, which each fit, could together exceed the limit of one account.
 func (s *Scope) ShouldSettle() bool {

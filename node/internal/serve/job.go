@@ -36,6 +36,8 @@ type job struct {
 	heldBytes int   // bytes that the value of a read takes up in Server.largeReads
 	holds     *turn // the turn that cannot end before this gathered read has
 
+	reserved reservation // the memory for which a program has waited, or nil
+
 	pooled *pooledJob // contains the job; nil unless the job may be reused after its answer
 
 	past        *quorumRead // the replicas' responses to a recall, or nil if they were not asked

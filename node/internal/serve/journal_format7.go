@@ -41,7 +41,7 @@ func (t *turn) encodeFormat7() ([]byte, error) {
 		}
 		parts[i] = part
 	}
-	if err := kv.CheckTxnBytes(parts, 0, t.server.Config.MaxValueBytes); err != nil {
+	if err := kv.CheckTxnBytes(parts, 0, t.server.portableValueBytes()); err != nil {
 		return nil, fmt.Errorf("%w, or finish the upgrade to data format 8", err)
 	}
 	return kv.AppendParts(append([]byte(nil), t.request[:]...), parts), nil

@@ -66,6 +66,9 @@ func (o *outbox) failAll(jobs []*job, err error) {
 
 // add buffers an answer, and frees what its job holds.
 func (o *outbox) add(j *job, a kv.Answer) {
+	if j.reserved != nil {
+		j.reserved.Release()
+	}
 	if j.heldBytes > 0 {
 		o.server.releaseLarge(j.heldBytes)
 		j.heldBytes = 0

@@ -61,9 +61,9 @@ func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.serve
 func (t *turn) runPrograms() {
 	t.atomicChange = atomicChanges.Get()
 	t.outcome = kv.ErrUnknown
-	if len(t.jobs) > maxPrograms {
-		t.queue.putBack(t.jobs[maxPrograms:])
-		t.jobs = t.jobs[:maxPrograms]
+	if n := t.runnable(); n < len(t.jobs) {
+		t.queue.putBack(t.jobs[n:])
+		t.jobs = t.jobs[:n]
 	}
 	if p := t.previous; p != nil {
 		// The programs are about to build on the previous turn's journal, so it can no longer be aborted.
@@ -80,6 +80,9 @@ func (t *turn) runPrograms() {
 		err = t.execute()
 		if err == nil {
 			err = t.commitPrograms()
+		} else if r, ok := errors.AsType[reservation](err); ok {
+			t.park(r)
+			return
 		}
 	}
 	if err != nil {

@@ -34,7 +34,7 @@ func (b blob) key(name []byte, chunk int) []byte {
 // writeBlob stores the turn's large replies.
 func (t *turn) writeBlob(data []byte) error {
 	s := t.server
-	t.blob = blob{id: s.Runtime.Uint64(), size: len(data), chunk: s.Config.MaxValueBytes}
+	t.blob = blob{id: s.Runtime.Uint64(), size: len(data), chunk: min(maxSegmentBytes, s.Config.MaxValueBytes)}
 	var puts []kv.Op
 	for chunk := range slices.Chunk(data, t.blob.chunk) {
 		key := t.blob.key(t.queue.key, len(puts))

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/chordkv/chord/node/kv"
@@ -73,8 +72,8 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 	if op.Kind.Builds() && visible.Exists() {
 		next.Flags, next.Form = visible.Flags, visible.Form
 	}
-	if n := len(next.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(next.Key) {
-		return outcome, fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
+	if err := s.checkRecordSize(next, latest); err != nil {
+		return outcome, err
 	}
 	began := s.Turn(next.Place)
 	if next.Version, err = s.nextVersion(latest.Version, op.Deadline); err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -36,8 +37,8 @@ func (s *Server) validate(op *kv.Op) error {
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	case len(op.Key) == 0:
 		return fmt.Errorf("%w: the key is empty", kv.ErrInvalid)
-	case len(op.Key) > s.Config.MaxKeyBytes && len(op.Name()) > s.Config.MaxKeyBytes:
-		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, len(op.Key), s.Config.MaxKeyBytes)
+	case keyspace.TooLong(op.Key, s.Config.MaxKeyBytes) && len(op.Name()) > s.Config.MaxKeyBytes:
+		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, keyspace.Size(op.Key), s.Config.MaxKeyBytes)
 	case len(op.Value) > s.Config.MaxValueBytes && op.Kind < kv.OpTxn:
 		return fmt.Errorf("%w: the value has %d bytes, but the limit is %d", kv.ErrInvalid, len(op.Value), s.Config.MaxValueBytes)
 	}

@@ -3,9 +3,11 @@ package serve
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -64,8 +66,8 @@ func (t *turn) openAt(place ring.ID, key []byte) (*cell, error) {
 	switch {
 	case !t.covers(key):
 		return nil, fmt.Errorf("%w: %q does not have the program's hash tag", kv.ErrApart, key)
-	case len(key) > s.Config.MaxKeyBytes:
-		return nil, fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, len(key), s.Config.MaxKeyBytes)
+	case keyspace.TooLong(key, s.Config.MaxKeyBytes):
+		return nil, fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, keyspace.Size(key), s.Config.MaxKeyBytes)
 	case q.tagged:
 		key = bytes.Clone(key)
 		if place.IsZero() {
@@ -157,7 +159,11 @@ func (c *cell) rewrite() kv.Op {
 
 // Pages implements kv.Tag. Each page has a queue of its own. Pages normally have the turn's hash tag. Those that do not
 // may belong to another key range, or to another server.
-func (v view) Pages(ops []kv.Op) []kv.Answer {
+func (v view) Pages(ops []kv.Op) []kv.Answer { return v.SomePages(ops, math.MaxInt) }
+
+// SomePages is like Pages, but executes no further operation once it has read more than so many bytes from the local
+// store. It answers at least one. A page holds at least one element, so its size is not known in advance.
+func (v view) SomePages(ops []kv.Op, maxBytes int) []kv.Answer {
 	s := v.server
 	answers := make([]kv.Answer, len(ops))
 	var own []*job
@@ -167,6 +173,10 @@ func (v view) Pages(ops []kv.Op) []kv.Answer {
 		room = s.space(v.keyRange, kv.LevelQuorum)
 	}
 	for i := range ops {
+		if maxBytes < 0 {
+			answers = answers[:i]
+			break
+		}
 		a := &answers[i]
 		a.Index = i
 		j := job{Op: &ops[i], own: true}
@@ -187,6 +197,7 @@ func (v view) Pages(ops []kv.Op) []kv.Answer {
 		if j.Reads() && here {
 			if r, ok := j.readLocal(); ok {
 				a.Result.Show(v.Now(), &r, j.Bare)
+				maxBytes -= len(r.Value)
 				continue
 			}
 		}

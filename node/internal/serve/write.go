@@ -271,6 +271,9 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrOverdue)
 	}
 	if !known {
+		if err := s.checkRecordSize(&w.record, latest); err != nil {
+			return err
+		}
 		if v, err = s.nextVersion(latest.Version, w.Deadline); err != nil {
 			return err
 		}

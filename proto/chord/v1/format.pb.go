@@ -24,6 +24,7 @@ const (
 type DataFormatRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"` // the format to switch to; 0 changes nothing
+	Newest        uint32                 `protobuf:"varint,2,opt,name=newest,proto3" json:"newest,omitempty"` // the newest format that the caller knows; 0 means 8, and hides the stages of later switches
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -65,13 +66,21 @@ func (x *DataFormatRequest) GetFormat() uint32 {
 	return 0
 }
 
+func (x *DataFormatRequest) GetNewest() uint32 {
+	if x != nil {
+		return x.Newest
+	}
+	return 0
+}
+
 type DataFormatResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Format uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"` // the format that the server writes
-	// On the way to format 8, "waiting", "fencing" and finally "active". On the way back to format 7, "stopping",
+	// On the way to the next format, "waiting", "fencing" and finally "active". On the way back from it, "stopping",
 	// "draining" and finally "held".
 	Stage         string   `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
 	WaitingFor    []string `protobuf:"bytes,3,rep,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"` // addresses of servers that are known to delay the next stage
+	Refusal       string   `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`                         // why the ring has canceled its latest switch back, if it has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,18 +136,27 @@ func (x *DataFormatResponse) GetWaitingFor() []string {
 	return nil
 }
 
+func (x *DataFormatResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 var File_chord_v1_format_proto protoreflect.FileDescriptor
 
 const file_chord_v1_format_proto_rawDesc = "" +
 	"\n" +
-	"\x15chord/v1/format.proto\x12\bchord.v1\"+\n" +
+	"\x15chord/v1/format.proto\x12\bchord.v1\"C\n" +
 	"\x11DataFormatRequest\x12\x16\n" +
-	"\x06format\x18\x01 \x01(\rR\x06format\"c\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\x12\x16\n" +
+	"\x06newest\x18\x02 \x01(\rR\x06newest\"}\n" +
 	"\x12DataFormatResponse\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x1f\n" +
 	"\vwaiting_for\x18\x03 \x03(\tR\n" +
-	"waitingFor2X\n" +
+	"waitingFor\x12\x18\n" +
+	"\arefusal\x18\x04 \x01(\tR\arefusal2X\n" +
 	"\rFormatService\x12G\n" +
 	"\n" +
 	"DataFormat\x12\x1b.chord.v1.DataFormatRequest\x1a\x1c.chord.v1.DataFormatResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"

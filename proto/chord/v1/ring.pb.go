@@ -253,7 +253,7 @@ type HelloResponse struct {
 	ZoneName      string `protobuf:"bytes,31,opt,name=zone_name,json=zoneName,proto3" json:"zone_name,omitempty"`                 // the server's --zone setting; empty from older versions
 	DataFormat    uint32 `protobuf:"varint,32,opt,name=data_format,json=dataFormat,proto3" json:"data_format,omitempty"`          // the newest data format that the server can read; 0 if that is 7 or older
 	FormatStep    uint64 `protobuf:"varint,33,opt,name=format_step,json=formatStep,proto3" json:"format_step,omitempty"`          // how far the ring has come in switching its data format; it only grows
-	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a return to format 7: the server stores no more records of format 8
+	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a switch back: the server stores no more records of the newer format
 	// From a member to a server that has yet to choose its ID: the addresses of the joining servers that came before it.
 	EarlierJoiners []string `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
 	MemoryLimit    int64    `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // of the in-memory store of a server with --evict; otherwise 0, as from older versions

@@ -172,14 +172,13 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return bad("consistency level %d", op.Level)
 	case len(op.Key) == 0:
 		return bad("the key is empty")
-	case len(op.Name()) > hello.MaxKeyBytes:
-		return bad("the key has %d bytes, but the limit is %d", len(op.Key), hello.MaxKeyBytes)
-	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn && op.Kind != node.OpProgram:
-		return bad("the value has %d bytes, but the limit is %d", len(op.Value), hello.MaxValueBytes)
-	case op.Kind == node.OpTxn:
-		if err := op.CheckTxnSize(hello.MaxValueBytes); err != nil {
-			return a.failed(err, false)
-		}
+	}
+	err := checkSize(&a.op, hello)
+	if err != nil && limitsMayRise(hello) {
+		err = checkSize(&a.op, c.refreshLimits(ctx, a.deadline, hello))
+	}
+	if err != nil {
+		return a.failed(err, false)
 	}
 	if err := a.op.CheckExpiry(a.start); err != nil {
 		return a.failed(err, false)

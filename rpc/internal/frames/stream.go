@@ -30,8 +30,7 @@ const (
 
 const (
 	readBufferBytes = 16 << 10 // a larger message is collected in a buffer of its own
-	// maxPooled is the size of the largest message whose buffer is reused. A batch of a bulk copy fits, and so does a
-	// value of the default maximum size.
+	// maxPooled is the size of the largest message whose buffer is reused. A batch of a bulk copy fits.
 	maxPooled  = bulk.MaxBytes + 256<<10
 	lingerTime = time.Second // how long End waits for the other end to close the connection
 )
@@ -52,6 +51,9 @@ type Stream struct {
 	ended   bool
 
 	heartbeats heartbeats
+
+	// BeforeLarge is called by RecvMsg before it reads a message that exceeds the read buffer. It may block, and may be nil.
+	BeforeLarge func(size int) error
 }
 
 // Traffic counts the connections and bytes of streams.
@@ -117,6 +119,11 @@ func (s *Stream) decode(size int, m any) error {
 		}
 		defer s.in.Discard(size)
 		return wire.Decode(b, m)
+	}
+	if s.BeforeLarge != nil {
+		if err := s.BeforeLarge(size); err != nil {
+			return s.readFailed(err)
+		}
 	}
 	// The size comes from the peer and cannot be trusted, so the buffer grows only as data arrives.
 	from := largeMessage{io.LimitReader(s.in, int64(size)), s}

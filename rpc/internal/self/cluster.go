@@ -3,7 +3,6 @@ package self
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -101,7 +100,7 @@ func Admit(ctx context.Context, l *Local) error {
 	if len(marks) == 0 {
 		return nil
 	}
-	theirs, err := ParseClusterID(strings.TrimSuffix(marks[0], fenceSuffix))
+	theirs, err := ParseClusterID(withoutFence(marks[0]))
 	if err != nil {
 		return fmt.Errorf("%w: %w", wire.ErrWrongCluster, err)
 	}

@@ -12,21 +12,41 @@ import (
 
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// This file keeps old servers, which cannot read data format 8, out of a ring that may use that format. It blocks both
+// This file keeps old servers out of a ring that may use a data format which they cannot read. It blocks both
 // directions, because an old server could win an election as a caller, and vote or store records as a callee.
 
 const (
-	// stepKey is the metadata key for the calling server's dataformat.Step. Old servers and clients omit it.
+	// stepKey is the metadata key for the calling server's dataformat.Step. Clients, and servers before format 8, omit it.
 	stepKey = "chord-format-step"
-	// fenceSuffix follows the cluster ID in the RPCs of a server that refuses old servers. An old server cannot parse such
-	// an ID, so it rejects the RPC.
-	fenceSuffix = "/data-format-8"
+	// readsKey is the metadata key for the newest format that the calling server can read, from format 9 on.
+	readsKey = "chord-format-reads"
+	// refusalKey is the metadata key for dataformat.SizeSwitch.Refusal in a Hello.
+	refusalKey = "chord-format-refusal-bin"
+	// fenceSuffix, and then the required format, follow the cluster ID in the RPCs of a server that refuses old servers.
+	// An old server cannot parse such an ID, so it rejects the RPC.
+	fenceSuffix = "/data-format-"
 )
+
+// withoutFence returns the cluster ID in the mark of an RPC. It leaves a fence that this build cannot pass.
+func withoutFence(mark string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(mark, fenceSuffix+"8"), fenceSuffix+"9")
+}
+
+// Limits returns the server's size limits, and the step that selects among them.
+func Limits(l *Local) (dataformat.Limits, dataformat.Step) {
+	format, ok := l.Format.(dataformat.SizeSwitch)
+	if !ok {
+		sizes := dataformat.Sizes{Key: l.Config.MaxKeyBytes, Value: l.Config.MaxValueBytes}
+		return dataformat.Limits{Format8: sizes, Format9: sizes, Affordable: sizes.Value}, l.step()
+	}
+	return format.Limits(), format.Step()
+}
 
 func (l *Local) step() dataformat.Step {
 	if l.Format == nil {
@@ -38,13 +58,17 @@ func (l *Local) step() dataformat.Step {
 // Carried returns the metadata of an RPC to another server. The method is empty for a frames stream.
 func Carried(l *Local, method string) metadata.MD {
 	step := l.step()
-	md := metadata.Pairs(stepKey, strconv.FormatUint(uint64(step), 10))
+	md := metadata.Pairs(stepKey, strconv.FormatUint(uint64(step), 10), readsKey, strconv.Itoa(dataformat.Current))
+	hello := method == chordv1.RingService_Hello_FullMethodName
 	if id, ok := l.Cluster(); ok {
 		mark := id.String()
-		if step.Fenced() && method != chordv1.RingService_Hello_FullMethodName { // a Hello tells an old server from a foreign one
-			mark += fenceSuffix
+		if step.Required() > dataformat.Oldest && !hello { // a Hello tells an old server from a foreign one
+			mark += fenceSuffix + strconv.Itoa(step.Required())
 		}
 		md.Set(clusterKey, mark)
+	}
+	if format, ok := l.Format.(dataformat.SizeSwitch); ok && hello && step.Stage() == dataformat.Draining {
+		md.Set(refusalKey, format.Refusal())
 	}
 	return md
 }
@@ -56,20 +80,27 @@ func DialOptions(l *Local) []grpc.DialOption {
 	return append(options, grpc.WithChainUnaryInterceptor(l.exchangeRestore))
 }
 
-// CallerIsOld reports whether the server that has sent an RPC is old.
-func CallerIsOld(ctx context.Context) bool {
-	return len(metadata.ValueFromIncomingContext(ctx, stepKey)) == 0
+// CallerFormat returns the newest data format that both this server and the server that has sent an RPC can read.
+func CallerFormat(ctx context.Context) int {
+	switch {
+	case len(metadata.ValueFromIncomingContext(ctx, readsKey)) > 0:
+		return dataformat.Current
+	case len(metadata.ValueFromIncomingContext(ctx, stepKey)) > 0:
+		return redo.Format
+	}
+	return dataformat.Oldest
 }
 
-// AdmitOld returns the error for an RPC of an old server, or nil if the ring admits old servers. The error makes a
-// starting server exit if this server is one of its seeds.
-func AdmitOld(l *Local) error {
-	if !l.step().Fenced() {
+// AdmitFormat returns the error for an RPC of a server with that CallerFormat, or nil if the ring admits such servers.
+// The error makes a starting server exit if this server is one of its seeds.
+func AdmitFormat(l *Local, format int) error {
+	required := l.step().Required()
+	if format >= required {
 		return nil
 	}
 	return errlike.New(wire.ErrWrongCluster, `%s refuses this server, because the ring uses data format %d, which this server's build cannot read. `+
 		`Start this server with the newer build. To downgrade the ring, first run "chord data-format %d" while all servers run the newer build`,
-		l.Addr, dataformat.Current, dataformat.Previous)
+		l.Addr, required, format)
 }
 
 // AdmitServer checks the data format of the server that has sent an RPC, and adopts its step. Admit must have accepted
@@ -77,7 +108,7 @@ func AdmitOld(l *Local) error {
 func AdmitServer(ctx context.Context, l *Local, method string) error {
 	sent := metadata.ValueFromIncomingContext(ctx, stepKey)
 	if len(sent) == 0 {
-		return AdmitOld(l)
+		return AdmitFormat(l, dataformat.Oldest)
 	}
 	n, err := strconv.ParseUint(sent[0], 10, 63)
 	if err != nil {
@@ -86,28 +117,35 @@ func AdmitServer(ctx context.Context, l *Local, method string) error {
 	_, joined := l.Cluster()
 	sameRing := joined && len(metadata.ValueFromIncomingContext(ctx, clusterKey)) > 0
 	if l.Format == nil || !sameRing {
-		return nil
+		return AdmitFormat(l, CallerFormat(ctx))
 	}
 	theirs := dataformat.Step(n)
 	if err := l.Format.Adopt(theirs); err != nil {
 		return fmt.Errorf("%w: %w", node.ErrNotReady, err)
 	}
-	// The caller was unreachable while the ring returned to format 7. Its records must not reach an old server. The
-	// response to a Hello updates the caller.
-	outdated := theirs.Stage() == dataformat.Active && !l.step().Fenced()
-	if outdated && method != chordv1.RingService_Hello_FullMethodName {
-		return errlike.New(node.ErrNotReady, "%s refuses the caller, which has not yet returned to data format %d", l.Addr, dataformat.Previous)
+	reason := metadata.ValueFromIncomingContext(ctx, refusalKey)
+	if format, ok := l.Format.(dataformat.SizeSwitch); ok && len(reason) > 0 && reason[0] != "" {
+		format.Refuse(theirs, reason[0])
 	}
-	return nil
+	// The caller was unreachable while the ring switched back. Its records must not reach an old server. The
+	// response to a Hello updates the caller.
+	outdated := theirs.Format() > l.step().Required()
+	if outdated && method != chordv1.RingService_Hello_FullMethodName {
+		return errlike.New(node.ErrNotReady, "%s refuses the caller, which has not yet returned to data format %d", l.Addr, l.step().Format())
+	}
+	return AdmitFormat(l, CallerFormat(ctx))
 }
 
 // Greeted adopts the step in another server's response to a Hello. It returns an error if that server is refused.
 func Greeted(l *Local, h *node.Hello) error {
-	if h.DataFormat < dataformat.Current && l.step().Fenced() {
-		return tooOld(h.Addr)
-	}
+	// The step comes first, because a downgraded server may bring the news that the ring admits it.
 	if id, ok := l.Cluster(); ok && id == h.Cluster && l.Format != nil {
-		return l.Format.Adopt(dataformat.Step(h.FormatStep))
+		if err := l.Format.Adopt(dataformat.Step(h.FormatStep)); err != nil {
+			return err
+		}
+	}
+	if max(h.DataFormat, dataformat.Oldest) < l.step().Required() {
+		return tooOld(h.Addr)
 	}
 	return nil
 }
@@ -122,5 +160,5 @@ func ExplainFence(addr string, err error) error {
 }
 
 func tooOld(addr string) error {
-	return wire.Unreachable(addr, fmt.Sprintf("the server runs an older build that cannot read the ring's data format %d", dataformat.Current), false)
+	return wire.Unreachable(addr, "the server runs an older build that cannot read the ring's data format", false)
 }

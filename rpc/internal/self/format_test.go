@@ -2,6 +2,8 @@ package self
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc/metadata"
@@ -56,8 +58,8 @@ func TestAdmitServer(t *testing.T) {
 		if err == nil {
 			err = AdmitServer(ctx, l, c.method)
 		}
-		if !errors.Is(err, c.want) || l.step().Stage() != c.after {
-			t.Errorf("%s: got %v in the stage %v, want %v in the stage %v", name, err, l.step().Stage(), c.want, c.after)
+		if !errors.Is(err, c.want) || l.step().StageOf(8) != c.after {
+			t.Errorf("%s: got %v in the stage %v, want %v in the stage %v", name, err, l.step().StageOf(8), c.want, c.after)
 		}
 	}
 }
@@ -75,6 +77,21 @@ func TestOldServerRejectsFence(t *testing.T) {
 		for _, err := range []error{rejected, greeted} {
 			if errors.Is(err, node.ErrUnreachable) != fenced || errors.Is(err, node.ErrWrongCluster) {
 				t.Errorf("in the stage %v, got %v", stage, err)
+			}
+		}
+	}
+}
+
+// A server of format 8 sends the ring's step like any other, and removes only its own fence from a cluster ID.
+func TestFenceOfFormat9(t *testing.T) {
+	for stage := range dataformat.Held + 1 {
+		l, step := serverIn(1, 0), dataformat.Upgraded.Next(stage)
+		md := metadata.Pairs(clusterKey, node.ClusterID{1}.String()+"/data-format-8", stepKey, fmt.Sprint(step))
+		caller := AdmitServer(metadata.NewIncomingContext(t.Context(), md), l, "")
+		_, callee := ParseClusterID(strings.TrimSuffix(Carried(l, "")[clusterKey][0], "/data-format-8"))
+		for i, err := range []error{caller, callee, Greeted(l, &node.Hello{DataFormat: 8})} {
+			if fenced := stage != dataformat.Waiting && stage != dataformat.Held; (err != nil) != fenced {
+				t.Errorf("check %d in the stage %v: got %v", i, stage, err)
 			}
 		}
 	}

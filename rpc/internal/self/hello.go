@@ -35,13 +35,14 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 	}
 	id, _ := l.Cluster()
 	write, read := l.Config.Quorums()
-	step := l.step() // before Drained, so that the response never credits a step with the search of an earlier one
+	limits, step := Limits(l) // before Drained, so that the response never credits a step with the search of an earlier one
+	sizes := limits.Accepted(step)
 	return &chordv1.HelloResponse{
 		Cluster: wire.ClusterToProto(id), Self: wire.IdentityToProto(l.Identity, l.Addr), Member: member,
 		Gathered: wire.CandidatesToProto(h.Gathered), Expect: uint32(h.Expect), Was: wire.ClusterToProto(h.Was), Wanted: h.Wanted,
 		Version: l.Version, AdminAddr: l.AdminAddr, GossipAddr: l.GossipAddr,
 		Replicas: uint32(l.Config.Replicas), WriteQuorum: uint32(write), ReadQuorum: uint32(read),
-		MaxKeyBytes: uint32(l.Config.MaxKeyBytes), MaxValueBytes: uint32(l.Config.MaxValueBytes),
+		MaxKeyBytes: uint32(sizes.Key), MaxValueBytes: uint32(sizes.Value),
 		Nodes: wire.RefsToProto(l.nodes()), ClockMs: uint64(l.now().UnixMilli()), Forms: true, MemoryLimit: *headroom.MemoryLimit(l),
 		Followed: wire.FollowedToProto(h.Followed), Confirmed: h.Confirmed, SubstituteTags: true,
 		Programs: true, RingUpgraded: l.Upgraded != nil && l.Upgraded(), Evict: l.Evict, ZoneName: l.ZoneName,

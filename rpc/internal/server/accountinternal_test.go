@@ -19,7 +19,7 @@ import (
 // Each stream may use half of what the client's other streams have left. A stuck stream therefore does not block the
 // others, and all streams together hold at most twice the limit of one.
 func TestWindowsOfAClient(t *testing.T) {
-	all := accounts{load: newLoad(maxLoad, 0)}
+	all := accounts{load: newLoad(maxLoad)}
 	open := func(name string) *window {
 		b, end, err := all.open(&access.Grant{Role: access.Client, Name: name, All: access.WriteAll}, forCalls)
 		if err != nil {
@@ -56,7 +56,7 @@ func TestWindowsOfAClient(t *testing.T) {
 func TestLoad(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		const capacity, clients = 8, 100 // MiB
-		all := accounts{load: newLoad(capacity<<20, 0)}
+		all := accounts{load: newLoad(capacity << 20)}
 		var held, most, served atomic.Int64
 		for range clients {
 			b, end, err := all.open(&gate.Anybody, forCalls)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -75,6 +76,11 @@ func (c *callStream[C, P]) receive(ctx context.Context) error {
 	from := c.s.callerAddr(ctx)
 	conn, client := gate.ClientConnOf(ctx), gate.IsClient(c.s.gate.Caller(ctx))
 	checked := false // the ring that the stream names has been compared with the server's
+	large := arrival{ctx: ctx, memory: c.s.largeValues.fromClients}
+	defer large.end()
+	if stream := frames.StreamOf(ctx); stream != nil && client { // see load for why other servers do not wait
+		stream.BeforeLarge = large.begin
+	}
 	for {
 		m := c.messages.Get()
 		m.pool = c.messages
@@ -105,6 +111,7 @@ func (c *callStream[C, P]) receive(ctx context.Context) error {
 			bytes, reads := 0, 0
 			for _, call := range calls[:n] {
 				head := call.Head()
+				head.Bytes = c.open.load.weight(bytes+head.Bytes) - bytes
 				bytes += head.Bytes
 				if head.IsRead {
 					reads++
@@ -118,6 +125,7 @@ func (c *callStream[C, P]) receive(ctx context.Context) error {
 			calls = calls[n:]
 		}
 		m.release()
+		large.end()
 	}
 }
 

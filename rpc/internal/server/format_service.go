@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/redo"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/self"
@@ -21,17 +22,27 @@ type formatService struct {
 }
 
 func (f formatService) DataFormat(_ context.Context, request *chordv1.DataFormatRequest) (*chordv1.DataFormatResponse, error) {
-	switch want := request.GetFormat(); want {
-	case 0:
-	case dataformat.Previous, dataformat.Current:
+	// A caller that knows no format above 8 asks for it to cancel a downgrade, never to start one, and waits for the
+	// stage Active.
+	oldCaller := request.GetNewest() < dataformat.Current
+	switch want := request.GetFormat(); {
+	case want == 0, oldCaller && want == redo.Format && f.format.Step().Format() >= redo.Format:
+	case want >= dataformat.Oldest && want <= dataformat.Current:
 		if err := f.format.Request(int(want)); err != nil {
 			return nil, status.Error(codes.FailedPrecondition, wire.Clip(err.Error()))
 		}
 	default:
-		return nil, wire.ErrorToStatus(wire.Invalid(wire.BadField("format", "the value must be %d or %d, but is %d", dataformat.Previous, dataformat.Current, want)))
+		return nil, wire.ErrorToStatus(wire.Invalid(wire.BadField("format", "the value must be between %d and %d, but is %d", dataformat.Oldest, dataformat.Current, want)))
 	}
 	step := f.format.Step()
-	return &chordv1.DataFormatResponse{Format: uint32(step.Format()), Stage: step.Stage().String(), WaitingFor: f.format.Laggards()}, nil
+	if oldCaller && step.Newer() > redo.Format {
+		return &chordv1.DataFormatResponse{Format: uint32(step.Format()), Stage: dataformat.Active.String()}, nil
+	}
+	response := &chordv1.DataFormatResponse{Format: uint32(step.Format()), Stage: step.Stage().String(), WaitingFor: f.format.Laggards()}
+	if format, ok := f.format.(dataformat.SizeSwitch); ok {
+		response.Refusal = format.Refusal()
+	}
+	return response, nil
 }
 
 // admitRing refuses an RPC from another cluster, or from a server whose data format does not suit this ring.
@@ -51,7 +62,8 @@ func (s *Server) fromServer(ctx context.Context) bool {
 // oldServerStream is a stream that an old server has opened. It ends when the ring stops admitting old servers.
 type oldServerStream struct {
 	grpc.ServerStream
-	local *self.Local
+	local  *self.Local
+	format int // see self.CallerFormat
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -59,5 +71,5 @@ func (s oldServerStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	return self.AdmitOld(s.local)
+	return self.AdmitFormat(s.local, s.format)
 }

@@ -7,12 +7,15 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/client"
 	"github.com/chordkv/chord/rpc/internal/gate"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -69,10 +72,14 @@ func (s *Server) checkOp(by *access.Grant, op node.Op, valueKey []byte) error {
 
 // checkSize enforces the limits for keys and values.
 func (s *Server) checkSize(op node.Op) error {
-	if n, limit := len(op.Key), s.local.Config.MaxKeyBytes; n < 1 || n > limit {
-		return wire.Invalid(wire.BadField("key", "the field must have between 1 and %d bytes, but has %d", limit, n))
+	if limit := s.local.Config.MaxKeyBytes; len(op.Key) == 0 || keyspace.TooLong(op.Key, limit) {
+		return wire.Invalid(wire.BadField("key", "the field must have between 1 and %d bytes, but has %d", limit, keyspace.Size(op.Key)))
 	}
 	limit := s.local.Config.MaxValueBytes
+	if len(op.Value) > dataformat.ValueBytes8 { // forwarding it to an old server could break a stream that others share
+		limits, step := self.Limits(s.local)
+		limit = limits.Shared(step).Value
+	}
 	switch op.Kind {
 	case node.OpTxn:
 		return op.CheckTxnSize(limit)

@@ -24,11 +24,20 @@ type load struct {
 	waiting  atomic.Int64 // total size of the unary RPCs that are waiting
 }
 
-// newLoad returns a load with the given limit in bytes. It raises the limit if two of the largest messages would not
-// fit.
-func newLoad(limit, longestMessage int) *load {
-	n := int64(max(limit, 2*longestMessage))
-	return &load{limit: n, capacity: semaphore.NewWeighted(n)}
+// minLoad leaves room for several full batches.
+const minLoad = 7 << 20
+
+// newLoad returns a load with the given limit in bytes.
+func newLoad(limit int) *load {
+	return &load{limit: int64(limit), capacity: semaphore.NewWeighted(int64(limit))}
+}
+
+// weight returns how many bytes a request counts. One that exceeds the limit by itself runs alone. l may be nil.
+func (l *load) weight(bytes int) int {
+	if l == nil {
+		return bytes
+	}
+	return min(bytes, int(l.limit))
 }
 
 // take waits until there is capacity for a message of a stream. The stream is not read meanwhile.

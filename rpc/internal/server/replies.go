@@ -43,8 +43,9 @@ type pendingReply[R any] struct {
 // held lists the resources that a call holds until its reply has been sent or dropped.
 type held struct {
 	admission admission
-	callBytes int // in the window
-	reserved  int // bytes reserved in the backlog, which the reply's actual size replaces
+	callBytes int    // in the window
+	reserved  int    // bytes reserved in the backlog, which the reply's actual size replaces
+	sent      func() // releases anything else; may be nil
 }
 
 func newReplier[R any, P wire.Item[R]](
@@ -156,6 +157,9 @@ func (r *replier[R, P]) finish(err error) {
 	for i := range r.batch {
 		calls[r.batch[i].admission]++
 		bytes[r.batch[i].admission] += r.batch[i].callBytes
+		if sent := r.batch[i].sent; sent != nil {
+			sent()
+		}
 	}
 	for a := admitCall; a < ignoreCall; a++ {
 		if calls[a] > 0 {

@@ -26,8 +26,8 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 			return nil, err
 		}
 	}
-	if m.GetSelf() != nil && self.CallerIsOld(ctx) { // the oldest servers cannot be recognized by their user agent
-		if err := self.AdmitOld(r.s.local); err != nil {
+	if m.GetSelf() != nil { // the oldest servers cannot be recognized by their user agent
+		if err := self.AdmitFormat(r.s.local, self.CallerFormat(ctx)); err != nil {
 			return nil, err
 		}
 	}

@@ -128,8 +128,8 @@ func (x snapshotStream) awaitClient(call func() error) error {
 
 // storedFormat returns the highest data format that the server's records may have.
 func (s *Server) storedFormat() int {
-	if format := s.local.Format; format != nil && !format.Step().Fenced() {
-		return dataformat.Previous
+	if format := s.local.Format; format != nil {
+		return format.Step().Required()
 	}
 	return dataformat.Current
 }

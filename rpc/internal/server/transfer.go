@@ -9,7 +9,7 @@ import (
 // transferMemory limits the total bytes of large programs, or of large replies. A transfer that exceeds the limit by
 // itself is admitted when no other is in flight.
 type transferMemory struct {
-	size int
+	size int // the most that one transfer counts
 	free *semaphore.Weighted
 }
 

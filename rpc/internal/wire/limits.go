@@ -18,7 +18,7 @@ const ItemOverhead = 64
 // BulkLimit replaces MaxBatchBytes for a batch of a bulk copy. Such a batch also uses the room that MessageLimit leaves
 // for a transaction. The argument is the smaller Config.MaxValueBytes of the two servers.
 func BulkLimit(maxValueBytes int) int {
-	return ItemOverhead + MaxBatchBytes + node.MaxTxnBytes(maxValueBytes)
+	return ItemOverhead + MaxBatchBytes + node.MaxTxnBytes(min(maxValueBytes, MaxBatchBytes))
 }
 
 // MessageLimit returns the maximum size of a message between servers with this configuration. It allows for a full

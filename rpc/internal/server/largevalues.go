@@ -1,0 +1,122 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/frames"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// The other limits of a stream let it hold one message in each direction, whatever its size, and they only estimate the
+// sizes of replies. That is too generous for the largest values, so those also count, with their actual sizes, against
+// limits for the whole server.
+
+const (
+	// largeValue is the size above which a value or a message counts. A full batch of small calls stays below it.
+	largeValue = wire.MaxBatchBytes + wire.MaxBatchBytes/4
+	// minLargeValues is how many large values can always be in transit in each direction, and maxStreamValues is how many
+	// of them one stream may have. A single caller that stops reading therefore blocks only itself.
+	minLargeValues, maxStreamValues = 4, 2
+	// transitTimeout is how long a large value may hold its memory before its frames stream is closed.
+	transitTimeout = 30 * time.Second
+)
+
+// largeValues holds those limits. A reply to a client may wait for another server's reply, so they cannot share one.
+type largeValues struct{ fromClients, toClients, toServers transferMemory }
+
+func newLargeValues(bytes int) largeValues {
+	each := max(bytes/minLargeValues, 1)
+	limit := func() transferMemory {
+		return transferMemory{each, semaphore.NewWeighted(int64(each) * minLargeValues)}
+	}
+	return largeValues{limit(), limit(), limit()}
+}
+
+// closeIfStalled closes the frames stream of ctx, if it has one, unless stop is called in time.
+func closeIfStalled(ctx context.Context) (stop func() bool) {
+	if stream := frames.StreamOf(ctx); stream != nil {
+		return time.AfterFunc(transitTimeout, stream.Close).Stop
+	}
+	return func() bool { return true }
+}
+
+// arrival is the memory of a large message that a client is sending, until its calls count toward the load.
+type arrival struct {
+	ctx    context.Context
+	memory transferMemory
+	bytes  int
+	stop   func() bool
+}
+
+// begin implements frames.Stream.BeforeLarge.
+func (a *arrival) begin(size int) error {
+	if size <= largeValue {
+		return nil
+	}
+	defer frames.Hold(a.ctx)()
+	if err := a.memory.acquire(a.ctx, size); err != nil {
+		return err
+	}
+	a.bytes, a.stop = size, closeIfStalled(a.ctx)
+	return nil
+}
+
+func (a *arrival) end() {
+	if a.bytes > 0 {
+		a.stop()
+		a.memory.release(a.bytes)
+		a.bytes = 0
+	}
+}
+
+// returnsLargeValue reports whether a reply of that size must go through answerValue.
+func returnsLargeValue(call *wire.OpCall, size int) bool {
+	return size > largeValue && call.Op.Kind == node.OpGet
+}
+
+// answerValue sends the reply to a get of a large value, and never blocks. Without memory for the value, it drops the
+// reply, and executes the get again once there is memory. The message of the call must not be released.
+func (k *opStream) answerValue(entered entry, call *wire.OpCall, reply wire.OpReply) {
+	size, memory := reply.Size(), k.s.largeValues.toServers
+	if k.client {
+		memory = k.s.largeValues.toClients
+	}
+	send := func(reply wire.OpReply) {
+		answer, stop := entered.answerOp(call, reply), closeIfStalled(k.ctx)
+		answer.sent = func() {
+			stop()
+			memory.release(size)
+			k.values.Release(1)
+		}
+		k.replies.post(answer)
+	}
+	hasSlot := k.values.TryAcquire(1)
+	if hasSlot {
+		if acquired := memory.tryAcquire(size); acquired {
+			send(reply)
+			return
+		}
+		k.values.Release(1)
+	}
+	k.s.count.Slowed()
+	go func() {
+		ctx, cancel := k.s.bounded(k.ctx, call.Timeout)
+		defer cancel()
+		err := k.values.Acquire(ctx, 1)
+		if err == nil {
+			if err = memory.acquire(ctx, size); err != nil {
+				k.values.Release(1)
+			}
+		}
+		if err != nil {
+			k.replies.post(entered.answerOp(call, wire.Failed(fmt.Errorf("wait for the memory for a large value: %w", err))))
+			return
+		}
+		send(k.execute(ctx, call))
+	}()
+}
