@@ -83,7 +83,7 @@ func (s *session) inspect(r *node.Record) error {
 	case kind == keyspace.Journal:
 		s.journals[string(keyspace.TagOfJournal(r.Key))] = struct{}{}
 	case kind != keyspace.User:
-	case len(r.Key) > s.maxKey && len((&node.Op{Key: r.Key}).Name()) > s.maxKey:
+	case keyspace.TooLong(r.Key, s.maxKey):
 		return fmt.Errorf("the key %.100q has %d bytes; restart the servers with a higher --max-key-bytes", r.Key, len(r.Key))
 	case len(r.Value) > s.maxValue && r.Form == node.Plain:
 		return fmt.Errorf("the value of %.100q has %d bytes; restart the servers with a higher --max-value-bytes", r.Key, len(r.Value))
