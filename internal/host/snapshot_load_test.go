@@ -20,6 +20,8 @@ import (
 	"github.com/chordkv/chord/internal/snapshot/take"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/chunk"
 )
 
 // Every snapshot restores to a state that the ring had, under load and during kills and joins. Without faults, every
@@ -73,15 +75,21 @@ func (d *distantServer) Resume(ctx context.Context) (cut.Report, error) {
 	return d.Remote.Resume(ctx)
 }
 
+// loadClient speaks both protocols, because only the Go client stores values in blocks.
+type loadClient struct {
+	*redisClient
+	ring *rpc.Client
+}
+
 // A stepper is a client that takes the numbered steps 0, 1, 2 and so on.
 type stepper struct {
 	name string
 	rest time.Duration // between two steps
-	step func(c *redisClient, n int)
+	step func(c loadClient, n int)
 	// last returns the number of the last step that a ring has, or an error if it has only a part of the steps before.
-	last func(c *redisClient) (int, error)
+	last func(c loadClient) (int, error)
 
-	conn         *redisClient
+	conn         loadClient
 	began, ended []time.Time
 }
 
@@ -96,8 +104,8 @@ func countingStepper() *stepper {
 	const keys = 16
 	return &stepper{
 		name: "the counter", rest: time.Millisecond,
-		step: func(c *redisClient, n int) { c.must("SET", fmt.Sprint("count-", n%keys), n) },
-		last: func(c *redisClient) (last int, _ error) {
+		step: func(c loadClient, n int) { c.must("SET", fmt.Sprint("count-", n%keys), n) },
+		last: func(c loadClient) (last int, _ error) {
 			var got [keys]int
 			for i := range got {
 				got[i], _ = strconv.Atoi(c.do("GET", fmt.Sprint("count-", i)))
@@ -123,23 +131,40 @@ func transactionStepper() *stepper {
 	)
 	return &stepper{
 		name: "the transaction", rest: 30 * time.Millisecond,
-		step: func(c *redisClient, n int) { c.must("EVAL", write, 1, "{txn}", n) },
-		last: func(c *redisClient) (int, error) { return strconv.Atoi(c.do("EVAL", read, 1, "{txn}")) },
+		step: func(c loadClient, n int) { c.must("EVAL", write, 1, "{txn}", n) },
+		last: func(c loadClient) (int, error) { return strconv.Atoi(c.do("EVAL", read, 1, "{txn}")) },
 	}
 }
 
 // blockStepper replaces a value that is stored in blocks.
 func blockStepper() *stepper {
-	value := func(n int) string { return strings.Repeat(fmt.Sprintf("%09d ", n), 110_000) }
+	key := []byte("large")
+	value := func(n int) string { return strings.Repeat(fmt.Sprintf("%09d ", n), 60_000) }
 	return &stepper{
-		name: "the large value", rest: 30 * time.Millisecond,
-		step: func(c *redisClient, n int) { c.must("SET", "large", value(n)) },
-		last: func(c *redisClient) (n int, _ error) {
-			got := c.do("GET", "large")
-			if n, _ = strconv.Atoi(got[:min(len(got), 9)]); got != value(n) {
-				return 0, fmt.Errorf("got %d bytes: %.100q", len(got), got)
+		name: "the large value", rest: 10 * time.Millisecond,
+		step: func(c loadClient, n int) {
+			if _, err := chunk.Upload(c.t.Context(), c.ring, key, strings.NewReader(value(n)), -1, chunk.Options{}); err != nil {
+				c.t.Error(err)
 			}
-			return n, nil
+		},
+		last: func(c loadClient) (int, error) {
+			manifest, err := c.ring.Get(c.t.Context(), key, node.LevelQuorum)
+			if err != nil {
+				return 0, err
+			}
+			blocks, err := chunk.Open(c.ring, key, manifest, chunk.Options{})
+			if err != nil {
+				return 0, err
+			}
+			var got strings.Builder
+			if err := blocks.Download(c.t.Context(), &got, 0); err != nil {
+				return 0, err
+			}
+			n, err := strconv.Atoi(got.String()[:9])
+			if got.String() != value(n) {
+				return 0, fmt.Errorf("got %d bytes: %.100q", got.Len(), got.String())
+			}
+			return n, err
 		},
 	}
 }
@@ -176,14 +201,14 @@ func startSnapshotLoad(t *testing.T, coordinated bool) *snapshotLoad {
 		remote, err := dial(client, addr)
 		return &distantServer{Remote: remote, delay: l.upTo(50 * time.Millisecond), coordinated: coordinated}, err
 	}
-	l.renamer = &stepper{rest: 5 * time.Millisecond, step: func(c *redisClient, n int) {
+	l.renamer = &stepper{rest: 5 * time.Millisecond, step: func(c loadClient, n int) {
 		from, to := listNames[n%len(listNames)], listNames[(n+1)%len(listNames)]
 		for c.must("EXISTS", from) == ":1" && c.do("RENAME", from, to) != "+OK" {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}}
 	for _, s := range l.clients() {
-		s.conn = newRedisClient(t, visit(t, l.servers[0].Doors()[0]))
+		s.conn = loadClient{newRedisClient(t, visit(t, l.servers[0].Doors()[0])), l.client}
 	}
 	for i := range 20 { // enough for pages
 		l.renamer.conn.must("RPUSH", listNames[0], fmt.Sprintf("%04000d", i))
@@ -286,6 +311,7 @@ func (l *snapshotLoad) save() (file *bytes.Buffer, captured time.Time, err error
 func (l *snapshotLoad) verify(file *bytes.Buffer, servers int, from, to time.Time) error {
 	c, stop := l.restored(file, servers)
 	defer stop()
+	defer c.ring.Close()
 	for _, s := range l.steppers {
 		n, err := s.last(c)
 		if err != nil {
@@ -318,7 +344,7 @@ func (l *snapshotLoad) verify(file *bytes.Buffer, servers int, from, to time.Tim
 	return nil
 }
 
-func (l *snapshotLoad) restored(file *bytes.Buffer, servers int) (_ *redisClient, stop func()) {
+func (l *snapshotLoad) restored(file *bytes.Buffer, servers int) (_ loadClient, stop func()) {
 	t, cfgs := l.t, make([]Config, servers)
 	for i := range cfgs {
 		cfgs[i] = inMemory()
@@ -331,12 +357,12 @@ func (l *snapshotLoad) restored(file *bytes.Buffer, servers int) (_ *redisClient
 		running.Wait()
 	}
 	r, err := StartRing(life, cfgs, Options{})
+	t.Cleanup(stop)
 	if err != nil {
 		t.Fatal(err)
 	}
 	running.Go(func() { _ = r.Run(life, life) }) // the ring is discarded
 	c := client(t, r[0].Addr())
-	defer c.Close()
 	reader, err := snapshot.NewReader(file)
 	if err == nil {
 		err = restore.Run(life, restore.Ring{Client: c}, reader)
@@ -344,5 +370,5 @@ func (l *snapshotLoad) restored(file *bytes.Buffer, servers int) (_ *redisClient
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newRedisClient(t, visit(t, r[0].Doors()[0])), stop
+	return loadClient{newRedisClient(t, visit(t, r[0].Doors()[0])), c}, stop
 }
