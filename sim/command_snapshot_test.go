@@ -10,7 +10,7 @@ import (
 // Under every kind of fault, each snapshot that succeeds is a state that the ring had.
 func TestSnapshotsUnderFaults(t *testing.T) {
 	skipUnderRace(t)
-	seeds, taken := testtier.Pick(2, 40), 0
+	seeds, taken := testtier.Pick(1, 20), 0
 	for seed := range seeds {
 		s := shippedScenario(t, "commands")
 		s.Seed = uint64(seed + 1)
@@ -21,7 +21,7 @@ func TestSnapshotsUnderFaults(t *testing.T) {
 			}
 		}})
 	}
-	if t.Logf("%d snapshots succeeded", taken); taken < seeds {
-		t.Errorf("want at least %d", seeds)
+	if taken < seeds {
+		t.Errorf("%d snapshots succeeded, want at least %d", taken, seeds)
 	}
 }

@@ -45,7 +45,8 @@ func TestUncoordinatedSnapshotsUnderLoad(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		err := startSnapshotLoad(t, false).run()
-		if t.Log(err); err == nil {
+		t.Log(err)
+		if err == nil {
 			t.Error("all snapshots were consistent")
 		}
 	})
@@ -188,7 +189,8 @@ func startSnapshotLoad(t *testing.T, coordinated bool) *snapshotLoad {
 	l.ward = startWard(t, 5, func(cfg *Config) { cfg.Resp, cfg.Grace, cfg.MaxMemory = "127.0.0.1:0", 0, 1<<30 })
 	eventually(t, func() error {
 		for _, p := range l.servers {
-			if p.delay.Store(int64(time.Millisecond)); !p.upgrade.Logs() {
+			p.delay.Store(int64(time.Millisecond))
+			if !p.upgrade.Logs() {
 				return errors.New("the ring cannot run large transactions yet")
 			}
 		}
