@@ -5,6 +5,7 @@
 #
 # --workloads spreads 48 Redis clients over --servers servers (default 3), once for each of --stores. It accepts all, or
 #   set get set16 get16 mixed counter session queue limiter leaderboard jobs
+# and setget, in which each client reads its own write, and which "all" leaves out.
 # The baselines are a primary with two replicas and a single server, if valkey-server or redis-server is installed.
 # --tls encrypts the traffic within each ring and to its clients. The Redis port uses TLS only on a non-loopback
 # address, so it then listens on all interfaces, and requires a token. The defaults are five rounds of 1.5 seconds.
@@ -23,7 +24,11 @@
 #                      libmemcached-tools)
 # --tls also compares an encrypted ring with the plaintext one, for the Go client. memcaslap and the echo report no p99.
 #
-# Options for both modes:
+# --scale measures more servers, more data or more clients. docs/internals/benchmarks.md describes its rows:
+#   servers idle data data96 load pipelines fanout clients
+# Each row has its own number of keys and length of a turn, and --settle defaults to 10.
+#
+# Options for all modes:
 #   --build BUILD      measure this build instead of the working tree: a commit, or a directory with chordd and chord
 #   --against BUILD    add this build as a baseline
 #   --chord-only       omit all other baselines
@@ -36,13 +41,13 @@ unset CHORD_CONTEXT
 
 usage() {
   echo "usage: scripts/bench.sh [--workloads 'NAME ...' [--stores 'memory pebble'] [--servers N] | --rows 'ROW ...']"
-  echo "         [--clients N] [--value-bytes N] [--at-owner]"
+  echo "         [--scale 'ROW ...'] [--clients N] [--value-bytes N] [--at-owner]"
   echo "         [--build BUILD] [--against BUILD] [--chord-only] [--tls] [--keys N]"
   echo "         [--duration SECONDS] [--rounds N] [--settle SECONDS] [--port P]"
 }
 
 duration='' rounds='' against='' tls='' port=7400 rows='' workloads='' stores=''
-build='' servers='' peers=yes keys=100000 settle=65 clients='' value_bytes='' at_owner=''
+build='' servers='' peers=yes keys='' settle='' scale='' clients='' value_bytes='' at_owner=''
 all_rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
   redis:set:64 redis:get:64 redis:set:64:16 redis:get:64:16 redis1:set:64 redis1:get:64 redis1:set:64:16 redis1:get:64:16
   memcached:set:64 memcached:get:64 memcached1:set:64 memcached1:get:64'
@@ -52,6 +57,7 @@ while [ $# -gt 0 ]; do
     --rounds) rounds=$2; shift 2 ;;
     --rows) rows=$2; shift 2 ;;
     --workloads) workloads=$2; shift 2 ;;
+    --scale) scale=$2; shift 2 ;;
     --stores) stores=$2; shift 2 ;;
     --against) against=$2; shift 2 ;;
     --build) build=$2; shift 2 ;;
@@ -69,7 +75,15 @@ while [ $# -gt 0 ]; do
   esac
 done
 refuse() { echo "$1" >&2; exit 2; }
-if [ -n "$workloads" ]; then
+given_keys=$keys
+if [ -n "$scale" ]; then
+  [ -z "$rows$workloads$stores$servers$clients$value_bytes$at_owner$tls" ] ||
+    refuse "--scale cannot be combined with --rows, --workloads or their options"
+  for row in $scale; do
+    [[ $row =~ ^(servers|idle|data|data96|load|pipelines|fanout|clients)$ ]] || refuse "no such row: $row"
+  done
+  : "${rounds:=5}" "${settle:=10}"
+elif [ -n "$workloads" ]; then
   [ -z "$rows" ] || refuse "--workloads cannot be combined with --rows"
   : "${duration:=1.5}" "${rounds:=5}" "${stores:=memory pebble}" "${servers:=3}"
   [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || refuse "--stores must be memory, pebble or both"
@@ -79,6 +93,7 @@ else
     refuse "--stores, --servers, --clients, --value-bytes and --at-owner require --workloads"
   : "${duration:=15}" "${rounds:=1}" "${rows:=$all_rows}"
 fi
+: "${keys:=100000}" "${settle:=65}"
 [[ $keys =~ ^[1-9][0-9]*$ && $rounds =~ ^[1-9][0-9]*$ ]] || refuse "--keys and --rounds must be positive integers"
 [[ $settle =~ ^(0|[1-9][0-9]*)$ ]] || refuse "--settle must be a number of seconds"
 known='^((memory|pebble)[1-9]?:(put|get)|memcached[1-9]?:(set|get)|redis[1-9]?:(set|get)(:[0-9]+)?):[0-9]+$'
@@ -116,8 +131,8 @@ provide() {
   fi
 }
 
+if [ -n "$workloads$scale" ]; then go -C "$root/tools" build -o "$dir/workloads" ./workloads; fi
 if [ -n "$workloads" ]; then
-  go -C "$root/tools" build -o "$dir/workloads" ./workloads
   generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s" -keys "$keys"
     -clients "${clients:-48}" -value-bytes "${value_bytes:-100}")
   read -ra names <<<"$workloads"
@@ -384,6 +399,11 @@ compare_workloads() {
 
 if [ -n "$workloads" ]; then
   compare_workloads
+  exit
+fi
+if [ -n "$scale" ]; then
+  # shellcheck source=scripts/bench-scale.sh
+  source "$root/scripts/bench-scale.sh"
   exit
 fi
 

@@ -67,6 +67,14 @@ func (l login) dial(addr string) (*conn, error) {
 
 // do sends a pipeline and reads its replies. After an error, the connection is unusable.
 func (c *conn) do(commands []command) (o outcome, err error) {
+	if err = c.send(commands...); err != nil {
+		return o, err
+	}
+	err = c.discard(len(commands), &o)
+	return o, err
+}
+
+func (c *conn) send(commands ...command) error {
 	c.out = c.out[:0]
 	for _, words := range commands {
 		c.header('*', len(words))
@@ -75,11 +83,54 @@ func (c *conn) do(commands []command) (o outcome, err error) {
 			c.out = append(append(c.out, word...), "\r\n"...)
 		}
 	}
-	if _, err = c.Write(c.out); err != nil {
-		return o, err
+	_, err := c.Write(c.out)
+	return err
+}
+
+// expect reads exactly the given bytes, and fails at the first difference.
+func (c *conn) expect(want string) error {
+	for want != "" {
+		if _, err := c.in.Peek(1); err != nil {
+			return fmt.Errorf("wait for %.60q: %w", want, err)
+		}
+		got, _ := c.in.Peek(min(len(want), c.in.Buffered()))
+		if string(got) != want[:len(got)] {
+			return fmt.Errorf("got %.60q, want %.60q", got, want)
+		}
+		want = want[len(got):]
+		_, _ = c.in.Discard(len(got)) // the bytes are buffered
 	}
-	err = c.discard(len(commands), &o)
-	return o, err
+	return nil
+}
+
+// A reply is an array, or the text of any other type.
+type reply struct {
+	text  string
+	items []reply
+}
+
+// read parses one reply, whose strings must not contain line breaks. An error reply becomes an error.
+func (c *conn) read() (r reply, err error) {
+	line, err := c.in.ReadString('\n')
+	if err != nil {
+		return r, err
+	}
+	r.text = strings.TrimSpace(line[1:])
+	n, _ := strconv.Atoi(r.text)
+	switch {
+	case line[0] == '-':
+		return r, errors.New(r.text)
+	case line[0] == '$' && n >= 0:
+		line, err = c.in.ReadString('\n')
+		r.text = strings.TrimSpace(line)
+	case line[0] == '*':
+		for ; n > 0 && err == nil; n-- {
+			var item reply
+			item, err = c.read()
+			r.items = append(r.items, item)
+		}
+	}
+	return r, err
 }
 
 func (c *conn) header(kind byte, n int) {

@@ -15,11 +15,11 @@ import (
 
 // A comparison runs each workload on each system.
 type comparison struct {
-	systems               []*system
-	workloads             []workload
-	clients, rounds, keys int
-	valueBytes            int
-	duration, warmup      time.Duration
+	systems                 []*system
+	workloads               []workload
+	clients, rounds, keys   int
+	valueBytes              int
+	duration, warmup, prime time.Duration
 }
 
 func main() {
@@ -30,7 +30,9 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 5, "measurements of each workload on each system")
 	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")
 	flag.DurationVar(&c.warmup, "warmup", 0, "minimum time before the first measurement")
-	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of set, get, set16, get16, mixed and session")
+	flag.DurationVar(&c.prime, "prime", 0, "length of each workload's run before the measurements (default a fifth of -duration)")
+	costs := flag.Bool("costs", false, "also report the CPU time of all servers and the messages between them; needs Linux and ss")
+	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of the workloads that use many")
 	flag.IntVar(&c.valueBytes, "value-bytes", 100, "size of a value")
 	authority := flag.String("authority", "", "`FILE` with the CA certificate for addresses that start with "+tlsScheme+
 		". The password for these addresses is in $CHORD_TOKEN")
@@ -43,9 +45,15 @@ func main() {
 	if *check {
 		return
 	}
+	for _, s := range c.systems {
+		s.metered = *costs
+	}
 	results, err := c.run()
 	if err == nil {
 		err = report(os.Stdout, results)
+	}
+	if err == nil && *costs {
+		err = reportCosts(os.Stdout, results)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "workloads:", err)
@@ -73,7 +81,7 @@ func (c *comparison) configure(names []string, checkOnly bool) error {
 	known := []string{"all"}
 	for _, w := range allWorkloads(c.keys, c.valueBytes) {
 		known = append(known, w.name)
-		if slices.Contains(names, w.name) || slices.Contains(names, "all") {
+		if slices.Contains(names, w.name) || slices.Contains(names, "all") && !w.byName {
 			c.workloads = append(c.workloads, w)
 		}
 	}
@@ -159,14 +167,20 @@ func (c *comparison) others(except int) *system {
 func (c *comparison) prepare() error {
 	for _, s := range c.systems {
 		written := map[*dataset]bool{nil: true}
-		for _, w := range c.workloads {
+		for i, w := range c.workloads {
 			if !written[w.data] {
 				written[w.data] = true
 				if err := s.write(w.data); err != nil {
 					return fmt.Errorf("write the data of %s to %s: %w", w.name, s.name, err)
 				}
 			}
-			if _, err := s.measure(w, c.clients, c.duration/5, 0); err != nil {
+			if w.trial != nil {
+				continue
+			}
+			if c.prime > 0 { // a compaction would discard the cached blocks
+				awaitIdle(s.usages, time.Sleep)
+			}
+			if _, err := s.measure(w, c.clients, cmp.Or(c.prime, c.duration/5), ^uint64(i)); err != nil {
 				return fmt.Errorf("warm up %s on %s: %w", w.name, s.name, err)
 			}
 		}

@@ -19,6 +19,8 @@ type system struct {
 	pids  []string // of all its servers, including replicas without clients
 	after command  // follows each write in the same pipeline; may be empty
 	login login
+
+	metered bool // its samples include costs
 }
 
 // parseSystem parses NAME;ADDRESS,...[;PID,...[;COMMAND]].
@@ -94,32 +96,66 @@ type sample struct {
 	memory  float64 // resident MiB of the largest server at the end of the round; 0 if unknown
 	failed  int
 	failure string // one of the errors
+	costs   costs  // per operation
 }
 
 // measure runs a workload for the given duration. The rate counts only operations that finish within that time, so a
 // few slow operations at the end do not lower it. The latency and the failures cover every operation.
 func (s *system) measure(w workload, clients int, duration time.Duration, seed uint64) (sample, error) {
+	if w.trial != nil {
+		return w.trial(s, clients, duration)
+	}
+	var routers []*router // one for each address, because the addresses may belong to separate rings
+	if w.routed {
+		conns := &pool{login: s.login, idle: make(map[string][]*conn)}
+		defer conns.close()
+		for _, addr := range s.addrs {
+			r, err := newRouter(conns, addr)
+			if err != nil {
+				return sample{}, err
+			}
+			routers = append(routers, r)
+		}
+	}
 	if w.reset != nil {
 		if err := s.write(&dataset{pipelines: 1, pipeline: func(int) []command { return []command{w.reset} }}); err != nil {
 			return sample{}, err
 		}
 	}
 	var end time.Time
+	var m meter
 	busiest := make(chan usage, 1)
 	tallies := make([]tally, clients)
 	err := s.connect(clients, func() {
+		m = s.startMeter()
 		before := s.usages()
 		end = time.Now().Add(duration)
 		time.AfterFunc(duration, func() { busiest <- highest(before, s.usages()) })
 	}, func(i int, c *conn) (err error) {
 		_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
-		tallies[i], err = s.drive(c, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
+		var to sender = c
+		if w.routed {
+			to = routers[i%len(routers)]
+		}
+		tallies[i], err = s.drive(to, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
 		return err
 	})
 	if err != nil {
 		return sample{}, err
 	}
-	return summarize(tallies, duration, <-busiest), nil
+	operations := 0
+	for _, t := range tallies {
+		operations += len(t.latencies) - t.failed
+	}
+	spent, err := m.stop(operations)
+	result := summarize(tallies, duration, <-busiest)
+	result.costs = spent
+	return result, err
+}
+
+// A sender is a connection or a router.
+type sender interface {
+	do(commands []command) (outcome, error)
 }
 
 // A tally records the operations of one client.
@@ -131,7 +167,7 @@ type tally struct {
 }
 
 // drive sends one operation at a time until the end of the round.
-func (s *system) drive(c *conn, w workload, state *client, clock func() time.Time, end time.Time) (t tally, err error) {
+func (s *system) drive(c sender, w workload, state *client, clock func() time.Time, end time.Time) (t tally, err error) {
 	for began := clock(); began.Before(end); state.done++ {
 		commands := w.next(state)
 		if !w.readOnly && len(s.after) > 0 && commands[0][0] != "GET" {

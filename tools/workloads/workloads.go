@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A workload defines the operations that clients repeat. An operation is a pipeline of one or more commands.
@@ -14,12 +15,17 @@ type workload struct {
 	data     *dataset // written before the first round; may be nil
 	reset    command  // sent before each round; may be nil
 	next     func(c *client) []command
+	byName   bool // "all" does not select it
+	routed   bool // each operation goes to the server that owns its key's slot
+	// trial replaces the usual loop of clients, and has no warm-up. It is nil if next is set.
+	trial func(s *system, clients int, duration time.Duration) (sample, error)
 }
 
 // A client is the state from which a workload generates the operations of one connection.
 type client struct {
 	*rand.Rand
-	done int // number of earlier operations
+	done    int    // number of earlier operations
+	written string // the key of its last write, in setget
 }
 
 // A dataset is a list of idempotent pipelines that write the keys of a workload.
@@ -99,6 +105,21 @@ func allWorkloads(keys, valueBytes int) []workload {
 			}
 			return []command{{"EVAL", dequeueScript, "2", "{q}:pending", "{q}:active", "{q}:t:"}}
 		}},
+		{name: "setget", byName: true, data: plain, next: func(c *client) []command {
+			if c.done%2 == 1 {
+				return []command{{"GET", c.written}}
+			}
+			c.written = c.pick("k", keys)
+			return []command{{"SET", c.written, value}}
+		}},
+		{name: "routed", byName: true, routed: true, next: repeat(1, set)},
+		{name: "set300", byName: true, next: repeat(300, set)},
+		{name: "hset1000", byName: true, next: repeat(1000, func(c *client) command {
+			return command{"HSET", c.pick("h", keys), "f", "v"}
+		})},
+		{name: "load", byName: true, trial: func(s *system, _ int, _ time.Duration) (sample, error) { return s.load(plain, keys) }},
+		{name: "fanout", byName: true, trial: (*system).fanOut},
+		{name: "crowd", byName: true, trial: (*system).crowd},
 	}
 }
 

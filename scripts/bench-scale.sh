@@ -1,0 +1,212 @@
+# shellcheck shell=bash
+# The rows of scripts/bench.sh --scale, which sources this file. docs/internals/benchmarks.md describes them.
+
+# The ports of a server, counted from its first.
+any_port=0 peer_port=1 admin_port=3 cluster_port=4 single_port=5
+builds="new ${against:+old}"
+
+page() { curl --silent --fail --noproxy '*' --max-time 10 "http://$1"; }
+
+# await COMMAND... repeats a command until it succeeds, for at most three minutes.
+await() {
+  local end=$((SECONDS + 180))
+  until "$@" >"$dir/out"; do
+    [ "$SECONDS" -lt "$end" ] || fail "$*"
+    sleep 0.2
+  done
+}
+
+# found SIDE BUILD [FLAG...] starts a ring of $processes servers. Up to nine start together, and the others join in turn.
+found() {
+  reserve "$1" "$processes"
+  local founders=$((processes < 9 ? processes : 9)) i p args address
+  for ((i = 0; i < processes; i++)); do
+    p=$((ports[$1] + 10 * i))
+    args=(--listen "127.0.0.1:$((p + peer_port))" --admin "127.0.0.1:$((p + admin_port))" --resp "127.0.0.1:$p"
+      --resp-cluster "127.0.0.1:$((p + cluster_port))" --resp-single "127.0.0.1:$((p + single_port))"
+      --store "$what" --data "$dir/data/$p" --join "$(processes=$founders addresses "$1" $peer_port)")
+    if [ "$i" -lt "$founders" ]; then args+=(--bootstrap-expect "$founders"); fi
+    serve $((p + peer_port)) "$dir/$2-bin/chordd" "${args[@]}" "${@:3}"
+    if [ $((i + 1)) -ge "$founders" ]; then await page "127.0.0.1:$((p + admin_port))/readyz"; fi
+  done
+  for address in $(addresses "$1" $admin_port | tr , ' '); do await page "$address/readyz?settled"; done
+  side_pids[$1]=${pids[*]: -processes} steady=$((SECONDS + settle))
+}
+
+# restart stops all servers, and forgets them.
+restart() {
+  stop
+  free_port=$port systems=()
+}
+
+# include SIDE PORT adds a side to the next comparison. Its clients use that port of the first $processes servers.
+include() { systems+=(-system "$1;$(addresses "$1" "$2");${side_pids[$1]}"); }
+
+# generate FLAG... WORKLOAD... runs the load generator against the included sides.
+generate() {
+  load "$dir/workloads" -rounds "$rounds" -duration "${duration:-1.5}s" "${systems[@]}" "$@"
+  systems=()
+}
+
+# compare is like generate, but waits for --settle and prints the results.
+compare() {
+  generate -warmup "$((steady > SECONDS ? steady - SECONDS : 0))s" "$@"
+  cat "$dir/out"
+}
+
+# preload SIDE KEYS writes the keys of the workloads.
+preload() {
+  include "$1" $any_port
+  generate -rounds 1 -keys "$2" load
+}
+
+# baseline PROGRAM reports whether a row should run that program, and prints its version.
+baseline() { [ -n "$peers" ] && installed "$1" && "$1" --version; }
+
+row_servers() {
+  local keys=${given_keys:-20000} side run workload offset clients
+  what=memory processes=9
+  for side in $builds; do
+    found "$side" "$side"
+    preload "$side" "$keys"
+  done
+  ports[apart]=$free_port
+  for _ in 1 2 3; do
+    processes=3 found part new
+    processes=3 preload part "$keys"
+  done
+  side_pids[apart]=${pids[*]: -9}
+  await_steady
+  for run in "routed $cluster_port 144" "set $any_port 144" "set16 $any_port 36"; do
+    read -r workload offset clients <<<"$run"
+    for side in $builds apart; do include "$side" "$offset"; done
+    compare -costs -keys "$keys" -clients "$clients" "$workload"
+  done
+}
+
+# rpcs SIDE prints the time, and the number of RPCs that its servers have received.
+rpcs() {
+  local address
+  for address in $(addresses "$1" $admin_port | tr , ' '); do page "$address/metrics" || exit; done |
+    awk -v now="$EPOCHREALTIME" '/^chord_rpc_requests_total/ { n += $NF } END { print now, n }'
+}
+
+row_idle() {
+  local side address fd silent before after reply
+  what=memory processes=27
+  for side in $builds; do
+    restart
+    found "$side" "$side"
+    preload "$side" "${given_keys:-2000}"
+    silent=()
+    for address in $(addresses "$side" $any_port | tr , ' '); do
+      exec {fd}<>"/dev/tcp/${address/://}"
+      silent+=("$fd")
+      printf 'PING\r\n' >&"$fd"
+      read -r -t 10 reply <&"$fd"
+      [ "$reply" = $'+PONG\r' ] || fail "PING: $reply"
+    done
+    sleep $((3 * settle)) # the ring's maintenance slows down gradually after the last join
+    before=$(rpcs "$side")
+    sleep "${duration:-30}"
+    after=$(rpcs "$side")
+    awk -v n="$processes" '{ printf "%s: %.1f RPCs per server per second\n", $1, ($5 - $3) / ($4 - $2) / n }' <<<"$side $before $after"
+    for fd in "${silent[@]}"; do exec {fd}>&-; done
+  done
+}
+
+# kvrocks_servers starts a primary and two replicas.
+kvrocks_servers() {
+  reserve kvrocks 1
+  local first=${ports[kvrocks]} p
+  for ((p = first; p < first + 3; p++)); do
+    mkdir -p "$dir/data/$p"
+    {
+      printf '%s\n' 'bind 127.0.0.1' "port $p" "dir $dir/data/$p" "workers $(getconf _NPROCESSORS_ONLN)"
+      if [ "$p" -gt "$first" ]; then echo "slaveof 127.0.0.1 $first"; fi
+    } >"$dir/data/$p.conf"
+    serve "$p" kvrocks -c "$dir/data/$p.conf"
+  done
+  side_pids[kvrocks]=${pids[*]: -3}
+}
+
+row_data() {
+  local side
+  for side in $builds; do
+    found "$side" "$side" "$@"
+    include "$side" $any_port
+  done
+  if baseline kvrocks; then
+    kvrocks_servers
+    processes=1 include kvrocks 0
+  fi
+  compare -costs -keys "${given_keys:-2000000}" -prime 4s get get16
+}
+
+row_data96() { row_data --cache-bytes 96MiB; }
+
+row_load() {
+  local large=${given_keys:-3000000} side keys rate small_rates large_rate
+  for side in $builds; do
+    small_rates=()
+    for keys in $((large / 30)) $((large / 30)) "$large" $((large / 30)); do
+      restart
+      found "$side" "$side"
+      await_steady
+      preload "$side" "$keys"
+      rate=$(awk '$1 == "load" { print $3 }' "$dir/out")
+      echo "$side: $keys keys at $rate per second"
+      if [ "$keys" = "$large" ]; then large_rate=$rate; else small_rates+=("$rate"); fi
+    done
+    printf '%s\n' "${small_rates[@]}" | sort -n |
+      awk -v side="$side" -v large="$large_rate" 'NR == 2 { printf "%s: large load / median small load: %.2f\n", side, large / $1 }'
+  done
+}
+
+row_pipelines() {
+  local duration=${duration:-2} side owner distance valkey=() all
+  for side in $builds; do found "$side" "$side"; done
+  if baseline valkey-server; then
+    primary valkey-server 2
+    valkey=(-system "valkey;127.0.0.1:${ports[primary]};${pids[*]: -3}")
+  fi
+  for distance in 0 10; do
+    if [ $distance = 0 ]; then echo "at the owner of the database:"; else echo "at another server:"; fi
+    all=()
+    for side in $builds; do
+      owner=$(at_owner=yes redis_addresses "$side" '')
+      all+=(-system "$side;127.0.0.1:$((ports[$side] + (${owner#*:} - ports[$side] + distance) % 30 + single_port));${side_pids[$side]}")
+    done
+    compare "${all[@]}" "${valkey[@]}" -clients 1 -keys "${given_keys:-100000}" hset1000
+    compare "${all[@]}" "${valkey[@]}" -clients 1 -keys "${given_keys:-10000}" -value-bytes 5000 set300
+  done
+}
+
+row_fanout() {
+  local side
+  for side in $builds; do
+    found "$side" "$side"
+    include "$side" $any_port
+  done
+  if baseline redis-server; then
+    start redis
+    processes=1 include redis 0
+  fi
+  compare -costs -clients 1000 fanout
+}
+
+row_clients() {
+  echo "limit of open files: $(ulimit -Hn)"
+  found new new
+  processes=1 include new $any_port
+  compare -rounds 1 -clients 10000 crowd
+  echo "10000 clients were connected to one port, and all were served"
+}
+
+for row in $scale; do
+  installed curl
+  restart
+  what=pebble processes=3
+  echo "== $row (a ratio divides the figure of new by that of the line's system)"
+  "row_$row"
+done
