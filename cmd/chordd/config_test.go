@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/host"
 )
 
 // TestConfig runs the scripts in testdata/config. Commands:
@@ -52,12 +54,19 @@ func TestConfig(t *testing.T) {
 				if code != cli.ExitOK {
 					stderr += fmt.Sprintf("exit %d\n", code)
 				}
-				return stdout + stderr
+				return withoutDefaultCache(stdout) + stderr
 			}
 			d.Fatalf(t, "unknown command %s", d.Cmd)
 			return ""
 		})
 	})
+}
+
+// withoutDefaultCache replaces the one default that depends on the machine. A table keeps its alignment.
+func withoutDefaultCache(output string) string {
+	size := fmt.Sprint(host.DefaultConfig().CacheBytes)
+	output = regexp.MustCompile(`(cache-bytes +)`+size+` +`).ReplaceAllString(output, "${1}MEMORY/16       ")
+	return regexp.MustCompile(`(cache-bytes\D+)`+size).ReplaceAllString(output, "${1}MEMORY/16")
 }
 
 // runForTest runs a command that ends by itself.

@@ -38,7 +38,7 @@ func percentFor(live uint64, inMemory bool) int {
 func heapLimit(available int64, onDisk bool) int64 {
 	limit := available / 4 * 3
 	if onDisk {
-		return limit - min(available/4, 64<<20)
+		return limit - max(min(available/4, 64<<20), available/16) // the second is the default cache
 	}
 	return limit
 }

@@ -30,6 +30,9 @@ func TestHeapLimit(t *testing.T) {
 			t.Errorf("on disk is %t: got %d MiB, want %d", onDisk, got>>20, want>>20)
 		}
 	}
+	if got := heapLimit(16<<30, true); got != 11<<30 {
+		t.Errorf("got %d MiB of 16 GiB, want three quarters without the cache", got>>20)
+	}
 }
 
 // GOGC follows what is live, up and down, collection after collection.

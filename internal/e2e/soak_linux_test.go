@@ -98,7 +98,7 @@ func TestSoak(t *testing.T) {
 }
 
 func (s *soak) newChordd(name string) *chordd {
-	d := newChordd(s.t, name, "--vnodes", "4")
+	d := newChordd(s.t, name, "--vnodes", "4", "--cache-bytes", "96MiB") // see storeMiB
 	d.program = s.program
 	s.t.Cleanup(func() { s.checkLog(d) })
 	return d

@@ -46,10 +46,14 @@ const (
 
 // newBudget divides so many bytes and files. 0 bytes stand for as many as anybody needs.
 func newBudget(memory int64, files int) budget {
+	maxCache := min(store.MaxCacheBytes, math.MaxInt/8) // a 32-bit program lacks the addresses for more
+	if memory == 0 {
+		maxCache = 96 << 20
+	}
 	memory = cmp.Or(memory, math.MaxInt64)
 	share := func(part, least, most int64) int { return int(min(max(memory/part, least), most)) }
 	b := budget{
-		cache:     share(16, 1<<20, 96<<20),
+		cache:     share(16, 1<<20, maxCache),
 		memTable:  share(64, 1<<20, 32<<20),
 		load:      share(32, 4<<20, 1<<30),
 		unread:    share(20, 8<<20, 256<<20),

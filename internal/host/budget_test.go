@@ -1,6 +1,7 @@
 package host
 
 import (
+	"math"
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -15,6 +16,9 @@ func TestBudgetFits(t *testing.T) {
 	)
 	for _, memory := range []int64{256 * mib, 512 * mib, 1 << 30, 4 << 30, 64 << 30} {
 		b := newBudget(memory, 1024)
+		if want := min(memory/16, math.MaxInt/8); int64(b.cache) != want {
+			t.Errorf("%d MiB: the cache has %d bytes, want %d", memory/mib, b.cache, want)
+		}
 		all := program + b.cache + 5*b.memTable + copies*b.load + 2*b.unread + 3*b.frontends
 		all += b.reads + quota.CreditFor(b.reads)
 		all += 2 * (b.unread / 4) // large programs, and their replies
@@ -29,7 +33,9 @@ func TestBudgetFits(t *testing.T) {
 			t.Errorf("%d files: the shares are %d: %+v", files, all, b)
 		}
 	}
-	if much, unknown := newBudget(1<<40, 1<<20), newBudget(0, 1<<20); much != unknown {
+	much, unknown := newBudget(1<<40, 1<<20), newBudget(0, 1<<20)
+	much.cache = 96 << 20 // the only share that keeps growing with the memory
+	if much != unknown {
 		t.Errorf("without a limit: got %+v, want %+v", unknown, much)
 	}
 }

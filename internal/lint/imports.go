@@ -37,6 +37,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/feed", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
 	{"internal/reach", "ring"},
+	{"internal/readahead", "node/kv"},
 	{"internal/recycle", "node/kv"},
 	{"internal/replication", "ring"},
 	{"internal/restoring", "node/kv"},
@@ -69,7 +70,7 @@ const (
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
 	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
-	"internal/live", "internal/prefetch", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
+	"internal/live", "internal/prefetch", "internal/readahead", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
 	"internal/bulk", "internal/census", "internal/cut", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 	"internal/dataformat",
 }

@@ -23,14 +23,19 @@ import (
 // If the version index was given every record of the store, it also knows which keys have no record: those that are
 // missing from a bucket that has never evicted a record's version. Creating a key then does not search the database.
 //
+// A large cache uses its memory only as the data requires; see cache_growth.go.
+//
 // The zero cache is empty and stores nothing.
 type cache struct {
 	generation      atomic.Uint64 // a bucket of an earlier generation is empty
 	complete        bool          // generation 0 was given every record; set only while the store opens
 	idSeed, keySeed maphash.Seed
-	memory          []byte // backs all shards; nil if the cache is disabled
-	buckets         int    // per shard
-	recordBytes     int64  // of all shards
+	memory          []byte       // backs all shards; nil if the cache is disabled
+	buckets         int          // per shard, when the index has its full size
+	segment         int          // the buckets with which a shard starts
+	recordBytes     int64        // of all shards
+	storedKeys      func() int64 // the number of records in the store
+	hasRoom         func() bool  // reports whether the machine has memory for the cache to grow
 	shards          [cacheShards]cacheShard
 }
 
@@ -43,9 +48,14 @@ const (
 
 // A cacheShard is the part of a cache that one lock protects. No other lock is acquired while it is held.
 type cacheShard struct {
-	mu      sync.Mutex
-	buckets []bucket
-	hand    int // where the search for a slot to evict starts
+	mu    sync.Mutex
+	cache *cache
+	// The buckets of all shards are interleaved, so that those in use are adjacent, which suits huge pages.
+	buckets []bucket            // see bucket
+	routes  [][bucketSlots]byte // the routeOf each slot's key, laid out like buckets; nil if the index cannot grow
+	size    atomic.Uint32       // the number of buckets in use
+	mask    atomic.Uint32       // the bits of a route that select a segment
+	hand    int                 // where the search for a slot to evict starts
 
 	// records is a circular log of entries, each a multiple of entryAlign long:
 	//
@@ -53,10 +63,14 @@ type cacheShard struct {
 	//
 	// The data is a disk value without its checksum and its version, which is in the slot. If only the head of a record
 	// is cached, and the record has an expiry time, the data is just that time. The entries from next to oldest have
-	// been evicted, and those from oldest to end remain from the previous pass over the log.
+	// been evicted, and those from oldest to end remain from the previous pass over the log. The log can grow
+	// to the capacity of the slice.
 	records           []byte
 	next, oldest, end int
+	live              int // bytes that are needed for the entries to which slots refer
 }
+
+func (s *cacheShard) bucket(n int) *bucket { return &s.buckets[n*cacheShards] }
 
 const (
 	entryHeader = 8
@@ -73,6 +87,8 @@ type bucket struct {
 	versions     [bucketSlots]kv.Version // zero if the key is known to have no record
 }
 
+const bucketBytes = int(unsafe.Sizeof(bucket{}))
+
 // overflowed is the bit of a bucket's stamp which means that the bucket has evicted the version of a record.
 const overflowed = 1
 
@@ -87,29 +103,6 @@ const (
 
 func entryAt(offset int) slotState { return slotState(offset/entryAlign + 1) }
 
-// open allocates the version index and the record log. If either is too small to be useful, the cache stays disabled.
-func (c *cache) open(indexBytes, recordBytes int64) (err error) {
-	const bucketBytes = int(unsafe.Sizeof(bucket{}))
-	buckets, logBytes := int(indexBytes/cacheShards)/bucketBytes, int(recordBytes/cacheShards)&^(entryAlign-1)
-	if buckets == 0 || logBytes == 0 {
-		return nil
-	}
-	shardBytes := buckets*bucketBytes + logBytes
-	if c.memory, err = allocate(cacheShards * shardBytes); err != nil {
-		return err
-	}
-	c.buckets, c.recordBytes = buckets, recordBytes
-	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
-	// The buckets of all shards are adjacent. Unlike the logs, they soon use all their memory, which then suits huge
-	// pages.
-	logs := c.memory[cacheShards*buckets*bucketBytes:]
-	for i := range c.shards {
-		c.shards[i].records = logs[i*logBytes:][:logBytes:logBytes]
-		c.shards[i].buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&c.memory[i*buckets*bucketBytes])), buckets)
-	}
-	return nil
-}
-
 // close releases the memory. Concurrent and later lookups miss.
 func (c *cache) close() error {
 	if c.memory == nil {
@@ -118,7 +111,7 @@ func (c *cache) close() error {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.buckets, s.records = nil, nil
+		s.buckets, s.routes, s.records = nil, nil, nil
 		s.mu.Unlock()
 	}
 	return release(c.memory)
@@ -136,13 +129,14 @@ type cacheCursor struct {
 	home        int // the slot at which the search starts
 	fingerprint uint64
 	complete    bool // the bucket contains each of its keys that has a record
+	route       byte
+	added       bool // set has given the key a slot
 }
 
-// locate returns the numbers of a position's shard, bucket and first slot. It uses the last bytes of the position,
+// locate returns the numbers of a position's shard and first slot. The cache uses the last bytes of the position,
 // because the first bytes are equal for all keys with the same hash tag.
-func (c *cache) locate(id *ring.ID) (shard, bucket, home int) {
-	bucket = int(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(c.buckets) >> 32)
-	return int(id[len(id)-1] % cacheShards), bucket, int(id[len(id)-2] % bucketSlots)
+func locate(id *ring.ID) (shard, home int) {
+	return int(id[len(id)-1] % cacheShards), int(id[len(id)-2] % bucketSlots)
 }
 
 // prefetch loads the buckets of some keys into the CPU cache. It takes no lock, so it finds the buckets through memory,
@@ -153,8 +147,8 @@ func (c *cache) prefetch(n int, keyAt func(i int) place) {
 	}
 	for i := range min(n, maxPrefetch) {
 		at := keyAt(i)
-		shard, number, home := c.locate(&at.id)
-		b := unsafe.Pointer(&c.memory[(shard*c.buckets+number)*int(unsafe.Sizeof(bucket{}))])
+		shard, home := locate(&at.id)
+		b := unsafe.Pointer(&c.memory[(c.shards[shard].bucketOf(&at.id)*cacheShards+shard)*bucketBytes])
 		var layout bucket
 		prefetch.Line(b)
 		prefetch.Line(unsafe.Add(b, unsafe.Offsetof(layout.fingerprints)+uintptr(home)*unsafe.Sizeof(layout.fingerprints[0])))
@@ -169,19 +163,23 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 		return at, false
 	}
 	at.fingerprint = max(maphash.Bytes(c.idSeed, id[:])^maphash.Bytes(c.keySeed, key), 1)
-	shard, n, home := c.locate(&id)
+	shard, home := locate(&id)
 	at.shard = &c.shards[shard]
 	at.shard.mu.Lock()
 	if at.shard.buckets == nil {
 		at.unlock()
 		return at, false
 	}
-	at.home = home
-	at.bucket = &at.shard.buckets[n]
+	n := at.shard.bucketOf(&id)
+	at.home, at.route = home, routeOf(&id)
+	at.bucket = at.shard.bucket(n)
 	at.first = n * bucketSlots
 	at.slot = -1
 	generation := c.generation.Load()
 	if at.bucket.stamp/2 != generation {
+		for i := range at.bucket.states {
+			at.shard.unlink(&at.bucket.states[i])
+		}
 		*at.bucket = bucket{stamp: 2 * generation}
 	}
 	at.complete = c.complete && generation == 0 && at.bucket.stamp&overflowed == 0
@@ -198,7 +196,12 @@ func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
 // can load a key's fingerprint, state and version at the same time instead of one after another.
 func (at *cacheCursor) probe(n int) int { return (at.home + n) % bucketSlots }
 
-func (at *cacheCursor) unlock() { at.shard.mu.Unlock() }
+func (at *cacheCursor) unlock() {
+	if at.added && at.shard.routes != nil {
+		at.shard.growIndex() // only now, because it may move the cursor's key
+	}
+	at.shard.mu.Unlock()
+}
 
 func (at *cacheCursor) version() (v kv.Version, ok bool) {
 	if at.slot < 0 {
@@ -264,7 +267,7 @@ func (at *cacheCursor) entry() []byte {
 	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
 		return nil
 	}
-	entry := at.shard.records[int(at.bucket.states[at.slot]&slotEntry-1)*entryAlign:]
+	entry := at.shard.logFrom(at.bucket.states[at.slot])
 	return entry[:entrySize(entry)]
 }
 
@@ -273,7 +276,7 @@ func (at *cacheCursor) prefetchEntry() bool {
 	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
 		return false
 	}
-	rest := at.shard.records[int(at.bucket.states[at.slot]&slotEntry-1)*entryAlign:]
+	rest := at.shard.logFrom(at.bucket.states[at.slot])
 	for offset := 0; offset < min(len(rest), 3*64); offset += 64 {
 		prefetch.Line(unsafe.Pointer(&rest[offset]))
 	}
@@ -290,8 +293,13 @@ func entrySizeFor(length int) int { return (entryHeader + length + entryAlign - 
 func (at *cacheCursor) set(h head, body []byte) {
 	entry := at.entry()
 	if at.slot < 0 {
-		at.slot = at.victim()
+		at.slot, at.added = at.victim(), true
+		if routes := at.shard.routes; routes != nil {
+			routes[at.first/bucketSlots*cacheShards][at.slot] = at.route
+		}
 	}
+	previous := at.bucket.states[at.slot] & slotEntry
+	at.shard.unlink(&at.bucket.states[at.slot])
 	length := len(body) - versionBytes
 	if body == nil || entrySizeFor(length) > min(maxCachedBytes, len(at.shard.records)/8) {
 		body, length = nil, expiryBytes
@@ -300,7 +308,7 @@ func (at *cacheCursor) set(h head, body []byte) {
 	switch size := entrySizeFor(length); {
 	case body == nil && (h.expires == 0 || size > len(at.shard.records)):
 	case size <= len(entry):
-		state = at.bucket.states[at.slot] & slotEntry
+		state = previous
 	default:
 		state = entryAt(at.shard.append(at.first+at.slot, size))
 	}
@@ -317,6 +325,7 @@ func (at *cacheCursor) set(h head, body []byte) {
 		return
 	}
 	binary.LittleEndian.PutUint16(entry[6:], uint16(length))
+	at.shard.live += entrySizeFor(length)
 	if body == nil {
 		binary.BigEndian.PutUint64(entry[entryHeader:], uint64(h.expires))
 		return
@@ -327,6 +336,7 @@ func (at *cacheCursor) set(h head, body []byte) {
 
 func (at *cacheCursor) remove() {
 	if at.slot >= 0 {
+		at.shard.unlink(&at.bucket.states[at.slot])
 		at.bucket.fingerprints[at.slot] = 0
 		at.bucket.states[at.slot] = 0
 		at.slot = -1
@@ -360,6 +370,9 @@ func (at *cacheCursor) victim() int {
 // append adds an entry for a slot to the log, evicting the oldest entries, and returns its offset.
 func (s *cacheShard) append(slot, size int) (offset int) {
 	if s.next+size > len(s.records) {
+		s.growLog()
+	}
+	if s.next+size > len(s.records) {
 		s.evictBefore(s.end)
 		s.end = s.next
 		s.next, s.oldest = 0, 0
@@ -377,8 +390,21 @@ func (s *cacheShard) evictBefore(offset int) {
 	for ; s.oldest < offset; s.oldest += entrySize(s.records[s.oldest:]) {
 		slot := binary.LittleEndian.Uint32(s.records[s.oldest:])
 		// Clear the slot only if it still refers to this entry. It may have moved to another entry, or to another key.
-		if state := &s.buckets[slot/bucketSlots].states[slot%bucketSlots]; *state&slotEntry == entryAt(s.oldest) {
-			*state &^= slotEntry
+		if state := &s.bucket(int(slot / bucketSlots)).states[slot%bucketSlots]; *state&slotEntry == entryAt(s.oldest) {
+			s.unlink(state)
 		}
+	}
+}
+
+// logFrom returns the log from the entry of a slot on. The slot must have an entry.
+func (s *cacheShard) logFrom(state slotState) []byte {
+	return s.records[int(state&slotEntry-1)*entryAlign:]
+}
+
+// unlink separates a slot from its entry, if it has one.
+func (s *cacheShard) unlink(state *slotState) {
+	if *state&slotEntry != 0 {
+		s.live -= entrySizeFor(int(binary.LittleEndian.Uint16(s.logFrom(*state)[6:])))
+		*state &^= slotEntry
 	}
 }

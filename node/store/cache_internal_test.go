@@ -15,7 +15,7 @@ import (
 func openCache(t *testing.T, indexBytes, recordBytes int64) *cache {
 	t.Helper()
 	c := new(cache)
-	if err := c.open(indexBytes, recordBytes); err != nil {
+	if err := c.open(cacheSize{indexBytes, recordBytes}, initialCache); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -28,7 +28,19 @@ func openCache(t *testing.T, indexBytes, recordBytes int64) *cache {
 
 // All keys share one small shard, so slots are reused and the log wraps around thousands of times.
 func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
-	c, rng := openCache(t, cacheShards*1000, cacheShards*2000), rand.New(rand.NewPCG(1, 2))
+	t.Run("fixed", func(t *testing.T) { checkLatestOrNothing(t, openCache(t, cacheShards*1000, cacheShards*2000), 50) })
+	t.Run("growing", func(t *testing.T) {
+		c, calls := openGrowing(t, cacheSize{cacheShards * 8000, cacheShards * 4000}), 0
+		c.hasRoom = func() bool { calls++; return calls%1000 == 0 } // spreads the growth over the test
+		checkLatestOrNothing(t, c, 100)
+		if got := c.shards[0].size.Load(); got != 16 {
+			t.Errorf("the index has grown to %d buckets, want 16", got)
+		}
+	})
+}
+
+func checkLatestOrNothing(t *testing.T, c *cache, keys int) {
+	rng := rand.New(rand.NewPCG(1, 2))
 	type cached struct {
 		head head
 		body []byte
@@ -36,7 +48,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 	model := map[string]cached{}
 	var heads, bodies, misses int
 	for step := range 100_000 {
-		key := fmt.Append(nil, rng.IntN(50))
+		key := fmt.Append(nil, rng.IntN(keys))
 		id := ring.Hash(key)
 		id[len(id)-1] = 0
 		at, _ := c.lock(id, key)
@@ -45,6 +57,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 		h, complete := at.head()
 		switch body := at.appendBody(nil); {
 		case found && (!known || version != want.head.version), complete && h != want.head, body != nil && !bytes.Equal(body, want.body):
+			at.unlock()
 			t.Fatalf("step %d: got version %v, head %+v and body %x, want %+v", step, version, h, body, want)
 		case body != nil:
 			bodies++
@@ -72,11 +85,19 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 			}
 			at.set(headOf(&r), body)
 			if h, ok := at.head(); !ok || h != headOf(&r) {
+				at.unlock()
 				t.Fatalf("step %d: got the head %+v, %v right after caching %+v", step, h, ok, headOf(&r))
 			}
 			model[string(key)] = cached{headOf(&r), body}
 		}
 		at.unlock()
+	}
+	s := &c.shards[0]
+	for slot := range int(s.size.Load()) * bucketSlots {
+		s.unlink(&s.bucket(slot / bucketSlots).states[slot%bucketSlots])
+	}
+	if s.live != 0 {
+		t.Errorf("an empty log has %d live bytes", s.live)
 	}
 	if min(heads, bodies, misses) < 5000 {
 		t.Errorf("found %d records and %d heads, and missed %d times", bodies, heads, misses)

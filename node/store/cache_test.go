@@ -42,9 +42,9 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	}
 }
 
-// A put of a new key consults the Bloom filters, instead of reading a block of every table that could hold the key.
+// Reads and puts of a new key consult the Bloom filters, instead of reading a block of every table that could hold it.
 func TestNewKeysReadNoBlocks(t *testing.T) {
-	opts := smallOptions()
+	opts := manualOptions()
 	opts.FS, opts.CacheBytes = vfs.NewMem(), 32<<20
 	p := openPebble(t, "store", opts)
 	rng := rand.NewChaCha8([32]byte{})
@@ -55,15 +55,18 @@ func TestNewKeysReadNoBlocks(t *testing.T) {
 		old[i] = put(fmt.Sprint("old-", i), string(value), 1)
 	}
 	apply(t, p, old...)
-	if err := errors.Join(p.Flush(), p.Compact(), p.Close()); err != nil {
+	if err := errors.Join(p.Flush(), p.Compact()); err != nil {
 		t.Fatal(err)
 	}
-	p = openPebble(t, "store", opts)
+	p.ClearCache() // otherwise the version index knows every key
 	before := p.Metrics().CacheMisses
 	for i := range 500 {
+		get(t, p, fmt.Sprint("absent-", i))
+		_, err := p.Version(fmt.Append(nil, "unknown-", i))
+		noError(t, err)
 		apply(t, p, put(fmt.Sprint("new-", i), "v", 1))
 	}
 	if got := p.Metrics().CacheMisses - before; got > 100 {
-		t.Errorf("500 new keys read %d blocks", got)
+		t.Errorf("1,500 new keys read %d blocks", got)
 	}
 }

@@ -17,15 +17,16 @@ import (
 // for its turn to make the blocking call, and by that time the data is often cached.
 type diskFS struct {
 	vfs.FS
-	turns chan struct{} // semaphore for the blocking system calls
+	turns  chan struct{} // semaphore for the blocking system calls
+	missed func()        // called for each read that misses the page cache
 }
 
 // maxTurn limits how long a read waits for its turn. Without a limit, a read of a bad sector, which can take 30
 // seconds, would hold up the other reads.
 const maxTurn = 10 * time.Millisecond
 
-func newDiskFS(fs vfs.FS, turns int) vfs.FS {
-	return &diskFS{FS: fs, turns: make(chan struct{}, turns)}
+func newDiskFS(fs vfs.FS, turns int, missed func()) vfs.FS {
+	return &diskFS{FS: fs, turns: make(chan struct{}, turns), missed: missed}
 }
 
 // Unwrap implements vfs.FS.
@@ -37,13 +38,14 @@ func (f *diskFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return file, err
 	}
-	return &diskTable{File: file, turns: f.turns}, nil
+	return &diskTable{File: file, turns: f.turns, missed: f.missed}, nil
 }
 
 // diskTable is a table that is open for reading.
 type diskTable struct {
 	vfs.File
-	turns chan struct{}
+	turns  chan struct{}
+	missed func()
 }
 
 // ReadAt implements vfs.File.
@@ -52,6 +54,7 @@ func (t *diskTable) ReadAt(b []byte, offset int64) (int, error) {
 	if cached {
 		return len(b), nil
 	}
+	t.missed()
 	_ = t.Prefetch(offset, int64(len(b))) // best effort: without the prefetch, the read only takes longer
 	select {
 	case t.turns <- struct{}{}:

@@ -5,4 +5,4 @@ package store
 import "github.com/cockroachdb/pebble/v2/vfs"
 
 // newDiskFS returns fs unchanged, because reading only from the page cache and prefetching require Linux.
-func newDiskFS(fs vfs.FS, _ int) vfs.FS { return fs }
+func newDiskFS(fs vfs.FS, _ int, _ func()) vfs.FS { return fs }

@@ -99,6 +99,7 @@
 //   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
 //   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.
 //   - pebble_cache.go, cache*.go: the caches.
+//   - pebble_readahead.go: concurrent reads of uncached keys.
 //   - pebble_scrub.go, pebble_lost.go, damagefs.go: finding and recording corruption.
 //   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.
 //   - space.go, spacefs.go, pebble_reclaim.go: full disks.

@@ -169,7 +169,17 @@ func Seal(diskKey, raw []byte) {
 func SoundBlock(b []byte) bool { return validBlock(b) }
 
 // NewDiskFS wraps fs in a diskFS that allows the given number of blocking reads.
-func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns) }
+func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns, func() {}) }
+
+// OpenOnDiskFS opens a store that treats opts.FS like the operating system's file system.
+func OpenOnDiskFS(dir string, opts PebbleOptions) (p *Pebble, err error) {
+	opts.FS = newDiskFS(opts.FS, 1, func() {
+		if p != nil {
+			p.ahead.noteDiskRead()
+		}
+	})
+	return OpenPebble(dir, opts)
+}
 
 // Invariants reports whether the stores panic when a key's ring position is missing.
 const Invariants = invariants

@@ -18,7 +18,7 @@ type PebbleOptions struct {
 	Sync      SyncMode
 	SyncEvery time.Duration // time between syncs; used only if Sync is SyncInterval
 
-	CacheBytes    int64 // total size of the version index, the record cache and the block cache
+	CacheBytes    int64 // limit on the total size of the version index, the record cache and the block cache
 	MemTableBytes int64 // size of one memtable; all memtables together, and the log, can each reach four times this size
 
 	// OpenTables is the maximum number of open table files. 0 selects the default of 1,000. Values from 1 to 63 are raised

@@ -24,6 +24,7 @@ type Pebble struct {
 	damage damageFS // the file system that fs wraps
 	db     *pebble.DB
 	cache  cache
+	ahead  aheadState
 	space  *space
 	syncs  syncs
 	timers sync.Pool // stopped timers of watchDisk
@@ -104,13 +105,15 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})
 	inner := opts.FS
 	if inner == nil {
-		inner = newDiskFS(vfs.Default, max(1, runtime.GOMAXPROCS(0)/2))
+		inner = newDiskFS(vfs.Default, max(1, runtime.GOMAXPROCS(0)/2), p.ahead.noteDiskRead)
 	}
 	p.space = newSpace(inner, dir, opts)
 	p.damage.FS = &logFS{FS: inner}
 	p.fs = &spaceFS{FS: &p.damage, space: p.space}
 	versions, records, _ := opts.cacheShares()
-	if err := p.cache.open(versions, records); err != nil {
+	p.cache.storedKeys = func() int64 { return p.tree.root.count.Load() }
+	p.cache.hasRoom = new(machineRoom).available
+	if err := p.cache.open(cacheSize{versions, records}, initialCache); err != nil {
 		return nil, storeError(fmt.Sprintf("allocate a cache of %d bytes", opts.CacheBytes), err)
 	}
 	if err := p.open(); err != nil {

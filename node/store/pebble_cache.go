@@ -27,18 +27,24 @@ func (o PebbleOptions) cacheShares() (versions, records, blocks int64) {
 	return versions, records, o.CacheBytes - versions - records
 }
 
+// These limits keep a large cache from delaying the start of a server.
+const (
+	maxLoadedRecords = 600_000
+	maxLoadedBytes   = 96 << 20
+)
+
 // loadVersions fills the version index while the store opens, if the store is small enough for the index to be
 // complete. It reads at most CacheBytes, and gives up at any error.
 func (p *Pebble) loadVersions() {
 	slots := int64(cacheShards * p.cache.buckets * bucketSlots)
-	if slots == 0 || p.tree.root.count.Load() > slots/2 || len(p.Lost()) > 0 {
+	if slots == 0 || p.tree.root.count.Load() > min(slots/2, maxLoadedRecords) || len(p.Lost()) > 0 {
 		return
 	}
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte{recordSpace}, UpperBound: []byte{recordSpace + 1}})
 	if err != nil {
 		return
 	}
-	budget := p.opts.CacheBytes
+	budget := min(p.opts.CacheBytes, maxLoadedBytes)
 	more := it.First()
 	for ; more && budget > 0; more = it.Next() {
 		raw, err := it.ValueAndErr()

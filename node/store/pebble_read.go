@@ -36,7 +36,7 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 	// Check the list of lost spans both before and after the read. Between the read and the second check, repair may
 	// restore the record and remove its span from the list.
 	lost := p.absent(at)
-	raw, closer, err := p.db.Get(diskKey)
+	raw, closer, err := p.getterFor(at, key).Get(diskKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		if err := cmp.Or(lost, p.absent(at)); err != nil {
 			return kv.Record{}, false, storeError(fmt.Sprintf("get the record at %v", at), err)
@@ -70,7 +70,7 @@ func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	if ok {
 		return v, nil
 	}
-	h, err := p.headIn(p.db, appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key))
+	h, err := p.headIn(p.getterFor(at, key), appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key))
 	if err != nil {
 		return kv.Version{}, storeError(fmt.Sprintf("get the version of the record at %v", at), err)
 	}
@@ -99,7 +99,52 @@ func (p *Pebble) headIn(in getter, diskKey []byte) (h head, err error) {
 	return h, err
 }
 
-// getter is a pebble.Reader or a newReader.
+// getterFor chooses how to read a key that has missed the cache. DB.Get stops at the first level that has the key. An
+// iterator is much faster if there is none, but otherwise it also loads the key's older records, which may be large.
+func (p *Pebble) getterFor(at ring.ID, key []byte) getter {
+	if _, _, known := p.cachedVersion(at, key); known || !p.smallAround(at) {
+		return p.db
+	}
+	return filteredReader{p}
+}
+
+// smallAround reports whether the records near a position are all small enough for the record cache.
+func (p *Pebble) smallAround(at ring.ID) bool {
+	leaf, _ := p.tree.root.leaf(site{}, digitsOf(at))
+	return sizeClass(leaf.largest.Load()) < classOf(maxCachedBytes)
+}
+
+// filteredReader is a newReader for a single key.
+type filteredReader struct{ p *Pebble }
+
+// Get is like DB.Get.
+func (r filteredReader) Get(key []byte) ([]byte, io.Closer, error) {
+	it, err := r.p.newFilteredIter()
+	if err != nil {
+		return nil, nil, err
+	}
+	found := it.SeekPrefixGE(key)
+	if found {
+		if value, err := it.ValueAndErr(); err == nil {
+			return value, it, nil
+		}
+	}
+	err = cmp.Or(it.Error(), it.Close())
+	if found || err != nil {
+		return r.p.db.Get(key) // maybe only a filter or an older record is corrupt
+	}
+	return nil, nil, pebble.ErrNotFound
+}
+
+// newFilteredIter returns an iterator for SeekPrefixGE. A table has a single Bloom filter, which is larger than many
+// blocks together. The filters of the last level save reads only while all of them stay cached, so the iterator uses
+// them only if they fit in the cache.
+func (p *Pebble) newFilteredIter() (*pebble.Iterator, error) {
+	fit := p.tree.root.count.Load()*filterBits/8 < p.opts.blockCacheBytes()/2
+	return p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit})
+}
+
+// getter is a pebble.Reader, a newReader or a filteredReader.
 type getter interface {
 	Get(key []byte) (value []byte, closer io.Closer, err error)
 }
@@ -114,10 +159,7 @@ type newReader struct {
 // Get returns a key's value, which is valid until the next call.
 func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
 	if r.it == nil {
-		// A table has a single Bloom filter, which is larger than many blocks together. The filters save reads only while
-		// all of them stay cached, so use them only if they fit in the cache.
-		fit := r.p.tree.root.count.Load()*filterBits/8 < r.p.opts.blockCacheBytes()/2
-		if r.it, err = r.p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit}); err != nil {
+		if r.it, err = r.p.newFilteredIter(); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/readahead"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
@@ -36,6 +37,8 @@ type strainingStore struct {
 func (s strainingStore) Strained() error { return s.strainer.Strained() }
 
 func (s indexedStore) TreeDiff() treediff.Store { return treediff.Of(s.Store) }
+
+func (s indexedStore) ReadAhead() readahead.Store { return readahead.Of(s.Store) }
 
 func (s indexedStore) Prompt() bool {
 	p, ok := s.Store.(node.Prompter)

@@ -59,6 +59,7 @@ func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 	w.Out = binary.AppendUvarint(append(w.Out, unmodified), uint64(len(x.Steps)))
 	for i := range x.Steps {
 		x.step, x.index = &x.Steps[i], i
+		b.readAhead()
 		w.Out, w.RESP3 = append(w.Out, 0, 0, 0, 0), x.step.RESP3
 		from := len(w.Out)
 		x.replyEnd, x.missesEmpty = from+room, false

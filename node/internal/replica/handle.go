@@ -118,6 +118,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		}
 		return places[i], wants[i].Key
 	})
+	r.readAheadWants(places, wants)
 	// Delay new promises until the records have been read. Otherwise they could belong to a newer ballot than the one
 	// that was checked.
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/chordkv/chord/internal/readahead"
 	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -39,4 +40,35 @@ func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached b
 		}
 	}
 	return r.prefetcher.Prefetch(journals)
+}
+
+// ReadAhead prepares for reading a batch of n keys, so that their disk reads overlap. Unlike Prefetch, it may block. It
+// calls keyAt only if the store has recently waited for its disk. It skips the zero position, and keys of which this
+// server is not a replica.
+func (r *Replica) ReadAhead(part readahead.Part, n int, keyAt func(i int) (ring.ID, []byte)) {
+	if r.ahead == nil || n < readahead.MinKeys {
+		return
+	}
+	if wanted := r.ahead.Wanted(); !wanted {
+		return
+	}
+	var keys []kv.Cursor
+	for i := range min(n, readahead.MaxKeys) {
+		place, key := keyAt(i)
+		if !place.IsZero() && !r.Promises.At(place).Filled.IsZero() {
+			keys = append(keys, kv.Cursor{Place: place, Key: key})
+		}
+	}
+	r.ahead.Load(keys, part)
+}
+
+// readAheadWants is ReadAhead for a Fetch. A caller that has a version of each key usually needs no records.
+func (r *Replica) readAheadWants(places []ring.ID, wants []kv.Want) {
+	part := readahead.Versions
+	for i := range wants {
+		if wants[i].Have.IsZero() {
+			part = readahead.Records
+		}
+	}
+	r.ReadAhead(part, len(wants), func(i int) (ring.ID, []byte) { return places[i], wants[i].Key })
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/internal/readahead"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/watch"
@@ -26,6 +27,7 @@ type Replica struct {
 	purged           atomic.Uint64                 // the newest Version.Time of a disposable tombstone that this server has dropped
 	inMemory         bool                          // the store never waits for a disk, so unsynced stays empty
 	prefetcher       prefetcher                    // the store, if it can prefetch
+	ahead            readahead.Store               // nil if the store cannot read ahead
 	answeredRequests atomic.Pointer[requests]      // nil until first used; see Requests
 	Watched          atomic.Pointer[watch.Watches] // nil until first used; see Watches
 	// Compares counts comparisons with other stores (package reconcile). The low 32 bits count those that are running,
@@ -72,6 +74,7 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 		r.inMemory = p.Prompt()
 	}
 	r.prefetcher, _ = s.(prefetcher)
+	r.ahead = readahead.Of(s)
 	if s == nil || s.Birth() == 0 {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 // read answers gets without a turn where it can. That is the case if the local store has a committed record of the key,
 // and no transaction on the key's tag is unfinished. The other gets wait in their queues.
 func (s *Server) read(jobs []*job) {
+	s.readAhead(jobs)
 	found := make([]foundRecord, 0, len(jobs))
 	var queued, unchecked []*job
 	for _, j := range jobs {

@@ -107,6 +107,7 @@ func (t *turn) run() {
 			t.out.failAll(reads, err)
 			return
 		}
+		t.server.readAhead(t.jobs)
 	}
 	if len(reads) > 0 {
 		t.readAll(reads)

@@ -1,0 +1,43 @@
+// Package readahead lets the disk reads of a batch of keys overlap, without adding to the public API of node/store.
+//
+// A server handles the keys of a batch one after the other, so each uncached key would add the disk's latency. Reading
+// ahead only fills the store's cache. It has no result, and the ordinary reads that follow report any error.
+package readahead
+
+import "github.com/chordkv/chord/node/kv"
+
+const (
+	// MinKeys is the size of the smallest batch that is worth reading ahead.
+	MinKeys = 4
+	// MaxKeys limits the keys of one call, which have to stay cached until they are used.
+	MaxKeys = 1024
+)
+
+// Part says how much of a record the caller will need.
+type Part uint8
+
+// The parts of a record.
+const (
+	Records Part = iota
+	Versions
+)
+
+// Store is a store that can read ahead.
+type Store interface {
+	// Wanted reports whether reads have recently waited for the disk. Call it once for each batch.
+	Wanted() bool
+	// Load reads the uncached keys concurrently, and waits for them. It may skip keys.
+	Load(keys []kv.Cursor, part Part)
+}
+
+// OfPebble returns the Store of a *store.Pebble, and nil for any other store. Package store sets it during
+// initialization.
+var OfPebble = func(kv.Store) Store { return nil }
+
+// Of returns nil if a store cannot read ahead. A wrapper of a store needs a method ReadAhead, which calls Of.
+func Of(s kv.Store) Store {
+	if wrapper, ok := s.(interface{ ReadAhead() Store }); ok {
+		return wrapper.ReadAhead()
+	}
+	return OfPebble(s)
+}

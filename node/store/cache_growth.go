@@ -1,0 +1,118 @@
+package store
+
+import (
+	"encoding/binary"
+	"hash/maphash"
+	"unsafe"
+
+	"github.com/chordkv/chord/ring"
+)
+
+// A cache reserves addresses for its full size, and the operating system provides a page when it is first used. A few
+// keys would touch every page of a large hash table, and a circular log eventually touches all of its pages however
+// little it holds. Both therefore start small, and grow with the data while the machine has memory to spare. Neither
+// shrinks.
+//
+// The version index grows by linear hashing (Litwin, 1980), so no operation moves more than one bucket. A shard
+// consists of equal segments. A key has the same offset in any segment, and the low bits of its route select the segment.
+
+// A cacheSize is the memory of the version index and of the record log, in bytes.
+type cacheSize struct{ index, records int64 }
+
+// initialCache limits the memory that a cache uses regardless of its data.
+var initialCache = cacheSize{index: 32 << 20, records: 64 << 20}
+
+const (
+	// maxSegments is the number of different routes.
+	maxSegments = 256
+	// keysPerBucket is the average at which the index doubles. About 1% of the buckets have overflowed by then.
+	keysPerBucket = bucketSlots / 2
+)
+
+// open allocates the version index and the record log. If either is too small to be useful, the cache stays disabled.
+// If the cache can grow, the caller must have set storedKeys and hasRoom.
+func (c *cache) open(full, initial cacheSize) (err error) {
+	segments, routeBytes := 1, 0
+	for full.index/int64(segments) > initial.index && segments < maxSegments {
+		segments, routeBytes = 2*segments, bucketSlots
+	}
+	segment := int(full.index/cacheShards) / (bucketBytes + routeBytes) / segments
+	logBytes := int(full.records/cacheShards) &^ (entryAlign - 1)
+	if segment == 0 || logBytes == 0 {
+		return nil
+	}
+	total := cacheShards * segments * segment
+	if c.memory, err = allocate(total*(bucketBytes+routeBytes) + cacheShards*logBytes); err != nil {
+		return err
+	}
+	c.segment, c.buckets, c.recordBytes = segment, segments*segment, full.records
+	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
+	logs := c.memory[total*(bucketBytes+routeBytes):]
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.cache = c
+		s.records = logs[i*logBytes:][:min(logBytes, int(initial.records/cacheShards)):logBytes]
+		s.buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&c.memory[0])), total)[i:]
+		if segments > 1 {
+			s.routes = unsafe.Slice((*[bucketSlots]byte)(c.memory[total*bucketBytes:]), total)[i:]
+		}
+		s.size.Store(uint32(segment))
+	}
+	return nil
+}
+
+func routeOf(id *ring.ID) byte { return id[len(id)-7] }
+
+// bucketOf returns the number of a position's bucket. Without the shard's lock, it may return that of another bucket.
+func (s *cacheShard) bucketOf(id *ring.ID) int {
+	segment := uint32(s.cache.segment)
+	offset := uint32(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(segment) >> 32)
+	route, mask := uint32(routeOf(id)), s.mask.Load()
+	n := (route&mask)*segment + offset
+	if n >= s.size.Load() { // that bucket has not been split off yet
+		n = (route&(mask/2))*segment + offset
+	}
+	return int(n)
+}
+
+// growIndex splits one bucket, if the store has too many keys for the buckets that have not been split yet.
+func (s *cacheShard) growIndex() {
+	c, size, mask := s.cache, int(s.size.Load()), int(s.mask.Load())
+	if size == (mask+1)*c.segment {
+		mask = 2*mask + 1
+	}
+	bit := (mask + 1) / 2 // of the routes that move
+	undoubled := bit * c.segment
+	if size == c.buckets || c.storedKeys() <= int64(undoubled)*cacheShards*keysPerBucket {
+		return
+	}
+	if room := c.hasRoom(); !room {
+		return
+	}
+	from, to := s.bucket(size-undoubled), s.bucket(size)
+	to.stamp = from.stamp // an evicted key may belong to either bucket
+	s.routes[size*cacheShards] = s.routes[(size-undoubled)*cacheShards]
+	for i, route := range s.routes[size*cacheShards] {
+		if int(route)&bit == 0 {
+			continue
+		}
+		to.fingerprints[i], to.states[i], to.versions[i] = from.fingerprints[i], from.states[i], from.versions[i]
+		from.fingerprints[i], from.states[i] = 0, 0
+		if to.states[i]&slotEntry != 0 {
+			binary.LittleEndian.PutUint32(s.logFrom(to.states[i]), uint32(size*bucketSlots+i))
+		}
+	}
+	s.mask.Store(uint32(mask))
+	s.size.Store(uint32(size + 1))
+}
+
+// growLog extends a log that is about to wrap around, unless three quarters of it are garbage.
+func (s *cacheShard) growLog() {
+	size := len(s.records)
+	if size == cap(s.records) || s.live < size/4 {
+		return
+	}
+	if room := s.cache.hasRoom(); room {
+		s.records = s.records[:min(size+size/8, cap(s.records))]
+	}
+}
