@@ -394,3 +394,37 @@ func TestBridgeDropsAFullConnection(t *testing.T) {
 		eventually(t, "the bridge to close its connections", func() bool { return open.Load() == 0 })
 	})
 }
+
+// Of many possible bridges, only the last one reaches the peer with new connections, or all do. The search succeeds in
+// both cases, and in the second one, most bridges do not connect.
+func TestSearchAmongManyBridges(t *testing.T) {
+	for name, onlyLast := range map[string]bool{"all work": false, "the last works": true} {
+		runBubble(t, name, func(t *testing.T) {
+			servers := routedServers(t, 9, onlyLast)
+			a, b, last := servers[0], servers[1], servers[8]
+			for _, s := range servers[2:] {
+				s.greet(t, b)
+			}
+			wire := new(cutter)
+			var bridged atomic.Int32
+			t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+				conn, err := memory.Dial(ctx, network, to)
+				if err != nil || to != b.Addr {
+					return conn, err
+				}
+				if caller, ok := grpcpeer.FromContext(ctx); ok && (!onlyLast || caller.LocalAddr.String() == last.Addr) {
+					bridged.Add(1)
+					return conn, nil
+				}
+				return &cutConn{Conn: conn, cutter: wire}, nil
+			}))
+			a.greet(t, servers[1:]...)
+			wire.cut.Store(true)
+
+			a.greet(t, b)
+			if n := bridged.Load(); n > 4 || a.lost.Load() > 0 {
+				t.Errorf("%d bridged connections and %d losses, want at most three probes, the new route, and no loss", n, a.lost.Load())
+			}
+		})
+	}
+}

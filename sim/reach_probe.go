@@ -6,17 +6,27 @@ import (
 	"github.com/chordkv/chord/internal/reach"
 )
 
-// probe is a call of reach.Network.Probe. Its messages count as those of MethodHello.
+// probe is a call of reach.Network.Probe or Check. Its messages count as those of MethodHello.
 type probe struct {
 	from, to    *Host
 	via         []*Host // the bridges; only the last one opens a new connection
 	incarnation uint32  // of from
+	checkOnly   bool
 	finish      func(reach.Answer)
 }
 
 // Probe implements reach.Network.
 func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
-	p := &probe{from: t.h, to: t.host(addr), incarnation: t.h.incarnation}
+	t.send(&probe{to: t.host(addr)}, via, timeout, done)
+}
+
+// Check implements reach.Network.
+func (t *routes) Check(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	t.send(&probe{to: t.host(addr), checkOnly: true}, via, timeout, done)
+}
+
+func (t *routes) send(p *probe, via string, timeout time.Duration, done func(reach.Answer)) {
+	p.from, p.incarnation = t.h, t.h.incarnation
 	t.pending++
 	finished := false
 	stop := hostRuntime{t.h}.AfterFunc(timeout, func() { p.finish(reach.NoAnswer) })
@@ -49,16 +59,20 @@ func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.
 func (p *probe) bridge() {
 	last := len(p.via) - 1
 	h := p.via[last]
+	answer := reach.NoAnswer
 	if h.knows(p.to) {
 		if table := h.routesTo(p.to).table; table.Bridges(p.to.addr) {
 			table.Suspect(p.to.addr)
 			if h.ping(p.to.addr) == nil {
-				p.connect()
-				return
+				answer = reach.Accepts
 			}
 		}
 	}
-	p.respond(p.via[:last], h, reach.NoAnswer)
+	if answer == reach.Accepts && !p.checkOnly {
+		p.connect()
+		return
+	}
+	p.respond(p.via[:last], h, answer)
 }
 
 // connect opens a new connection to the peer, which takes a round trip, and sends the probe.
@@ -86,7 +100,7 @@ func (p *probe) answer() {
 // respond sends the probe's answer from the host h back through the bridges via.
 func (p *probe) respond(via []*Host, h *Host, a reach.Answer) {
 	w := h.w
-	if h == p.to { // a bridge's refusal is the response to the request for the bridge, which has been counted
+	if h == p.to { // a bridge's own answer is the response to the request for the bridge, which has been counted
 		w.stats.Answers[MethodHello].add(headerBytes, 0)
 	}
 	if at, ok := w.net.transmitVia(p.from, via, h, headerBytes, false); ok {

@@ -103,8 +103,8 @@ func (t *Table) Refused(addr string) {
 	}
 	t.lose(p, Route{State: Refused, Via: p.route.Via}, false)
 	// The peer probably refuses its ring neighbors too, and they must notice that before they can take over its keys.
-	// Asking them for a bridge makes them call the peer.
+	// A check makes them call the peer.
 	for _, via := range t.bridges(p) {
-		t.probe(p, via, func(Answer) {})
+		t.check(p, via, func() {})
 	}
 }

@@ -18,9 +18,9 @@
 // # Terms
 //
 // A step is the unit of all waits, about one and a half round trips to the peer. A ping is an RPC on an existing
-// connection, and a probe is an RPC on a new connection. A search probes a silent peer directly and through possible
-// bridges. The verdict ends the search: the peer is either bridged or declared down. An outage lasts from then until a
-// peer that is down answers again.
+// connection, and a probe is an RPC on a new connection. A check asks another server to ping the peer. A search probes
+// a silent peer directly and through possible bridges. The verdict ends the search: the peer is either bridged or
+// declared down. An outage lasts from then until a peer that is down answers again.
 //
 // # Invariants
 //
@@ -38,6 +38,7 @@
 //	step.go        the length of a step
 //	congestion.go  longer steps under overload
 //	silence.go     from silence to a search and a verdict
+//	search.go      the probes and checks of a search
 //	bridges.go     the choice of bridges
 //	probe.go       probing a peer during an outage
 //	admit.go       refusing calls from a peer that is down

@@ -18,6 +18,9 @@ type Network interface {
 	// server via, unless via is empty. The peer answers with Table.AdmitProbe. A bridge first checks Table.Bridges, and
 	// pings the peer before it connects.
 	Probe(peer, via string, timeout time.Duration, done func(Answer))
+	// Check is like a Probe through via that ends after the bridge's ping, and so opens no connection to the peer. The
+	// result is Accepts or NoAnswer.
+	Check(peer, via string, timeout time.Duration, done func(Answer))
 	// Reset discards the connections to the peer because the route has changed. The argument how says what happens to
 	// the calls in flight.
 	Reset(peer string, how Ending)

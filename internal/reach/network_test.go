@@ -21,11 +21,13 @@ type network struct {
 
 	silent   map[path]bool // paths that drop everything
 	rejected map[path]bool // paths on which connections fail at once
+	blocked  map[path]bool // paths that drop only new connections
 	refusing map[string]bool
 	waiting  map[string]bool
 	received map[string]int64
 
-	sent       int // pings and probes
+	sent       int // pings, probes and checks
+	bridged    int // probes through a bridge
 	resets     []reach.Ending
 	lost, back []string
 }
@@ -72,6 +74,17 @@ func (n *network) Ping(peer string) {
 }
 
 func (n *network) Probe(peer, via string, timeout time.Duration, done func(reach.Answer)) {
+	if via != "" {
+		n.bridged++
+	}
+	if n.blocked[path{peer, via}] {
+		n.After(timeout, func() { done(reach.NoAnswer) })
+		return
+	}
+	n.Check(peer, via, timeout, done)
+}
+
+func (n *network) Check(peer, via string, timeout time.Duration, done func(reach.Answer)) {
 	n.sent++
 	delay, answer := n.roundTrip, reach.Accepts
 	switch {

@@ -1,9 +1,6 @@
 package reach
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // The numbers of silent steps after which a server escalates.
 const (
@@ -37,15 +34,6 @@ type silence struct {
 	steps    int
 	suspect  bool    // Suspect has started the count
 	search   *search // nil until the search starts
-}
-
-// search is the state of the probes that look for a working route to a silent peer.
-type search struct {
-	since   time.Duration // when the silence began
-	alive   bool          // the current route answered on a new connection
-	broken  bool          // the current route failed outright, so there is no point in waiting for it
-	found   bool          // another route answered
-	another string        // the bridge of that route; empty if it is the direct route
 }
 
 // listen starts to count the silence of p.
@@ -103,7 +91,7 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 	case s.steps >= verdictAfter && s.search.found && t.canBridge(s.search.another, p):
 		t.reroute(p, s.search.another)
 		return
-	case s.steps >= verdictAfter && !neverDown.on():
+	case s.search != nil && s.steps >= verdictAfter+s.search.extraSteps && !neverDown.on():
 		t.lose(p, Route{State: Down}, !s.search.broken)
 		return
 	case s.steps >= t.searchStep(p) && s.search == nil:
@@ -153,11 +141,13 @@ func (t *Table) failed(p *peer) {
 		s := p.silence.search
 		p.afterFailure = s
 		// Traffic on established connections prevents a verdict, so this search needs a time limit of its own.
-		t.after(p, (verdictAfter-searchAfter)*t.step(p), func() {
+		conclude := func() {
 			if s.found && !s.alive && t.canBridge(s.another, p) {
 				t.reroute(p, s.another)
 			}
-		})
+		}
+		t.after(p, (verdictAfter-searchAfter)*t.step(p), conclude)
+		t.after(p, (verdictAfter-searchAfter+checkSteps)*t.step(p), conclude)
 	}
 }
 
@@ -170,48 +160,6 @@ func (t *Table) Suspect(addr string) {
 	if p.route.State.Usable() && p.silence == nil && t.net.Now() >= p.slowUntil {
 		t.listen(p)
 		p.silence.steps, p.silence.suspect = pingAfter, true
-	}
-}
-
-// startSearch probes p directly and through other servers. Those servers ping p first, so they notice its failure
-// before their own calls do.
-func (t *Table) startSearch(p *peer) {
-	s := &search{since: p.silence.since}
-	p.silence.search = s
-	s.broken = !t.canBridge(p.route.Via, p)
-	routes := append([]string{""}, t.searchBridges(p)...)
-	if !s.broken && !slices.Contains(routes, p.route.Via) { // the choice of bridges changes in a large ring
-		routes = append(routes, p.route.Via)
-	}
-	for _, via := range routes {
-		t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
-	}
-}
-
-// searched handles the result of one probe of a search.
-func (t *Table) searched(p *peer, s *search, via string, a Answer) {
-	if via == "" && a != NoAnswer {
-		t.wasAlive(p, min(t.net.Now()-s.since, 2*probeTimeout)-probeRoundTrips*p.roundTrip)
-	}
-	if p.route.State == Down && a != NoAnswer {
-		t.regain(p, via) // the answer came after the verdict
-		return
-	}
-	ofCurrentSilence := p.silence != nil && s == p.silence.search
-	if s != p.afterFailure && !ofCurrentSilence {
-		return
-	}
-	present := via == p.route.Via
-	switch {
-	case present && a == NoAnswer:
-		s.broken = true
-	case present:
-		s.alive = true
-	case a != NoAnswer && (!s.found || via == ""):
-		s.found, s.another = true, via
-	}
-	if s.broken && s.found && t.canBridge(s.another, p) {
-		t.reroute(p, s.another)
 	}
 }
 

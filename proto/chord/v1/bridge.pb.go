@@ -26,7 +26,11 @@ type BridgeData struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	// The advertised address of the destination, in the caller's first message only.
-	To            string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	To string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// In the caller's first message only: the caller just wants to know whether the bridge reaches the destination. The
+	// bridge opens no connection, and ends the call with CANCELLED after its first message. An older bridge ignores this
+	// field and connects, so the caller must cancel the call too.
+	CheckOnly     bool `protobuf:"varint,3,opt,name=check_only,json=checkOnly,proto3" json:"check_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,15 +79,24 @@ func (x *BridgeData) GetTo() string {
 	return ""
 }
 
+func (x *BridgeData) GetCheckOnly() bool {
+	if x != nil {
+		return x.CheckOnly
+	}
+	return false
+}
+
 var File_chord_v1_bridge_proto protoreflect.FileDescriptor
 
 const file_chord_v1_bridge_proto_rawDesc = "" +
 	"\n" +
-	"\x15chord/v1/bridge.proto\x12\bchord.v1\"0\n" +
+	"\x15chord/v1/bridge.proto\x12\bchord.v1\"O\n" +
 	"\n" +
 	"BridgeData\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\tR\x02to2J\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1d\n" +
+	"\n" +
+	"check_only\x18\x03 \x01(\bR\tcheckOnly2J\n" +
 	"\rBridgeService\x129\n" +
 	"\aConnect\x12\x14.chord.v1.BridgeData\x1a\x14.chord.v1.BridgeData(\x010\x01B1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 

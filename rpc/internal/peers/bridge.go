@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -25,7 +26,7 @@ func (rs *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, e
 	defer r.release()
 	life, end := context.WithCancel(rs.life) // the stream outlives ctx, which limits only the attempt to connect
 	stop := context.AfterFunc(ctx, end)
-	stream, err := openBridge(life, r.conn, addr)
+	stream, err := openBridge(life, r.conn, &chordv1.BridgeData{To: addr})
 	stop()
 	if err != nil {
 		end()
@@ -41,6 +42,20 @@ func (rs *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, e
 	return &bridgedConn{Conn: conn, end: end}, nil
 }
 
+// check asks the server via whether it reaches the server at addr. The caller must cancel ctx afterward.
+func (rs *routes) check(ctx context.Context, addr, via string) reach.Answer {
+	r, err := rs.peers.acquire(via)
+	if err != nil {
+		return reach.NoAnswer
+	}
+	defer r.release()
+	if _, err := openBridge(ctx, r.conn, &chordv1.BridgeData{To: addr, CheckOnly: true}); err != nil {
+		_ = rs.peers.explain(r, wire.ErrorFromStatus(ctx, via, err, false)) // tells the table if via refuses this server
+		return reach.NoAnswer
+	}
+	return reach.Accepts
+}
+
 // bridgedConn is a connection that connectVia has opened.
 type bridgedConn struct {
 	net.Conn
@@ -54,13 +69,13 @@ func (c *bridgedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// openBridge asks the server at the other end of conn to connect a stream to addr, and waits until it has.
-func openBridge(ctx context.Context, conn *link.Link, addr string) (chordv1.BridgeService_ConnectClient, error) {
+// openBridge sends the first message of a stream to the bridge at the other end of conn, and waits for the response.
+func openBridge(ctx context.Context, conn *link.Link, first *chordv1.BridgeData) (chordv1.BridgeService_ConnectClient, error) {
 	stream, err := chordv1.NewBridgeServiceClient(conn).Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	_ = stream.Send(&chordv1.BridgeData{To: addr}) // if it fails, Recv returns the reason
+	_ = stream.Send(first) // if it fails, Recv returns the reason
 	_, err = stream.Recv()
 	return stream, err
 }
@@ -68,7 +83,7 @@ func openBridge(ctx context.Context, conn *link.Link, addr string) (chordv1.Brid
 // Bridge implements self.Links. The destination may be this server itself; see Peers.open.
 func (rs *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 	if addr != rs.peers.local.Addr {
-		if err := rs.checkDestination(ctx, addr); err != nil {
+		if err := rs.CheckDestination(ctx, addr); err != nil {
 			return nil, err
 		}
 	}
@@ -81,10 +96,10 @@ func (rs *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// checkDestination pings the destination of a bridge. If the destination has failed, this server then finds out almost
+// CheckDestination implements self.Links with a ping. If the destination has failed, this server then finds out almost
 // as soon as the server that requested the bridge. The ping also keeps a destination that hangs from being flooded with
 // connections.
-func (rs *routes) checkDestination(ctx context.Context, addr string) error {
+func (rs *routes) CheckDestination(ctx context.Context, addr string) error {
 	if !rs.table.Bridges(addr) {
 		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
 	}

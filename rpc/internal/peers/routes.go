@@ -99,10 +99,20 @@ func (rs *routes) Ping(addr string) {
 
 // Probe implements reach.Network.
 func (rs *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	rs.attempt(timeout, done, func(ctx context.Context) reach.Answer { return rs.probe(ctx, addr, via) })
+}
+
+// Check implements reach.Network.
+func (rs *routes) Check(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	rs.attempt(timeout, done, func(ctx context.Context) reach.Answer { return rs.check(ctx, addr, via) })
+}
+
+// attempt runs ask in the background, and passes its result to done.
+func (rs *routes) attempt(timeout time.Duration, done func(reach.Answer), ask func(context.Context) reach.Answer) {
 	rs.start(func() {
 		ctx, cancel := context.WithTimeout(rs.life, timeout)
 		defer cancel()
-		answer := rs.probe(ctx, addr, via)
+		answer := ask(ctx)
 		if rs.life.Err() == nil {
 			done(answer)
 		}
@@ -191,6 +201,15 @@ func (rs *routes) reportingDialer(via string) func(ctx context.Context, addr str
 // ringMethods is the prefix of the methods that a server answers immediately.
 var ringMethods = "/" + chordv1.RingService_ServiceDesc.ServiceName + "/"
 
+// immediate reports whether the duration of an RPC is a round trip. Ring RPCs are rare in a stable ring, so the empty
+// Grant of a readiness check counts too. Otherwise one slow response at startup would delay failovers for minutes.
+func immediate(method string, req any) bool {
+	if grant, ok := req.(*chordv1.GrantRequest); ok {
+		return len(grant.GetArcs()) == 0 && grant.GetCandidate() == nil
+	}
+	return strings.HasPrefix(method, ringMethods)
+}
+
 // dialOptions returns interceptors that add this server's address to every RPC to addr, and that measure round-trip
 // times. The receiver may be nil.
 func (rs *routes) dialOptions(addr string) []grpc.DialOption {
@@ -203,7 +222,7 @@ func (rs *routes) dialOptions(addr string) []grpc.DialOption {
 	unary := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		began := time.Now()
 		err := call(named(ctx), method, req, reply, conn, opts...)
-		if err == nil && strings.HasPrefix(method, ringMethods) {
+		if err == nil && immediate(method, req) {
 			rs.table.Answered(addr, time.Since(began))
 		}
 		return err

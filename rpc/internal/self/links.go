@@ -13,6 +13,8 @@ type Links interface {
 	Admit(ctx context.Context, from string) error
 	// AdmitProbe is like Admit, but for a probe. It never waits.
 	AdmitProbe(from string) error
+	// CheckDestination returns an error unless this server can be a bridge to the server at addr.
+	CheckDestination(ctx context.Context, addr string) error
 	// Bridge opens a connection to the server at addr on behalf of another server.
 	Bridge(ctx context.Context, addr string) (net.Conn, error)
 }

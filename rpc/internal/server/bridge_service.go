@@ -34,6 +34,9 @@ func (b bridgeService) Connect(stream chordv1.BridgeService_ConnectServer) error
 			cancel()
 		}
 	}()
+	if first.GetCheckOnly() {
+		return b.check(ctx, stream, first.GetTo())
+	}
 	dest, err := b.s.links.Bridge(ctx, first.GetTo())
 	if err != nil {
 		return err
@@ -44,4 +47,16 @@ func (b bridgeService) Connect(stream chordv1.BridgeService_ConnectServer) error
 	}
 	tunnel.Over(dest, func() { link.Reset(dest) }).Run(tunnel.Bridge(stream))
 	return nil
+}
+
+// check tells the caller whether this server reaches addr. The call ends as canceled, so in the metrics, the successful
+// calls of Connect are the connections that this server has carried.
+func (b bridgeService) check(ctx context.Context, stream chordv1.BridgeService_ConnectServer, addr string) error {
+	if err := b.s.links.CheckDestination(ctx, addr); err != nil {
+		return err
+	}
+	if err := stream.Send(new(chordv1.BridgeData)); err != nil {
+		return err
+	}
+	return context.Canceled
 }
