@@ -82,6 +82,7 @@ type Config struct {
 	StabilizeQuiet time.Duration
 	// FixFingersInterval is the time between refreshes of a virtual node's finger table. Each refresh is one step of the
 	// Chord paper's fix_fingers procedure. After a pass over the whole table, the node waits ten times as long.
+	// It skips most passes while the ring is stable and the routing table is complete.
 	FixFingersInterval time.Duration
 	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. If the
 	// range's bounds or replica set change, the next repair starts after SettleDelay instead.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -332,4 +333,45 @@ func TestDrill(t *testing.T) {
 			t.Errorf("%d drills were missed, want at least 2", n)
 		}
 	})
+}
+
+// A server that has been dormant finds the current checker of a key before it reports on that key.
+func TestDormantServer(t *testing.T) {
+	var lookups int
+	var told []string
+	var mu sync.Mutex
+	generation := "old"
+	teller := NewTeller(Options{
+		All: true, Processes: func() int { return numbers }, Secret: func() []byte { return nil }, Newest: func() uint64 { return 1 },
+		Owner: func(_ context.Context, id ring.ID) (string, error) {
+			lookups++
+			return fmt.Sprint(generation, id), nil
+		},
+		Send: func(_ context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			told = append(told, fmt.Sprint(addr[:3], len(m.GetLots()[0].GetNotes())))
+			return &chordv1.TellResponse{Checker: 1}, nil
+		},
+	})
+	run := func(tellings int) {
+		lookups, told = 0, nil
+		for range tellings {
+			var calls sync.WaitGroup
+			teller.look(t.Context(), false)
+			teller.tell(t.Context(), &calls)
+			calls.Wait()
+		}
+	}
+	run(2 * numbers)
+	generation = "new"
+	run(numbers)
+	if lookups+len(told) > numbers {
+		t.Errorf("%d lookups and %d messages in %d tellings, want at most one RPC for each", lookups, len(told), numbers)
+	}
+	teller.note(node.Note{})
+	run(1)
+	if !slices.Contains(told, "new1") {
+		t.Errorf("the new checker has not got the note: %v", told)
+	}
 }

@@ -35,6 +35,10 @@ const (
 	// does if the checker does not answer.
 	lookAgain = numbers
 	lookSoon  = 3
+	// A server is dormant when it has noted nothing for dormantAfter tellings. It then sends fewer empty messages (see
+	// emptyEvery), and postpones each routine lookup by up to lookDormant tellings.
+	dormantAfter = 20
+	lookDormant  = 3 * lookAgain
 	// maxHeard is how many turns of a checker are remembered: operations that began before know of none.
 	maxHeard = 16
 )
@@ -65,6 +69,7 @@ type Teller struct {
 	lots     [numbers]lot
 	checkers map[string]*listener // by address
 	ticks    uint64
+	noted    uint64 // tick of the last note
 	newest   uint64 // version at the last tick
 	drill    drill
 }
@@ -76,6 +81,7 @@ type lot struct {
 	since   uint64 // all versions that are newer are told to the checker; 0: it may miss some
 	addr    string // of the checker; empty: not known yet
 	look    uint64 // tick at which it is looked up again
+	failed  bool   // the checker has failed to respond since the last lookup
 }
 
 // listener is a checker as a Teller sees it.
@@ -165,6 +171,20 @@ func (t *Teller) note(n node.Note) {
 	defer t.mu.Unlock()
 	l := &t.lots[chosen(n.Place)%numbers]
 	l.notes = append(l.notes, m)
+	t.noted = t.ticks
+}
+
+// dormant reports whether the server has noted nothing lately. The caller holds mu.
+func (t *Teller) dormant() bool { return t.ticks-t.noted >= dormantAfter }
+
+// emptyEvery returns after how many tellings a checker gets a message without notes. A dormant server sends about one
+// such message in two tellings, however many checkers there are, but calls each before it would be forgotten. The caller
+// holds mu.
+func (t *Teller) emptyEvery(c *listener) uint64 {
+	if !t.dormant() || c == t.drill.at || len(c.heard) < 2 { // it takes two responses to set lot.since
+		return idleEvery
+	}
+	return max(idleEvery, min(2*uint64(len(t.checkers)), uint64(silentFor/2/pace(t.o.Processes()))))
 }
 
 // key returns what keys and values are hashed with. The caller holds mu.
@@ -235,8 +255,10 @@ func (t *Teller) look(ctx context.Context, all bool) {
 		t.mu.Lock()
 		l := &t.lots[number]
 		due := t.ticks >= l.look && (l.addr != "" || len(l.notes) > 0 || t.ticks%numbers == uint64(number))
+		postponed := t.dormant() && !all && l.addr != "" && !l.failed && t.ticks < l.look+lookDormant
+		wanted := due && !postponed || all && l.addr == ""
 		t.mu.Unlock()
-		if !due && !(all && l.addr == "") {
+		if !wanted {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, tellEvery)
@@ -246,6 +268,7 @@ func (t *Teller) look(ctx context.Context, all bool) {
 			return // the ring is busy with itself: another time
 		}
 		t.mu.Lock()
+		l.failed = false
 		if l.look = t.ticks + lookAgain/2 + rand.Uint64N(lookAgain); l.addr != addr {
 			l.addr, l.since = addr, 0
 		}
@@ -289,7 +312,7 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 	maps.DeleteFunc(all, func(addr string, m *chordv1.TellRequest) bool {
 		news := slices.ContainsFunc(m.GetLots(), func(l *chordv1.Lot) bool { return len(l.GetNotes()) > 0 })
 		c := t.checkers[addr]
-		return !news && c.recovered == m.GetRecovered() && t.ticks-c.told < idleEvery
+		return !news && c.recovered == m.GetRecovered() && t.ticks-c.told < t.emptyEvery(c)
 	})
 	for addr, m := range all {
 		c := t.checkers[addr]
@@ -323,6 +346,7 @@ func (t *Teller) told(addr string, m *chordv1.TellRequest, answer *chordv1.TellR
 		l.telling = false
 		if err != nil && l.addr == addr {
 			l.look = min(l.look, t.ticks+lookSoon) // it may be somebody else by now
+			l.failed = true
 			continue
 		}
 		l.notes = slices.Clone(l.notes[len(sent.GetNotes()):])

@@ -88,3 +88,34 @@ func (r *Roster) from(at, direction, n int) []ring.Ref {
 	}
 	return nodes
 }
+
+// Presumed returns the virtual nodes whose servers store the keys at id according to gossip, starting with the owner.
+// It returns nil if this server knows that its list of virtual nodes is incomplete.
+func (o *Overlay) Presumed(id ring.ID) (group []ring.Ref) {
+	most := 1 + o.Config.Successors // the owner chooses the replica set among this many virtual nodes
+	nodes := o.Contacts.Consult(func(r *Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
+	if len(nodes) == 0 {
+		return nil
+	}
+	for _, n := range o.Nodes {
+		nodes = append(nodes, n.Self)
+	}
+	slices.SortFunc(nodes, func(a, b ring.Ref) int { return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID)) })
+	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(o.Config.Replicas)
+}
+
+// stableRounds is the number of stabilization rounds without a change after which a node's neighbors count as stable.
+const stableRounds = 4
+
+// Stable reports whether background tasks may rely on the routing table instead of polling other servers. They may if
+// the table is complete, and the ring around this server has shown no recent change or failure.
+//
+// A peer-to-peer ring never counts as stable. Its polls find a dead server seconds before gossip does, and the keys
+// survive only if each replica is replaced before the next ones fail.
+func (o *Overlay) Stable() bool {
+	if o.Config.PeerToPeer || o.Config.PlainMaintenance || !o.Contacts.rosterComplete() {
+		return false
+	}
+	changed := slices.ContainsFunc(o.Nodes, func(n *Node) bool { return n.rounds.Load() < stableRounds })
+	return !changed && len(o.Suspects.All(o.Steady())) == 0
+}

@@ -14,6 +14,7 @@ import (
 // contacts holds what a server knows about other servers, and its own network coordinate.
 type contacts struct {
 	RosterSize atomic.Int32  // len(roster.nodes), which the data path reads without mu
+	reports    atomic.Uint32 // counts the updates of roster
 	coordinate atomic.Uint64 // position.Coordinate(), also read without mu
 
 	mu       sync.Mutex
@@ -114,6 +115,7 @@ func (c *contacts) addToRoster(nodes []ring.Ref, capacity int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.roster.add(nodes, capacity)
+	c.reports.Add(1)
 	c.RosterSize.Store(int32(len(c.roster.nodes)))
 }
 
@@ -122,7 +124,15 @@ func (c *contacts) removeFromRoster(nodes []ring.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.roster.drop(nodes)
+	c.reports.Add(1)
 	c.RosterSize.Store(int32(len(c.roster.nodes)))
+}
+
+// rosterComplete reports whether the routing table has nodes, and has had room for all that gossip has reported.
+func (c *contacts) rosterComplete() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.roster.nodes) > 0 && c.roster.outside == 0
 }
 
 // Consult runs a query, such as (*Roster).Owners, on the routing table under the lock. It returns nil if the table is

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -17,6 +18,9 @@ import (
 
 // CheckQuorum implements Process.CheckQuorum. It returns an error if this server belongs to replica sets but reaches a
 // majority in none of them.
+//
+// A server with clients calls it every second, and may share replica sets with dozens of partners. It therefore asks
+// all of them only if the first few do not respond in their usual time.
 func (o *Owner) CheckQuorum(ctx context.Context) error {
 	groups := o.ownGroups()
 	responded := []string{o.Address}
@@ -29,19 +33,56 @@ func (o *Owner) CheckQuorum(ctx context.Context) error {
 		return nil
 	}
 	addrs := addressesOf(slices.Concat(groups...), responded)
-	o.Runtime.Gather(len(addrs), func(i int) error {
-		_, err := o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, nil)
-		return err
-	}, nil, func(i int, err error) (enough bool) {
-		if err == nil {
-			responded = append(responded, addrs[i])
-		}
-		return reached()
-	})
+	ask := func(ctx context.Context, peers []string, enough func() bool) {
+		o.Runtime.Gather(len(peers), func(i int) error {
+			_, err := o.replica.CallGrant(ctx, kv.Member{Addr: peers[i]}, kv.Ballot{}, nil)
+			return err
+		}, nil, func(i int, err error) bool {
+			if err == nil {
+				responded = append(responded, peers[i])
+			}
+			return enough()
+		})
+	}
+	first := o.nextPartners(groups, addrs)
+	soon, cancel := o.Runtime.WithTimeout(ctx, o.patienceWith(first))
+	ask(soon, first, func() bool { return false }) // a canceled call would count as silence, and cause a ping
+	cancel()
+	if !reached() {
+		ask(ctx, addressesOf(slices.Concat(groups...), responded), reached)
+	}
 	if !reached() {
 		return errlike.New(kv.ErrConsistency, "this server reaches a majority in none of its replica sets; %d of the %d other servers in those sets respond", len(responded)-1, len(addrs))
 	}
 	return nil
+}
+
+// nextPartners returns the partners that CheckQuorum asks first, which complete a majority of one replica set. The
+// partners take turns, so that the checks also notice a failure of any of them, and keep all connections open.
+func (o *Owner) nextPartners(groups [][]kv.Member, partners []string) []string {
+	if len(partners) <= 2 {
+		return partners
+	}
+	// Each server starts after its own address, so that servers that have started together ask different partners.
+	own, _ := slices.BinarySearch(partners, o.Address)
+	next := partners[(o.quorumChecks.Add(1)+uint32(own))%uint32(len(partners))]
+	group := groups[slices.IndexFunc(groups, func(group []kv.Member) bool {
+		return slices.ContainsFunc(group, func(m kv.Member) bool { return m.Addr == next })
+	})]
+	first := append([]string{next}, addressesOf(group, []string{o.Address, next})...)
+	return first[:min(len(first), len(group)/2)]
+}
+
+// patienceWith is Env.Late for some addresses, but assumes that a server without a measured round trip is near.
+func (o *Owner) patienceWith(addrs []string) (d time.Duration) {
+	for _, addr := range addrs {
+		if o.RoundTrips.Of(addr) == 0 {
+			d = max(d, o.Config.MinTimeout)
+		} else {
+			d = max(d, o.Late([]ring.Ref{{Addr: addr}}))
+		}
+	}
+	return d
 }
 
 // ownGroups returns the replica sets that this server is a member of, as far as it knows.

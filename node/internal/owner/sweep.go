@@ -36,8 +36,13 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 	// A server that is leaving sweeps too, because it may be the only one that can tell the next owner the replica set.
 	if o.Phase.Load() >= env.Joined {
 		o.refill(ctx)
-		for _, promise := range o.replica.Promises.Within(ring.FullArc()) {
-			_ = o.sweepPromise(ctx, promise)
+		o.sweeps++
+		stable := o.ring.Stable()
+		for i, promise := range o.replica.Promises.Within(ring.FullArc()) {
+			due := (o.sweeps+i)%verifyEvery == 0
+			if due || !stable || !o.placedAsPresumed(&promise) {
+				_ = o.sweepPromise(ctx, promise)
+			}
 		}
 	}
 	first, err := o.replica.Store.List(ring.FullArc(), kv.Cursor{}, 1)
@@ -45,6 +50,21 @@ func (o *Owner) Sweep(ctx context.Context) time.Duration {
 		o.idle = 3
 	}
 	return o.Config.SweepInterval
+}
+
+// verifyEvery is the number of sweeps in which a key range is looked up once, even if the routing table shows that
+// there is nothing to do. Gossip may be wrong.
+const verifyEvery = 10
+
+// placedAsPresumed reports whether this server is a replica of a key range, and the range has the owner and the replica
+// set that the routing table suggests.
+func (o *Owner) placedAsPresumed(promise *kv.Promise) bool {
+	if !promise.Over() || !kv.Has(promise.Group, o.replica.Self()) {
+		return false
+	}
+	group := o.ring.Presumed(promise.Arc.After.Next())
+	same := slices.EqualFunc(group, promise.Group, func(r ring.Ref, m kv.Member) bool { return r.Addr == m.Addr })
+	return same && !ring.Between(promise.Arc.After, group[0].ID, promise.Arc.Through)
 }
 
 // sweepPromise sweeps the key range of a promise. The ring may assign that range to several virtual nodes, so

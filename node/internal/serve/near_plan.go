@@ -6,7 +6,6 @@ import (
 
 	"github.com/chordkv/chord/internal/recycle"
 	"github.com/chordkv/chord/node/internal/mutant"
-	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -108,29 +107,14 @@ func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
 	c.reads = append(c.reads, r)
 }
 
-// presumed returns the virtual nodes whose servers store the keys at id according to gossip, starting with the owner.
-// It returns nil if this server knows that its list of virtual nodes is incomplete.
-func (s *Server) presumed(id ring.ID) (group []ring.Ref) {
-	most := 1 + s.Config.Successors // the owner chooses the replica set among this many virtual nodes
-	nodes := s.ring.Contacts.Consult(func(r *overlay.Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
-	if len(nodes) == 0 {
-		return nil
-	}
-	for _, n := range s.ring.Nodes {
-		nodes = append(nodes, n.Self)
-	}
-	slices.SortFunc(nodes, func(a, b ring.Ref) int { return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID)) })
-	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(s.Config.Replicas)
-}
-
-// presumedGroup is a cached form of presumed. The members in its result have addresses, but no server IDs.
+// presumedGroup is a cached form of Overlay.Presumed. The members in its result have addresses, but no server IDs.
 func (s *Server) presumedGroup(id ring.ID) []kv.Member {
 	owner := s.presumedOwner(id)
 	group, ok := s.groups.get(owner.ID, s.Steady())
 	if ok && !owner.IsZero() {
 		return group
 	}
-	refs := s.presumed(id)
+	refs := s.ring.Presumed(id)
 	group = make([]kv.Member, len(refs))
 	for i, ref := range refs {
 		group[i].Addr = ref.Addr
