@@ -46,6 +46,9 @@ func (w callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 	})
 }
 
+// Flush has nothing to do, because spareHold is shorter than an owner's patience.
+func (callbacks) Flush(string) {}
+
 func (w callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
 	w.start(func() {
 		found, err := w.Fetch(ctx, to, node.Ballot{}, wants)

@@ -23,6 +23,7 @@ type callbackCounts struct {
 	HeldLazy, HeldGathered                 int // calls that had to wait
 	Merged                                 int // exchanges that shared the message of an earlier one
 	Overdue                                int // messages that a timer sent
+	Flushes                                int // calls of Flush
 	NotStarted                             int // calls that failed without entering a queue
 }
 
@@ -39,6 +40,14 @@ func (p callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 	s.fail = func(err error) { done(slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts))) }
 	s.run = func() { p.exchangeAll(append([]*started{s}, s.merged...)) }
 	p.h.startCall(laneOf(MethodApply, to.Addr), s)
+}
+
+// Flush sends the messages that StartExchange holds for the server at addr.
+func (p callbacks) Flush(addr string) {
+	if p.h.Running() {
+		p.h.w.callbacks.Flushes++
+		p.h.sendHeld(MethodApply, addr)
+	}
 }
 
 // exchangeAll sends exchanges in one message, so that the replica stores them with one sync.

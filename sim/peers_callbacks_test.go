@@ -69,8 +69,9 @@ func TestCallbackPacing(t *testing.T) {
 		applies uint64          // messages
 	}{
 		{"write", 0, []time.Duration{0}, 1},
-		{"spare spare", 0, []time.Duration{10 * ms, 10 * ms}, 1},
-		{"spare write spare", 0, []time.Duration{0, 0, 10 * ms}, 2},
+		{"spare spare", 0, []time.Duration{50 * ms, 50 * ms}, 1},
+		{"spare write spare", 0, []time.Duration{0, 0, 50 * ms}, 2},
+		{"spare flush spare", 0, []time.Duration{0, 50 * ms}, 2},
 		{"spare large-spare", 0, []time.Duration{0, 0}, 1},
 		{"spare read", 0, []time.Duration{0, 0}, 1},
 		{"spare blocking-read", 0, []time.Duration{0}, 1},
@@ -105,6 +106,8 @@ func TestCallbackPacing(t *testing.T) {
 							}
 							ended()
 						})
+					case "flush":
+						h.Callbacks().Flush(to.Addr)
 					case "read":
 						h.Callbacks().StartFetch(ctx, to, wants, func([]node.Found, error) { ended() })
 					case "blocking-read":
@@ -112,7 +115,7 @@ func TestCallbackPacing(t *testing.T) {
 					}
 				}
 			})
-			run(t, w, 20*ms)
+			run(t, w, 60*ms)
 			if applies := w.Stats().Requests[sim.MethodApply].Messages; !slices.Equal(got, test.want) || applies != test.applies {
 				t.Errorf("got callbacks at %v and %d Apply messages, want %v and %d", got, applies, test.want, test.applies)
 			}

@@ -29,7 +29,7 @@ const (
 	maxGathered = 32 << 10
 	maxHold     = time.Millisecond
 	maxLazy     = 96 << 10
-	lazyHold    = 10 * time.Millisecond
+	lazyHold    = 50 * time.Millisecond
 )
 
 // lane identifies one of the two streams to a peer. One carries forwarded operations, and the other carries records.

@@ -16,8 +16,10 @@ import (
 // arguments again, unless the call has succeeded. After a success, the list that the callback gets is valid only until
 // the callback returns.
 type callbacks interface {
-	// StartExchange is kv.Exchanger.Exchange. If mayWait is set, the message may wait a few milliseconds for the next.
+	// StartExchange is kv.Exchanger.Exchange. If mayWait is set, the message may wait up to 50 ms for the next.
 	StartExchange(ctx context.Context, to kv.Member, parts []kv.Part, mayWait bool, done func([]kv.PartAnswer))
+	// Flush ends the wait of the messages that StartExchange holds for the server at addr.
+	Flush(addr string)
 	// StartFetch is kv.Peers.Fetch without a ballot.
 	StartFetch(ctx context.Context, to kv.Member, wants []kv.Want, done func([]kv.Found, error))
 	// StartConfirm is kv.Confirmer.Confirm.

@@ -28,7 +28,7 @@ func TestDelay(t *testing.T) {
 		defer rt.Close()
 		e := &Env{Runtime: rt}
 		for range 1000 {
-			e.delays.cancel(e.delay(time.Second, func() { t.Error("a canceled function has run") }))
+			e.Cancel(e.Delay(time.Second, func() { t.Error("a canceled function has run") }))
 			time.Sleep(time.Millisecond / 2)
 		}
 		if n := rt.timers.Load(); n != 1 {
@@ -37,7 +37,7 @@ func TestDelay(t *testing.T) {
 		began, ran := time.Now(), atomic.Int32{}
 		delays := []time.Duration{3 * time.Second, time.Millisecond, 2 * time.Second, time.Millisecond, 0}
 		for _, d := range delays {
-			e.delay(d, func() {
+			e.Delay(d, func() {
 				ran.Add(1)
 				if got := time.Since(began); got != d {
 					t.Errorf("a function ran after %v, want %v", got, d)

@@ -55,7 +55,7 @@ func (e *Env) Hedge(n, need int, patience time.Duration, call func(i int) error,
 			var over bool
 			i, more, over = h.end(i, err, done)
 			if over {
-				e.delays.cancel(h.currentTimer())
+				e.Cancel(h.currentTimer())
 				then()
 			}
 		}
@@ -87,7 +87,7 @@ func (e *Env) StartHedge(
 			case more:
 				run(next)
 			case over:
-				e.delays.cancel(h.currentTimer())
+				e.Cancel(h.currentTimer())
 				then()
 			}
 		})
@@ -100,7 +100,7 @@ func (e *Env) StartHedge(
 
 // awaitPatience runs one more call of a hedged request whenever patience elapses. If no call is left, it calls then.
 func (e *Env) awaitPatience(h *hedge, patience time.Duration, run func(i int), then func()) {
-	timer := e.delay(patience, func() {
+	timer := e.Delay(patience, func() {
 		i, more, over := h.late()
 		switch {
 		case more:
@@ -112,6 +112,6 @@ func (e *Env) awaitPatience(h *hedge, patience time.Duration, run func(i int), t
 	})
 	needed := h.arm(timer)
 	if !needed {
-		e.delays.cancel(timer)
+		e.Cancel(timer)
 	}
 }

@@ -14,15 +14,15 @@ type delays struct {
 	timer   time.Time // when the earliest timer fires; zero if none is known to be running
 }
 
-// delayed is a function in delays.
-type delayed struct {
+// Delayed is a function that Env.Delay has scheduled.
+type Delayed struct {
 	run   func()
 	due   time.Time
 	index int // position in the heap, or -1
 }
 
 // add adds a function. If it reports true, the caller must set a timer for d.due.
-func (s *delays) add(d *delayed) (setTimer bool) {
+func (s *delays) add(d *Delayed) (setTimer bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	heap.Push(&s.pending, d)
@@ -39,17 +39,19 @@ func (s *delays) advance(to time.Time) (setTimer bool) {
 }
 
 // cancel removes a function, unless it has been taken.
-func (s *delays) cancel(d *delayed) {
+func (s *delays) cancel(d *Delayed) (removed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d.index >= 0 {
+	removed = d.index >= 0
+	if removed {
 		heap.Remove(&s.pending, d.index)
 	}
+	return removed
 }
 
 // take removes the functions that are due when the timer for the time fired runs. Unless next is zero, the caller must
 // set a timer for that time.
-func (s *delays) take(fired, now time.Time) (due []*delayed, next time.Time) {
+func (s *delays) take(fired, now time.Time) (due []*Delayed, next time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer.Equal(fired) {
@@ -71,7 +73,7 @@ func (s *delays) take(fired, now time.Time) (due []*delayed, next time.Time) {
 }
 
 // delayHeap implements heap.Interface, with the earliest time first.
-type delayHeap []*delayed
+type delayHeap []*Delayed
 
 func (h delayHeap) Len() int           { return len(h) }
 func (h delayHeap) Less(i, j int) bool { return h[i].due.Before(h[j].due) }
@@ -82,7 +84,7 @@ func (h delayHeap) Swap(i, j int) {
 }
 
 func (h *delayHeap) Push(x any) {
-	d := x.(*delayed)
+	d := x.(*Delayed)
 	d.index = len(*h)
 	*h = append(*h, d)
 }

@@ -9,7 +9,7 @@ type hedge struct {
 	begun int      // calls 0 to begun-1 have started
 	open  int      // number of calls in flight
 	over  bool     // the operation is over, so later results are ignored
-	timer *delayed // starts the next call
+	timer *Delayed // starts the next call
 }
 
 // next counts the next call as started, and returns its index. The caller holds mu.
@@ -53,7 +53,7 @@ func (h *hedge) late() (i int, more, over bool) {
 }
 
 // arm stores the timer. It reports false if the operation is already over, and the caller must then cancel the timer.
-func (h *hedge) arm(timer *delayed) bool {
+func (h *hedge) arm(timer *Delayed) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.timer = timer
@@ -61,7 +61,7 @@ func (h *hedge) arm(timer *delayed) bool {
 }
 
 // currentTimer returns the timer that arm has stored last.
-func (h *hedge) currentTimer() *delayed {
+func (h *hedge) currentTimer() *Delayed {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.timer

@@ -50,16 +50,19 @@ func (e *Env) After(a *Alarm, d time.Duration, f func(ctx context.Context)) {
 	})
 }
 
-// delay is like Runtime.AfterFunc, but much cheaper if the function is canceled in time, with e.delays.cancel.
-func (e *Env) delay(by time.Duration, f func()) *delayed {
+// Delay is like Runtime.AfterFunc, but much cheaper if the function is canceled in time, with Cancel.
+func (e *Env) Delay(by time.Duration, f func()) *Delayed {
 	now := e.Steady()
-	d := &delayed{run: f, due: now.Add(by)}
+	d := &Delayed{run: f, due: now.Add(by)}
 	setTimer := e.delays.add(d)
 	if setTimer {
 		e.runDelayedAt(d.due, now)
 	}
 	return d
 }
+
+// Cancel reports whether it has kept a delayed function from running.
+func (e *Env) Cancel(d *Delayed) bool { return e.delays.cancel(d) }
 
 // runDelayedAt sets a timer that starts the delayed functions that are due at the given time.
 func (e *Env) runDelayedAt(at, now time.Time) {

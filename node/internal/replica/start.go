@@ -11,7 +11,7 @@ import (
 
 // StartExchange sends parts that write to another server, and passes one answer for each part to done. There must be at
 // least one part. The records may have any total size, and those of one part are stored in order. If mayWait is
-// set, the message may wait a few milliseconds for the next one.
+// set, the message may wait for the next one.
 func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, done func([]kv.PartAnswer)) {
 	if r.Callbacks == nil {
 		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })

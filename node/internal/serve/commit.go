@@ -22,7 +22,8 @@ type commit struct {
 	need    int  // the number of replicas that must store the records
 	reserve bool // the records may use the reserve of a full store
 	neutral bool // the record is a journal that needs no reserve; see addsNothing
-	busy    bool // the turn had several jobs when it created the commit; see spareTarget
+	busy    bool // the turn had several jobs when it created the commit; see holdSpares
+	urgent  bool // no replica's message may be held, because the turn may depend on reachedAll
 	// duplicate is true if the records belong to a write that has been attempted before, and uncertain is true if they
 	// follow from a committed journal. In both cases they may take effect even if every replica refuses this commit.
 	duplicate, uncertain bool

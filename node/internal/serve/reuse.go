@@ -49,7 +49,8 @@ type reuse struct {
 	reusable bool // nothing refers to the turn after its commit; see runTurn
 }
 
-// release drops a reference to the batch. The sender holds one, and so does each response until it has been handled.
+// release drops a reference to the batch. The sender and the timer of watchChosen hold one each, and so does each
+// response until it has been handled.
 func (b *batch) release() {
 	users := b.users.Add(-1)
 	if users > 0 || b.failed.Load() {
@@ -71,7 +72,7 @@ func (b *batch) release() {
 	for _, to := range b.targets {
 		to.spans, to.parts = emptied(to.spans), emptied(to.parts)
 	}
-	b.server, b.round, b.commits = nil, nil, nil
+	b.server, b.round, b.commits, b.watch = nil, nil, nil, nil
 	b.spans, b.bySpan, b.records, b.targets = emptied(b.spans), emptied(b.bySpan), emptied(b.records), b.targets[:0]
 	batches.Put(b)
 }

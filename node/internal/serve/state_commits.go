@@ -3,7 +3,9 @@ package serve
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -22,7 +24,8 @@ type batch struct {
 	users   atomic.Int32
 	failed  atomic.Bool // a replica has responded with an error
 
-	acknowledged atomic.Bool // by another replica
+	began time.Time    // see holdSpares
+	watch *env.Delayed // see watchChosen; nil unless messages are held
 
 	mu        sync.Mutex // also guards the tallies of the commits
 	undecided int

@@ -15,7 +15,7 @@ type Pace uint8
 
 // The paces, in order of increasing urgency.
 const (
-	// Lazy calls wait for a more urgent call. Nobody should be waiting for their replies.
+	// Lazy calls wait for a more urgent call, or for Flush. Nobody should be waiting for their replies.
 	Lazy Pace = iota
 	// Gathered calls wait while the peer has replied to none of the Gathered calls in the previous message. A caller
 	// that sends one call at a time therefore never waits.
@@ -32,7 +32,7 @@ const (
 	maxGathered = 32 << 10 // bytes of Gathered calls that are worth a message of their own
 	maxHold     = time.Millisecond
 	maxLazy     = 96 << 10 // bytes of Lazy calls that are worth a message of their own
-	lazyHold    = 10 * time.Millisecond
+	lazyHold    = 50 * time.Millisecond
 )
 
 // outlet is the sending side of an open stream. The batcher's lock guards its state. Any goroutine may send a message
@@ -79,6 +79,15 @@ func (b *batcher[C, R]) dueOrHeld() (due bool) {
 		}
 	}
 	return due
+}
+
+// Flush makes the queued calls due. It does not block.
+func (b *batcher[C, R]) Flush() {
+	b.mu.Lock()
+	if len(b.queue) > 0 {
+		b.pace = AtOnce
+	}
+	b.sendAndUnlock()
 }
 
 // directMessages is how many messages a goroutine other than the sender sends in a row. It has other work to do.

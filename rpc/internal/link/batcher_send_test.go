@@ -42,6 +42,12 @@ func TestLazyCallsWait(t *testing.T) {
 		start(AtOnce, 1)
 		read("with an urgent call", 2)
 
+		g.Flush()
+		start(Lazy, 1)
+		read("after a flush of the empty queue", 0)
+		g.Flush()
+		read("after a flush", 1)
+
 		start(Lazy, maxLazy-1)
 		read("with too few bytes", 0)
 		start(Lazy, 1)

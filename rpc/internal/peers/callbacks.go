@@ -83,6 +83,13 @@ func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 	r.replica.Start(ctx, time.Time{}, pace, len(x.calls), func(i int) (*wire.ReplicaCall, int) { return &x.calls[i], x.bytes[i] }, x.onReply)
 }
 
+// Flush sends the messages that StartExchange holds for the server at addr.
+func (c callbacks) Flush(addr string) {
+	if r := c.p.find(addr); r != nil {
+		r.replica.Flush()
+	}
+}
+
 // planOneCall puts several parts that write into one call. It reports false, and does nothing, if they do not fit.
 func (x *exchange) planOneCall(to node.Member, parts []node.Part) bool {
 	records, bytes := 0, 0
