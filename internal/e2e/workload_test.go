@@ -365,7 +365,7 @@ func (w *workload) each(do func(c *worker, key string) error) error {
 
 // checkOwn reads every key that only one client writes. Unless no two processes took themselves for its owner at a time
 // (exact), it may have the value of a write that was sent again: the process that had it first may have been stopped or
-// cut off, and have carried it out when it went on (docs/guarantees.md, What is not promised).
+// cut off, and have carried it out when it went on (docs/guarantees.md, What is not guaranteed).
 func (w *workload) checkOwn(ctx context.Context, exact bool) error {
 	var errs []error
 	for _, c := range w.clients {

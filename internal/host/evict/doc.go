@@ -1,4 +1,5 @@
-// Package evict keeps Redis databases within a size bound by deleting their least useful keys; see docs/eviction.md.
+// Package evict keeps Redis databases within a size bound by deleting their least useful keys. The settings are
+// described in docs/eviction.md, and the thresholds in docs/internals/eviction.md.
 //
 // Each server enforces the part of a bound that corresponds to the key ranges it owns. A [Cache] has five parts:
 //
@@ -11,5 +12,6 @@
 //     It first removes expired keys, and the pages of expired collections (pages.go).
 //   - The purger (memory.go) keeps caches and their tombstones within the limit of an in-memory store, or
 //     within the free disk space (disk.go). It has the server purge the oldest tombstones early.
-//   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too.
+//   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too. It also
+//     learns their memory limits, so that a cache fits the smallest of them.
 package evict

@@ -64,8 +64,12 @@
 //
 // The pop and its receipt are in the same record, so a failover keeps both or loses both. If it keeps them, the retry
 // ends at step 2. If it loses them, the pop was never committed or visible, and the retry is the only pop.
-// retry_program.go covers the remaining cases, such as delayed attempts and dropped receipts. Writes that are not
-// programs use other evidence (retry_write.go). docs/internals/retries.md relates all of these mechanisms.
+// retry_program.go covers delayed attempts and dropped receipts. One exception remains: a cache can purge an evicted
+// key's tombstone, and the receipt in it, while the first attempt is still in the network. If the key also changes its
+// owner, that attempt pops again.
+//
+// Writes that are not programs use other evidence (retry_write.go). docs/internals/retries.md relates all of these
+// mechanisms, and describes their exceptions.
 //
 // # Files
 //
