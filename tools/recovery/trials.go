@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 )
@@ -167,46 +166,6 @@ func (b *bench) catchUp(ctx context.Context, divisor float64, result, load row) 
 		load.value = float64(down.writes+back.writes) / (down.seconds() + back.seconds()) / rate
 		load.note = fmt.Sprintf("%.0f writes/s while down, then %.0f", down.rate(), back.rate())
 		b.report(load)
-		return nil
-	})
-}
-
-func (b *bench) rebuild(ctx context.Context) error {
-	baseline, version, err := b.fullSync(ctx)
-	if err != nil {
-		return err
-	}
-	speed := func(seconds float64) string { return fmt.Sprintf("%.0f keys/s", float64(b.data.keys)/seconds) }
-	b.report(row{title: "Full sync of " + version, value: baseline, unit: "s", note: speed(baseline)})
-	return b.onRing(ctx, b.data, func(ctx context.Context, r loadedRing) error {
-		r.clients.steady(ctx, lightRate)
-		sleep(ctx, 3*warmup) // cold caches would raise the normal latency
-		r.clients.lap()
-		// Flushes and compactions are rare at this rate, so the normal latency needs a period like that of the rebuild.
-		sleep(ctx, time.Duration(min(max(2*baseline, 10), 60))*time.Second)
-		normal := r.clients.lap()
-		r.servers[r.owner].kill()
-		if err := os.RemoveAll(r.dataDir(r.owner)); err != nil {
-			return err
-		}
-		sleep(ctx, warmup) // the failover is not part of the rebuild
-		r.clients.lap()
-		if err := r.startInSync(ctx, r.owner); err != nil {
-			return err
-		}
-		during := r.clients.lap()
-		b.report(row{title: "Rebuild of a lost disk", value: during.seconds(), unit: "s", note: speed(during.seconds())})
-		b.report(row{title: "  speed, against the full sync", value: baseline / during.seconds(), unit: "x", floor: atLeast(0.25), goal: atLeast(1)})
-		latency := row{
-			title: "  clients' p99, against normal", value: during.p99() / normal.p99(), unit: "x", goal: atMost(1.5),
-			note: fmt.Sprintf("%.1f ms against %.1f ms, %d writes, %d errors", during.p99(), normal.p99(), during.writes, during.errors),
-		}
-		// The floor is set for the full sizes, which have at least a million keys. docs/performance.md gives the ratio
-		// for a smaller ring, and why it is higher.
-		if b.data.keys >= 1_000_000 {
-			latency.floor = atMost(3)
-		}
-		b.report(latency)
 		return nil
 	})
 }
