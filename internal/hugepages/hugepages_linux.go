@@ -102,6 +102,11 @@ func (c *converter) pass(mappings []mapping, repeat bool) {
 	began := time.Now()
 	for _, m := range mappings {
 		for n := (m.start-1)/hugePage + 1; n < m.end/hugePage; n++ {
+			for postponed.Load() {
+				postponed.Store(false)
+				time.Sleep(interval)
+				began = time.Now()
+			}
 			huge[n*hugePage] = c.adjust(n*hugePage, repeat)
 			if work := time.Since(began); work > time.Millisecond/10 {
 				time.Sleep(min(rest*work, interval))

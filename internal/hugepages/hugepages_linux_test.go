@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -91,4 +93,21 @@ func TestUserCanOptOut(t *testing.T) {
 	if newConverter() != nil {
 		t.Error("the setting is ignored")
 	}
+}
+
+func TestPassWaitsWhilePostponed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const copying = time.Minute
+		began := time.Now()
+		Postpone()
+		go func() {
+			for ; time.Since(began) <= copying; time.Sleep(interval / 4) {
+				Postpone()
+			}
+		}()
+		new(converter).pass([]mapping{{hugePage, 2 * hugePage}}, false) // without a pagemap, nothing is converted
+		if took := time.Since(began); took < copying || took > copying+2*interval {
+			t.Errorf("the pass ended after %v, want shortly after %v", took, copying)
+		}
+	})
 }

@@ -24,7 +24,7 @@ var ours = []struct{ dir, imports string }{
 	{"node/internal/reconcile", nodeBase + " node/internal/replica"},
 	{"node/internal/owner", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile"},
 	{"node/internal/serve", nodeBase + " node/internal/replica node/internal/overlay node/internal/owner"},
-	{"node/store", "ring node/kv internal/dataformat internal/salvage internal/storework"},
+	{"node/store", "ring node/kv internal/dataformat internal/hugepages internal/salvage internal/storework"},
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
 	{"internal/observe/activity", "ring"},
@@ -36,6 +36,7 @@ var ours = []struct{ dir, imports string }{
 	{"internal/forced", "ring"},
 	{"internal/feed", "ring node/kv"},
 	{"internal/handover", "ring node/kv"},
+	{"internal/hugepages", ""},
 	{"internal/reach", "ring"},
 	{"internal/readahead", "node/kv"},
 	{"internal/recycle", "node/kv"},

@@ -49,7 +49,9 @@ func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, 
 	defer func() { err = errors.Join(err, c.batch.Close()) }()
 	chosen := make([]*kv.Record, 0, len(records))
 	sums, same := leafSums{root: p.tree.root}, make([]slot, 1)
+	var y yielder
 	for i, was := range stored {
+		y.did(0)
 		same[0].record = i
 		r := choose(same, was.version)
 		if r == nil {
@@ -74,8 +76,12 @@ func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, 
 	if err := p.commitTables(c, run.span(), chosen); err != nil {
 		return true, errors.Join(err, p.removeUningested())
 	}
-	for _, r := range chosen {
-		p.recache(place{r.Place, r.Key}, headOf(r))
+	for part := range slices.Chunk(chosen, maxPrefetch) {
+		p.cache.prefetch(len(part), func(i int) place { return place{part[i].Place, part[i].Key} })
+		for _, r := range part {
+			y.did(0)
+			p.recache(place{r.Place, r.Key}, headOf(r))
+		}
 	}
 	return true, nil
 }
@@ -84,12 +90,14 @@ func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, 
 // would have to read the batch again.
 func (p *Pebble) splitFor(records []kv.Record) {
 	var expected []delta
+	var y yielder
 	for len(records) > 0 {
 		_, at := p.tree.root.leaf(site{}, digitsOf(records[0].Place))
 		var leaf block
 		for expected = expected[:0]; len(records) > 0 && at.holds(digitsOf(records[0].Place)); records = records[1:] {
 			r := &records[0]
 			d := delta{prefix: digitsOf(r.Place), count: 1, size: classOf(len(r.Key) + encodedBytes(r))}
+			y.did(0)
 			leaf.add(at, d)
 			expected = append(expected, d)
 		}
@@ -170,6 +178,7 @@ func (p *Pebble) probeTables(records keySpan, firstKeys ...[]byte) error {
 // addMerged adds sorted records to a table, and those of the kept records that have other keys.
 func addMerged(table *sstable.Writer, records []*kv.Record, kept []rawRecord) (err error) {
 	var diskKey, raw []byte
+	var y yielder
 	for _, r := range records {
 		diskKey = appendDiskKey(diskKey[:0], r.Place, r.Key)
 		for ; len(kept) > 0 && err == nil && !less(diskKey, kept[0].diskKey); kept = kept[1:] {
@@ -181,6 +190,7 @@ func addMerged(table *sstable.Writer, records []*kv.Record, kept []rawRecord) (e
 			return err
 		}
 		n := encodedBytes(r)
+		y.did(n)
 		raw = slices.Grow(raw[:0], n)[:n]
 		encodeRecord(raw, diskKey, r)
 		err = table.Set(diskKey, raw)

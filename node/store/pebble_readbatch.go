@@ -58,11 +58,13 @@ func (p batchReader) readSpan(at place, last ring.ID, limit bulk.Limit) (records
 func (p *Pebble) collect(it *pebble.Iterator, lower []byte, last ring.ID, limit bulk.Limit, corrupt func(damage)) (records []kv.Record, err error) {
 	const chunkBytes = 128 << 10
 	var chunk []byte // the records share a few large allocations
+	var y yielder
 	size := 0
 	err = p.walk(it, lower, last, func(id ring.ID, key []byte, _ head) bool {
 		raw, _ := it.ValueAndErr() // walk has read and verified the value
 		body := bodyOf(raw)
 		n := len(key) + len(body)
+		y.did(n)
 		if n > len(chunk) {
 			chunk = make([]byte, max(n, chunkBytes))
 		}
