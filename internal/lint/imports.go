@@ -70,7 +70,7 @@ const (
 // nodeHelpers lists the helpers that node may import. They are listed by name, because another helper could bring a
 // clock, randomness or I/O into the code that the simulator runs.
 var nodeHelpers = []string{
-	"node/internal/mutant", "internal/burst", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
+	"node/internal/mutant", "internal/errlike", "internal/handover", "internal/keyindex", "internal/keyspace",
 	"internal/live", "internal/prefetch", "internal/readahead", "internal/recycle", "internal/redo", "internal/replication", "internal/restoring", "internal/scramble",
 	"internal/bulk", "internal/census", "internal/cut", "internal/feed", "internal/forced", "internal/headroom", "internal/hopcount", "internal/joinqueue", "internal/treediff",
 	"internal/dataformat",

@@ -91,7 +91,10 @@ func (c *conn) submitDeferred(l *eventLoop) {
 	if r == nil || r.abandoned {
 		d.stopTimer()
 		fresh := new(timedRequest)
-		fresh.done = func() { fresh.pace.flight.complete(c) }
+		fresh.done = func() {
+			fresh.pace.answered(time.Since(fresh.pace.flight.sent))
+			c.finishRun(c.buildReplies())
+		}
 		r = fresh
 		d.request.Store(r)
 	}

@@ -176,6 +176,6 @@ func (l *eventLoop) send(f *flight, requests []*request) {
 			l.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a batch of operations panicked")
 		}
 	}()
-	l.batcher.send(f, func() {}, requests)
+	l.batcher.send(f.ctx, func() {}, requests)
 	clear(requests)
 }

@@ -39,7 +39,6 @@ func eventually(t *testing.T, what string, holds func() bool) {
 // heldOp is an operation that the test answers.
 type heldOp struct {
 	node.Op
-	ctx    context.Context
 	answer func(value string, err error)
 }
 
@@ -48,12 +47,12 @@ type heldServer chan heldOp
 
 func (heldServer) Do(context.Context, node.Op) (node.Result, error) { panic("no value is large") }
 
-func (s heldServer) DoEach(ctx context.Context, ops []node.Op, answer func(int, node.Result, error)) {
+func (s heldServer) DoEach(_ context.Context, ops []node.Op, answer func(int, node.Result, error)) {
 	for i, op := range ops {
 		if string(op.Key) == "panic" {
 			panic("in DoEach")
 		}
-		s <- heldOp{op, ctx, func(value string, err error) { answer(i, node.Result{Value: []byte(value)}, err) }}
+		s <- heldOp{op, func(value string, err error) { answer(i, node.Result{Value: []byte(value)}, err) }}
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/burst"
 	"github.com/chordkv/chord/node"
 )
 
@@ -34,25 +33,6 @@ func TestLoopEndsRuns(t *testing.T) {
 		c.expect("Finish: local")
 		held.answer("3", nil)
 		waiting.expect("Finish: do a 3")
-	})
-}
-
-// An answer waits for the end of a burst, but not for the end of all bursts.
-func TestRepliesFollowBurst(t *testing.T) {
-	withAndWithoutTLS(t, func(t *testing.T, f *loopFixture) {
-		c := f.dial()
-		c.send("do a\n")
-		op := f.next()
-		first, second := burst.Begin(op.ctx), burst.Begin(op.ctx)
-		op.answer("1", nil)
-		if n := op.ctx.(*flight).unanswered.Load(); n != 1 {
-			t.Fatal("the run has ended during the burst")
-		}
-		first.EndBurst()
-		c.expect("Finish: do a 1")
-		second.EndBurst()
-		c.send("local\n")
-		c.expect("Finish: local")
 	})
 }
 

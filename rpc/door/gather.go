@@ -2,6 +2,7 @@ package door
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -42,6 +43,13 @@ type gatherer struct {
 	next, previous *flight // of this batch, and of the batch before it
 }
 
+// flight tracks a batch until its requests have been answered.
+type flight struct {
+	ctx        context.Context
+	sent       time.Time
+	unanswered atomic.Int32
+}
+
 // requestPace measures how long the requests of one connection take.
 type requestPace struct {
 	timeout context.Context               // ends at the deadline of the current request
@@ -66,7 +74,7 @@ func (g *gatherer) add(r *request, pace *requestPace, now time.Time) {
 		g.deadline = deadline
 	}
 	pace.flight = g.next
-	g.next.Context = pace.timeout // the last request has the latest deadline
+	g.next.ctx = pace.timeout // the last request has the latest deadline
 	g.requests = append(g.requests, r)
 	g.ops += len(r.ops)
 }
@@ -85,7 +93,7 @@ func (g *gatherer) take(now time.Time) []*request {
 	if g.previous != nil {
 		g.expected += int(g.previous.unanswered.Load())
 	}
-	g.next.sent, g.next.answered = now, make([]*conn, 0, len(requests))
+	g.next.sent = now
 	g.next.unanswered.Store(int32(len(requests)))
 	g.previous, g.requests, g.ops = g.next, requests[:0], 0
 	return requests

@@ -36,7 +36,7 @@ func (c *conn) Tell(n *Notice) {
 
 // OnReplied sets a function that is called after replies have been sent or queued, so that a push message can follow
 // them. all says that every command so far has been answered. The function may be nil. It may call Tell, but must not
-// wait for anything that uses another connection; see finishRuns. Only the session may call OnReplied.
+// wait for anything that uses another connection. Only the session may call OnReplied.
 func (c *conn) OnReplied(f func(all bool)) { c.onReplied = f }
 
 func (c *conn) replied(all bool) {

@@ -213,18 +213,14 @@ func (c *conn) buildReplies() *buffer {
 	return c.endRun(taken)
 }
 
-// finishRun sends the result of buildReplies, and passes the connection on.
+// finishRun sends the result of buildReplies, and leaves the connection to its event loop or, if input remains, to its
+// goroutine.
 func (c *conn) finishRun(replies *buffer) {
 	if replies == nil {
 		c.resume()
 		return
 	}
 	c.replies.send(replies)
-	c.passOn()
-}
-
-// passOn leaves a connection whose run has ended to its event loop or, if input remains, to its goroutine.
-func (c *conn) passOn() {
 	c.replied(true)
 	if c.atRest() {
 		c.becomeIdle()

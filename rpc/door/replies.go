@@ -50,19 +50,12 @@ func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
 func (r *replies) send(b *buffer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sendRest(b, 0)
-}
-
-// direct reports whether a reply can go straight to the socket. The caller holds the lock.
-func (r *replies) direct() bool { return !r.writing && r.err == nil && len(r.pending.list) == 0 }
-
-// sendRest is send for a buffer whose first n bytes have been written. The caller holds the lock.
-func (r *replies) sendRest(b *buffer, n int) {
 	r.sendPending()
 	r.metrics.sent(len(b.bytes))
-	if r.direct() && n < len(b.bytes) {
-		more, err := r.socket.writeNow(b.bytes[n:])
-		n, r.err = n+more, err
+	n := 0
+	direct := !r.writing && r.err == nil && len(r.pending.list) == 0
+	if direct && len(b.bytes) > 0 {
+		n, r.err = r.socket.writeNow(b.bytes)
 	}
 	if r.err != nil || n == len(b.bytes) && (r.writing || !r.socket.behind()) {
 		b.recycle()

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 // nearBatch is a set of near reads that share their messages.
 type nearBatch struct {
 	server   *Server
-	ctx      context.Context // of the caller; it does not end the reads
 	ops      []kv.Op
 	answer   func(i int, r kv.Result, err error)
 	fallBack func(indexes []int) // must not block

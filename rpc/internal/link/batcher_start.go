@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/chordkv/chord/internal/burst"
 )
 
 // started is the calls of one Start.
@@ -32,29 +30,6 @@ func (s *started[C, R]) deliver(w *waiter[C, R]) {
 		clear(s.waiters)
 		s.ctx, s.answer = nil, nil
 		s.batcher.starts.Put(s)
-	}
-}
-
-// wakeAll wakes answered calls. Consecutive calls of one Start form a burst.
-func wakeAll[C batchCall, R batchReply](calls []*waiter[C, R]) {
-	for len(calls) > 0 {
-		common, n := calls[0].started, 1
-		for common != nil && n < len(calls) && calls[n].started == common {
-			n++
-		}
-		switch {
-		case common == nil:
-			calls[0].wake()
-		case n == 1:
-			common.deliver(calls[0])
-		default:
-			receiver := burst.Begin(common.ctx)
-			for _, w := range calls[:n] {
-				common.deliver(w)
-			}
-			receiver.EndBurst()
-		}
-		calls = calls[n:]
 	}
 }
 

@@ -65,34 +65,6 @@ func TestStartGathersCalls(t *testing.T) {
 	})
 }
 
-// burstLog is a burst.Receiver that writes its bursts as parentheses.
-type burstLog struct {
-	context.Context
-	text string
-}
-
-func (l *burstLog) BeginBurst() { l.text += "(" }
-func (l *burstLog) EndBurst()   { l.text += ")" }
-
-// The replies of one message form a burst, which does not wait for the other calls. A single reply needs none.
-func TestRepliesOfOneMessageFormBurst(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
-		g, log := newBatching(), &burstLog{Context: t.Context()}
-		defer g.Close()
-		call := func(int) (*wire.OpCall, int) { return new(wire.OpCall), 1 }
-		g.Start(log, time.Time{}, AtOnce, 6, call, func(int, *wire.OpReply, error) { log.text += "x" })
-		s := <-g.streams
-		seqs := <-s.out
-		s.answer(seqs[:3]...)
-		s.answer(seqs[3:5]...)
-		s.answer(seqs[5])
-		synctest.Wait()
-		if want := "(xxx)(xx)x"; log.text != want {
-			t.Errorf("got %s, want %s", log.text, want)
-		}
-	})
-}
-
 // Start does not block if the peer does not read. Each call ends once, and says whether it may have been sent.
 func TestStartEndsCalls(t *testing.T) {
 	for _, c := range []struct {

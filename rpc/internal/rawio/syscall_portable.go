@@ -15,5 +15,3 @@ func call(number, fd uintptr, b []byte) (int, error) {
 	}
 	return syscall.Write(int(fd), b)
 }
-
-func writeMany([]Output) {}

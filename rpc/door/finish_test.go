@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Replies that are written together stay whole and in order when one client reads late and another has gone.
+// Replies stay whole and in order when one client reads late and another has gone.
 func TestFinishRunsWithSlowAndClosedClients(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, f *loopFixture) {
 		const slow, prompt, gone = 0, 1, 2
@@ -35,7 +35,9 @@ func TestFinishRunsWithSlowAndClosedClients(t *testing.T) {
 				must(t, clients[gone].socket.SetLinger(0))
 				must(t, clients[gone].socket.Close())
 			}
-			finishRuns(conns, replies)
+			for i, c := range conns {
+				c.finishRun(replies[i])
+			}
 			read(prompt)
 			r := &conns[slow].replies
 			r.mu.Lock()
