@@ -14,7 +14,7 @@ var alternatives = []struct{ commands, advice string }{
 	{"replicaof slaveof", "use 'chordd --join' to add a server, or 'chord import' to load a snapshot of Redis"},
 	{"failover cluster|failover client|pause client|unpause", "failover is automatic; use 'chord drain' before maintenance"},
 	{"shutdown", "send SIGTERM to stop chordd, or use 'chord leave' to remove a server from the ring"},
-	{"bgrewriteaof", "Chord has no append-only file; use 'chord backup' or 'chord export'"},
+	{"bgrewriteaof", "Chord has no append-only file; use 'chord snapshot save' or 'chord export'"},
 	{"waitaof", "with 'chordd --sync always', the default, an acknowledged write is already on disk"},
 	{"config|rewrite", "put settings in the file of 'chordd --config'"},
 	{

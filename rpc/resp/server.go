@@ -109,7 +109,7 @@ func writeTime(w *redis.Reply, t time.Time) {
 }
 
 // errNoSnapshot makes a backup job fail. After a success, the job would copy a missing or outdated dump.rdb.
-const errNoSnapshot redis.Error = "ERR Chord writes no RDB file; use 'chord backup' or 'chord export dump.rdb', with --single-shard for those databases"
+const errNoSnapshot redis.Error = "ERR Chord writes no RDB file; use 'chord snapshot save' or 'chord export dump.rdb', with --single-shard for those databases"
 
 func save(_ context.Context, s *session, _ [][]byte) { s.Fail(errNoSnapshot) }
 
