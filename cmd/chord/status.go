@@ -79,6 +79,9 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 	if s.GetDraining() {
 		why = append(why, "draining: rejecting clients")
 	}
+	if s.GetRestoring() {
+		why = append(why, "rejecting clients: the ring is being restored from a snapshot")
+	}
 	if s.GetStoreError() != "" {
 		why = append(why, "rejecting writes: "+s.GetStoreError())
 	}

@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of keys are unavailable until {{ $labels.instance }} has finished an election or a copy'
           description: 'Run chord doctor to see the progress, and start any servers that are down. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
+      - alert: ChordRestoreUnfinished
+        expr: 'max by (job) (chord_restoring) == 1'
+        for: 5m
+        labels: {severity: now}
+        annotations:
+          summary: 'The ring refuses clients until a snapshot has been restored completely'
+          description: 'Wait for chord snapshot restore to finish. If it was interrupted, run it again with the same snapshot. See https://github.com/chordkv/chord/blob/main/docs/backup.md#restoring-the-ring'
       - alert: ChordLostRecords
         expr: 'chord_store_lost_stretches > 0'
         for: 5m

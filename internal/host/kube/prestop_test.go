@@ -84,6 +84,7 @@ func TestPreStop(t *testing.T) {
 			}
 		}, after: endpointDelay + 10*retryInterval},
 		{name: "the server was drained", size: 3, setup: func(r *fakeRing) { r.servers["c"].Draining, r.servers["c"].Unsettled = true, "draining" }, after: endpointDelay},
+		{name: "a restore is unfinished", size: 3, setup: func(r *fakeRing) { r.servers["a"].Restoring, r.servers["a"].Unsettled = true, "restoring" }, after: endpointDelay},
 		{name: "the server has not joined", size: 3, setup: func(r *fakeRing) { bIsDown(r); r.servers["c"].Ready = false }, after: endpointDelay},
 		{name: "the server does not respond", size: 3, setup: func(r *fakeRing) { delete(r.servers, "c") }, after: endpointDelay + (maxSilent-1)*retryInterval},
 		{name: "scaled to zero", size: 3, setup: func(r *fakeRing) { bIsDown(r); r.replicas = 0 }, after: endpointDelay},

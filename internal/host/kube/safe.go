@@ -49,7 +49,7 @@ func checkReplicas(s *chordv1.StatusResponse, want int) error {
 			return errors.New("replicas are being repaired")
 		}
 	}
-	if s.GetUnsettled() != "" && !s.GetDraining() { // a drained server always reports that it is draining
+	if s.GetUnsettled() != "" && !s.GetDraining() && !s.GetRestoring() { // such a server always reports that state
 		return errors.New(s.GetUnsettled())
 	}
 	return nil

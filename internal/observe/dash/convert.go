@@ -54,7 +54,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	s := m.GetStatus()
 	p.ID, p.Addr = idOf(s.GetProcess()), s.GetAddr()
 	p.Version, p.Incarnation, p.Started = s.GetVersion(), s.GetIncarnation(), doctor.Time(s.GetStartedMs())
-	p.Ready, p.Draining, p.Alone = s.GetReady(), s.GetDraining(), s.GetAlone()
+	p.Ready, p.Draining, p.Restoring, p.Alone = s.GetReady(), s.GetDraining(), s.GetRestoring(), s.GetAlone()
 	p.Replicas, p.WriteQuorum, p.ReadQuorum = int(s.GetReplicas()), int(s.GetWriteQuorum()), int(s.GetReadQuorum())
 	p.MaxKeyBytes, p.MaxValueBytes = int(m.GetMaxKeyBytes()), int(m.GetMaxValueBytes())
 	p.Store, p.StoreError, p.SlowStore = s.GetStore(), s.GetStoreError(), s.GetSlowStore()

@@ -126,6 +126,9 @@ func TestExamine(t *testing.T) {
 		{"two full disks", func(v *View) {
 			v.Processes[1].StoreError, v.Processes[2].StoreError = "no space left", "no space left"
 		}, "10.0.0.2:7400 is rejecting writes.", "store-refuses now id2: \nstore-refuses now id3: ", "no space left"},
+		{"unfinished restore", func(v *View) {
+			v.Processes[1].Restoring, v.Processes[2].Restoring = true, true
+		}, "The ring is being restored from a snapshot.", "restoring now : ", "refused by 10.0.0.2:7400"},
 		{"connections to spare", func(v *View) { v.Processes[1].Connections = Connections{Open: 99, Limit: 100} }, "The ring is healthy.", "", ""},
 		{"no connections left", func(v *View) {
 			v.Processes[1].Connections = Connections{Open: 100, Limit: 100}

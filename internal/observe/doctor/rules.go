@@ -89,6 +89,16 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "restoring", Severity: Now, find: restoring,
+			Means:   "The ring refuses clients, because the restore of a snapshot is running or was interrupted.",
+			Do:      "Wait for `chord snapshot restore` to finish. If it was interrupted, run it again with the same snapshot.",
+			Section: "backup.md#restoring-the-ring",
+			Alerts: []Alert{{
+				Name: "ChordRestoreUnfinished", Expr: "max by (job) (chord_restoring) == 1", For: "5m",
+				Summary: "The ring refuses clients until a snapshot has been restored completely",
+			}},
+		},
+		{
 			ID: "lost", Severity: Now, find: lost,
 			Sentence: "Some keys cannot be read.",
 			Means:    "A server discarded corrupt records, and no other replica has restored them.",

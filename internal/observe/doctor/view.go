@@ -64,6 +64,7 @@ type Process struct {
 	Started       Time   `json:"started"`
 	Ready         bool   `json:"ready"`
 	Draining      bool   `json:"draining"`
+	Restoring     bool   `json:"restoring,omitempty"`
 	Alone         bool   `json:"alone"` // the ring has had one process so far, and a key one copy
 	Replicas      int    `json:"replicas"`
 	WriteQuorum   int    `json:"write_quorum"`

@@ -271,6 +271,7 @@ type StatusResponse struct {
 	// by older versions.
 	Unsettled     string             `protobuf:"bytes,40,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	Replication   *ReplicationStatus `protobuf:"bytes,41,opt,name=replication,proto3" json:"replication,omitempty"` // unset for older versions
+	Restoring     bool               `protobuf:"varint,42,opt,name=restoring,proto3" json:"restoring,omitempty"`    // the server refuses clients until a snapshot has been restored completely
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -527,6 +528,13 @@ func (x *StatusResponse) GetReplication() *ReplicationStatus {
 		return x.Replication
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
+	}
+	return false
 }
 
 // ReplicationStatus describes the key ranges that a server owns, or is about to own. Shares are fractions of the ring.
@@ -2053,7 +2061,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x05share\x18\b \x01(\x01R\x05share\x12\x18\n" +
 	"\aunowned\x18\t \x01(\bR\aunowned\x12\x1a\n" +
 	"\bdegraded\x18\n" +
-	" \x01(\bR\bdegraded\"\xc0\b\n" +
+	" \x01(\bR\bdegraded\"\xde\b\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -2097,7 +2105,8 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"tombstones\x12\x14\n" +
 	"\x05evict\x18\x1e \x01(\tR\x05evict\x12\x1c\n" +
 	"\tunsettled\x18( \x01(\tR\tunsettled\x12=\n" +
-	"\vreplication\x18) \x01(\v2\x1b.chord.v1.ReplicationStatusR\vreplication\"\x80\x02\n" +
+	"\vreplication\x18) \x01(\v2\x1b.chord.v1.ReplicationStatusR\vreplication\x12\x1c\n" +
+	"\trestoring\x18* \x01(\bR\trestoring\"\x80\x02\n" +
 	"\x11ReplicationStatus\x12,\n" +
 	"\x06behind\x18\x01 \x03(\v2\x14.chord.v1.ReplicaLagR\x06behind\x12#\n" +
 	"\x05owned\x18\x02 \x03(\v2\r.chord.v1.ArcR\x05owned\x12!\n" +

@@ -12,6 +12,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/client"
+	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -22,7 +23,7 @@ func (a adminService) Status(ctx context.Context, request *chordv1.StatusRequest
 	write, read := l.Config.Quorums()
 	m := &chordv1.StatusResponse{
 		Process: l.Identity.Process[:], Cluster: wire.ClusterToProto(id), Addr: l.Addr, Version: l.Version, Incarnation: l.Identity.Incarnation,
-		StartedMs: a.opts.Started.UnixMilli(), Draining: a.s.Draining(), Store: a.opts.Store,
+		StartedMs: a.opts.Started.UnixMilli(), Draining: a.s.Draining(), Restoring: self.FenceOf(l).Err() != nil, Store: a.opts.Store,
 		Replicas: uint32(l.Config.Replicas), WriteQuorum: uint32(write), ReadQuorum: uint32(read), Evict: l.Evict,
 	}
 	m.Gossip = a.gossip()

@@ -61,6 +61,7 @@ function Facts({ p, now }) {
     ["Zone", p.zone],
     ["Version", p.version],
     ["Uptime", p.started && duration(now - p.started)],
+    ["Rejecting clients", p.restoring && "the ring is being restored from a snapshot"],
     ["Rejecting writes", p.store_error || p.clock_error],
   ];
   return html`

@@ -151,6 +151,7 @@ export function standing(p) {
   if (p.state === "dead" || p.state === "left" || p.state === "stopped") return p.state;
   if (p.state === "unknown" || p.error || !p.seen) return "unknown";
   if (!p.ready) return "joining";
+  if (p.restoring) return "refusing";
   if (p.store_error || p.clock_error || p.closed?.length || p.replication?.ownerless_share) return "refusing";
   // Routine comparisons do not count, but an earlier version does not tell them apart from copies.
   const r = p.replication, syncing = r ? r.incoming_share + r.outgoing_share : p.repair.comparing + p.repair.behind;
