@@ -50,9 +50,10 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 		return nil, err
 	}
 	defer c.Close()
+	var totals snapshot.Totals
 	if in.file != nil { // a corrupt file then leaves the ring free for another snapshot
 		bar := a.startProgress("verify", "bytes", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: in.done.Load()} })
-		err := snapshot.VerifyChecksums(in)
+		totals, err = snapshot.VerifyChecksums(in)
 		bar.Stop()
 		if err != nil {
 			return nil, err
@@ -67,8 +68,17 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 		return nil, err
 	}
 	var loaded atomic.Int64
-	defer a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} }).Stop()
-	return r, restore.Run(ctx, restore.Ring{Client: c, Pass: a.pass(), Loaded: func(n int) { loaded.Add(int64(n)) }}, r)
+	var degraded string
+	bar := a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} })
+	err = restore.Run(ctx, restore.Ring{
+		Client: c, Pass: a.pass(), LargestValue: totals.LargestValue,
+		Loaded: func(n int) { loaded.Add(int64(n)) }, Degraded: func(why string) { degraded = why },
+	}, r)
+	bar.Stop()
+	if degraded != "" {
+		a.Note(`Some keys may be under-replicated: %s. Run "chord doctor".`, degraded)
+	}
+	return r, err
 }
 
 func explainRestore(in *input, err error) *cli.Failure {

@@ -33,10 +33,13 @@ type labRing struct {
 	redis *redis.Client
 }
 
-func startLab(t *testing.T, n int) labRing {
+func startLab(t *testing.T, n int, edits ...func(*host.Config)) labRing {
 	t.Helper()
 	cfg := host.DefaultConfig()
 	cfg.Listen, cfg.Resp, cfg.Admin, cfg.Store, cfg.VNodes = "127.0.0.1:0", "127.0.0.1:0", host.Off, host.StoreMemory, 2
+	for _, edit := range edits {
+		edit(&cfg)
+	}
 	lab, err := host.StartLab(t.Context(), n, func(int) host.Config { return cfg }, host.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +59,7 @@ func startLab(t *testing.T, n int) labRing {
 	return r
 }
 
-// chord runs a command that must end with the given exit code. It returns the output, or else the error message.
+// chord runs a command that must end with the given exit code. It returns the output, after any error message.
 func (r labRing) chord(want int, stdin string, args ...string) string {
 	r.t.Helper()
 	a, out, errs := realApp(r.addrs...)
@@ -66,7 +69,7 @@ func (r labRing) chord(want int, stdin string, args ...string) string {
 		r.t.Fatalf("chord %q: exit code: got %d, want %d\n%s", args, got, want, errs)
 	}
 	if want != cli.ExitOK {
-		return errs.String()
+		return errs.String() + out.String()
 	}
 	return out.String()
 }
@@ -113,7 +116,10 @@ func TestSnapshotThroughPipes(t *testing.T) {
 		wantContains(t, fresh.chord(cli.ExitUsage, file[:len(file)-1], "snapshot", "restore", "-"), "ends unexpectedly", "refuses clients")
 		wantContains(t, fresh.chord(cli.ExitUnavailable, "", "get", "text", "--timeout", "1s"), "being restored")
 		wantContains(t, fresh.chord(cli.ExitUnavailable, "", "snapshot", "save", "-"), "being restored")
+		wantContains(t, fresh.chord(cli.ExitUnhealthy, "", "doctor"), "being restored")
+		wantContains(t, fresh.chord(0, "", "status"), "being restored")
 		wantContains(t, fresh.chord(0, file, "snapshot", "restore", "-"), "6 keys")
+		wantContains(t, fresh.chord(0, "", "doctor"), "healthy")
 
 		for _, read := range [][]any{{"LRANGE", "list", 0, -1}, {"PEXPIRETIME", "text"}, {"EXISTS", "brief"}, {"XRANGE", "stream", "-", "+"}, {"DBSIZE"}} {
 			if got, want := fresh.do(read...), old.do(read...); got != want {
@@ -126,6 +132,20 @@ func TestSnapshotThroughPipes(t *testing.T) {
 			}
 		}
 		wantContains(t, old.chord(cli.ExitPrecondition, file, "snapshot", "restore", "-"), "not empty")
+	})
+}
+
+// A ring whose value limit is too low is refused before it is closed. A pipe shows its values only during the load.
+func TestSnapshotExceedsValueLimit(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		old, small := startLab(t, 1), startLab(t, 1, func(cfg *host.Config) { cfg.MaxValueBytes = 100_000 })
+		old.do("RPUSH", "list", "a", strings.Repeat("x", 200_000), "b")
+		file := filepath.Join(t.TempDir(), "file")
+		old.chord(0, "", "snapshot", "save", file)
+		wantContains(t, small.chord(cli.ExitPrecondition, "", "snapshot", "restore", file), "limit is 100000")
+		small.do("DBSIZE")
+		piped := old.chord(0, "", "snapshot", "save", "-")
+		wantContains(t, small.chord(cli.ExitOther, piped, "snapshot", "restore", "-"), "limit is 100000", "refuses clients")
 	})
 }
 

@@ -162,6 +162,70 @@ func TestRestoreYieldsToWrite(t *testing.T) {
 	})
 }
 
+// Whatever ends a restore before its load, the ring does not stay closed.
+func TestRefusedRestoreReopensRing(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		p := runRing(t, []Config{inMemory()}, Options{})[0]
+		if err := p.fence.Adopt(restoring.State{}.Next(restoring.Checking, 0)); err != nil {
+			t.Fatal(err)
+		}
+		file := snapshotFile(t, numberedRecords(3, 1), func(h *snapshot.Header) { h.DataFormat = 1000 })
+		wantRestore(t, ringAt(t, p.Addr()), file, restore.ErrRefused)
+		if err := p.fence.Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A restore ends only when a server that has joined meanwhile has its replicas.
+func TestRestoreAwaitsReplicas(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		cfg := inMemory()
+		cfg.Listen = "127.0.0.1:7400"
+		w := &ward{t: t}
+		w.start(cfg, 1)
+		time.Sleep(3 * time.Second)
+		to, records := ringAt(t, cfg.Listen), numberedRecords(200, 10<<10)
+		cfg.Listen, cfg.Join = "127.0.0.1:7410", []string{cfg.Listen}
+		var late *patient
+		loaded := 0
+		to.Loaded = func(n int) { // the records form one batch, so the calls are sequential
+			if loaded += n; loaded < len(records) {
+				return
+			}
+			late = w.start(cfg, 2)
+			late.delay.Store(int64(20 * time.Millisecond))
+			for i := 0; i < 1000 && !late.core.Ready(); i++ {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		to.Degraded = func(why string) { t.Errorf("got the warning %q", why) }
+		wantRestore(t, to, snapshotFile(t, records), nil)
+		if got := len(storedRecords(t, late.process)); got != len(records) {
+			t.Errorf("the new server has %d of %d records", got, len(records))
+		}
+	})
+}
+
+// A ring that has just started has yet to switch to the data format that allows the largest records.
+func TestRestoreLargestRecord(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		r := runRing(t, []Config{onDisk(t), onDisk(t), onDisk(t)}, Options{})
+		records := numberedRecords(20, 10)
+		records[0].Key, records[0].Value = bytes.Repeat([]byte("k"), 4<<10), make([]byte, r[0].upgrade.Limits().Affordable)
+		to := ringAt(t, r[0].Addr())
+		to.LargestValue = len(records[0].Value)
+		wantRestore(t, to, snapshotFile(t, records, func(h *snapshot.Header) { h.DataFormat = 9 }), nil)
+		for i, p := range r {
+			if got := len(storedRecords(t, p)); got != len(records) {
+				t.Errorf("server %d has %d of %d records", i, got, len(records))
+			}
+		}
+		wantRestored(t, r[1].Addr(), records)
+	})
+}
+
 // No kind of client sees a part of a snapshot, and only the same snapshot can complete it.
 func TestUnfinishedRestoreRefusesClients(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -246,7 +310,12 @@ func TestRestoreAcrossRestartsAndJoins(t *testing.T) {
 		if err := last.end(); err != nil {
 			t.Fatal(err)
 		}
-		wantRestore(t, ringAt(t, cfgs[0].Listen), file, nil)
+		to, warning := ringAt(t, cfgs[0].Listen), ""
+		to.Degraded = func(why string) { warning = why }
+		wantRestore(t, to, file, nil)
+		if !strings.Contains(warning, last.addr) {
+			t.Errorf("got the warning %q, want one about %s", warning, last.addr)
+		}
 		if _, err := get(cfgs[2]); errors.Is(err, restoring.ErrIncomplete) {
 			t.Errorf("the server that has missed the end: %v", err)
 		}

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -125,10 +126,17 @@ func (f *frameReader) expectEOF() error {
 
 // VerifyChecksums reads a whole snapshot without decoding it. That is much faster than a Reader, and finds any damage
 // that the file has suffered since it was written.
-func VerifyChecksums(r io.Reader) error {
+func VerifyChecksums(r io.Reader) (totals Totals, _ error) {
 	f, err := newFrameReader(r)
+	var payload []byte
 	for kind := byte(0); err == nil && kind != endFrame; {
-		kind, _, err = f.next()
+		kind, payload, err = f.next()
 	}
-	return err
+	if err != nil {
+		return totals, err
+	}
+	if err := json.Unmarshal(payload, &totals); err != nil {
+		return totals, fmt.Errorf("%w: its totals are malformed", ErrInvalid)
+	}
+	return totals, nil
 }

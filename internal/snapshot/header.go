@@ -26,6 +26,16 @@ type Totals struct {
 	Records int64 `json:"records"`
 	// Keys is the number of users' keys that had a value at Header.Time. It disregards the changes in journals.
 	Keys int64 `json:"keys"`
+	// LargestValue is the largest ValueBytes of any record, or 0 if the file does not say.
+	LargestValue int `json:"largest_value"`
+}
+
+// ValueBytes returns the size of a user's value or of a collection's page, and 0 for any other record.
+func ValueBytes(r *node.Record) int {
+	if kind := keyspace.KindOf(r.Key); kind == keyspace.User || kind == keyspace.Page {
+		return len(r.Value)
+	}
+	return 0
 }
 
 // A tally counts the records of a file, and checks their order.
@@ -43,6 +53,7 @@ func (t *tally) add(h *Header, records []node.Record) error {
 		}
 		t.last = node.Cursor{Place: r.Place, Key: r.Key}
 		t.Records++
+		t.LargestValue = max(t.LargestValue, ValueBytes(r))
 		if r.Exists() && (r.Expires == 0 || r.Expires > now) && keyspace.KindOf(r.Key) == keyspace.User {
 			t.Keys++
 		}

@@ -82,10 +82,11 @@ func TestSample(t *testing.T) {
 	}
 	for name, file := range map[string][]byte{"stored": stored, "new": encode(t, sample())} {
 		r, got, err := decode(file)
-		if err := errors.Join(err, VerifyChecksums(bytes.NewReader(file))); err != nil {
+		_, damage := VerifyChecksums(bytes.NewReader(file))
+		if err := errors.Join(err, damage); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if !reflect.DeepEqual(got, sample()) || r.Header() != sampleHeader || r.Totals() != (Totals{Records: 8, Keys: 5}) {
+		if !reflect.DeepEqual(got, sample()) || r.Header() != sampleHeader || r.Totals() != (Totals{Records: 8, Keys: 5, LargestValue: 6}) {
 			t.Errorf("%s: got %+v, %+v, %+v", name, r.Header(), r.Totals(), got)
 		}
 	}
@@ -131,7 +132,7 @@ func TestDamage(t *testing.T) {
 		if !errors.Is(err, ErrInvalid) || len(got) > 0 && !reflect.DeepEqual(got, want[:len(got)]) {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
-		if err := VerifyChecksums(bytes.NewReader(file)); !errors.Is(err, ErrInvalid) {
+		if _, err := VerifyChecksums(bytes.NewReader(file)); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: VerifyChecksums: got %v", name, err)
 		}
 	}

@@ -85,10 +85,16 @@ func (s *session) inspect(r *node.Record) error {
 	case kind != keyspace.User:
 	case keyspace.TooLong(r.Key, s.maxKey):
 		return fmt.Errorf("the key %.100q has %d bytes; restart the servers with a higher --max-key-bytes", r.Key, len(r.Key))
-	case len(r.Value) > s.maxValue && r.Form == node.Plain:
-		return fmt.Errorf("the value of %.100q has %d bytes; restart the servers with a higher --max-value-bytes", r.Key, len(r.Value))
 	}
-	return nil
+	return s.checkValue(snapshot.ValueBytes(r))
+}
+
+// checkValue refuses a value that exceeds the limit of any server.
+func (s *session) checkValue(size int) error {
+	if size <= s.maxValue {
+		return nil
+	}
+	return fmt.Errorf("the snapshot has a value of %d bytes, but the ring's limit is %d; restart the servers with a higher --max-value-bytes, whose default depends on their memory", size, s.maxValue)
 }
 
 // commit sends a batch to the owners of its records.

@@ -28,6 +28,11 @@ type Ring struct {
 	Client *rpc.Client
 	Pass   *access.Pass      // an operator's; nil for a plaintext ring
 	Loaded func(records int) // reports progress, concurrently; may be nil
+	// Degraded is told why some keys of a successful restore lack replicas. It may be nil.
+	Degraded func(why string)
+	// LargestValue is that of the file's snapshot.Totals, or 0 if it is not known in advance. A ring with a lower limit
+	// is then refused before it is closed.
+	LargestValue int
 }
 
 // A session is one call of Run.
@@ -60,11 +65,23 @@ func Run(ctx context.Context, to Ring, from *snapshot.Reader) error {
 		return errlike.New(ErrRefused, "the snapshot needs a ring with --placement %v, but this ring uses %v", s.header.Placement, hello.Placement)
 	}
 	err = s.begin(ctx)
+	if s.state.Stage() == restoring.Checking {
+		if failed := s.reopen(ctx); s.state.Stage() != restoring.Open {
+			return errlike.New(ErrUnfinished, "%w; reopen the ring: %v", err, failed)
+		}
+	}
 	if err == nil {
 		err = s.load(ctx, from)
 	}
+	var lacking string
+	if err == nil {
+		lacking, err = s.awaitReplicas(ctx)
+	}
 	if err == nil {
 		err = s.finish(ctx)
+	}
+	if err == nil && lacking != "" && s.Degraded != nil {
+		s.Degraded(lacking)
 	}
 	if err != nil && s.state.Stage() != restoring.Open && !errors.Is(err, ErrRefused) {
 		return errlike.New(ErrUnfinished, "%w", err)
@@ -91,12 +108,15 @@ func (s *session) begin(ctx context.Context) error {
 		return s.enter(ctx, restoring.Loading, s.header.ID)
 	case same:
 		return errlike.New(ErrRefused, "the ring has already been restored from this snapshot; to return to the snapshot again, start a new ring")
-	case s.state.Stage() == restoring.Checking:
-		if err := s.enter(ctx, restoring.Open, 0); err != nil {
-			return err
-		}
 	}
 	return errlike.New(ErrRefused, "the ring is not empty: it has keys, recently deleted keys or revoked tokens; start a new ring with empty data directories")
+}
+
+// reopen ends the stage Checking after begin has failed, even if it was interrupted. The ring may have clients' keys.
+func (s *session) reopen(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	return s.enter(ctx, restoring.Open, 0)
 }
 
 // check asks all servers for their state and their limits, and reports whether any has records.
@@ -125,6 +145,9 @@ func (s *session) check(ctx context.Context) (hasRecords bool, err error) {
 		s.maxBatch = min(s.maxBatch, int(m.GetMaxBatchBytes()))
 		return nil
 	})
+	if tooLarge := s.checkValue(s.LargestValue); err == nil && !hasRecords && tooLarge != nil {
+		err = errlike.New(ErrRefused, "%w", tooLarge)
+	}
 	return hasRecords, err
 }
 

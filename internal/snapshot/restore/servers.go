@@ -87,25 +87,33 @@ func call[Q, A any](
 // is down. The order is fixed, so the first server decides between two concurrent restores.
 func (s *session) onAll(ctx context.Context, f func(addr string) error) error {
 	return retry(ctx, func() error {
-		members, err := s.Client.Ring(ctx, nil)
+		addrs, err := s.members(ctx)
 		if err != nil {
 			return err
 		}
-		var addrs []string
-		for _, m := range members {
-			if m.Err != nil { // from this machine, the address may even lead to another ring
-				return m.Err
-			}
-			addrs = append(addrs, m.Node.Addr)
-		}
-		slices.Sort(addrs)
-		for _, addr := range slices.Compact(addrs) {
+		for _, addr := range addrs {
 			if err := f(addr); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// members returns the sorted addresses of the ring's servers, provided that all of them respond.
+func (s *session) members(ctx context.Context) (addrs []string, _ error) {
+	members, err := s.Client.Ring(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range members {
+		if m.Err != nil { // from this machine, the address may even lead to another ring
+			return nil, m.Err
+		}
+		addrs = append(addrs, m.Node.Addr)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs), nil
 }
 
 // permanent lists the errors that waiting does not cure.
