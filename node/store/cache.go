@@ -36,6 +36,8 @@ type cache struct {
 	recordBytes     int64        // of all shards
 	storedKeys      func() int64 // the number of records in the store
 	hasRoom         func() bool  // reports whether the machine has memory for the cache to grow
+	firstLogs       []byte       // backs the logs that have not grown yet; nil if they start in memory
+	movedLogs       atomic.Int32 // the shards that have left firstLogs
 	shards          [cacheShards]cacheShard
 }
 
@@ -64,8 +66,9 @@ type cacheShard struct {
 	// The data is a disk value without its checksum and its version, which is in the slot. If only the head of a record
 	// is cached, and the record has an expiry time, the data is just that time. The entries from next to oldest have
 	// been evicted, and those from oldest to end remain from the previous pass over the log. The log can grow
-	// to the capacity of the slice.
+	// to the capacity of the slice, or of fullLog.
 	records           []byte
+	fullLog           []byte // where records moves when it grows; nil unless records is in firstLogs
 	next, oldest, end int
 	live              int // bytes that are needed for the entries to which slots refer
 }
@@ -112,6 +115,9 @@ func (c *cache) close() error {
 		s := &c.shards[i]
 		s.mu.Lock()
 		s.buckets, s.routes, s.records = nil, nil, nil
+		if s.fullLog != nil {
+			s.leaveFirstLogs()
+		}
 		s.mu.Unlock()
 	}
 	return release(c.memory)

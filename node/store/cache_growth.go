@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/maphash"
 	"unsafe"
 
@@ -15,6 +16,9 @@ import (
 //
 // The version index grows by linear hashing (Litwin, 1980), so no operation moves more than one bucket. A shard
 // consists of equal segments. A key has the same offset in any segment, and the low bits of its route select the segment.
+//
+// The logs of a large cache start next to each other, and move apart when they grow. Otherwise each shard would use a
+// fraction of a huge page. Depending on its mode, the kernel would then use no huge pages, or 256 MiB for a few records.
 
 // A cacheSize is the memory of the version index and of the record log, in bytes.
 type cacheSize struct{ index, records int64 }
@@ -45,13 +49,22 @@ func (c *cache) open(full, initial cacheSize) (err error) {
 	if c.memory, err = allocate(total*(bucketBytes+routeBytes) + cacheShards*logBytes); err != nil {
 		return err
 	}
+	firstBytes := min(logBytes, int(initial.records/cacheShards))
+	if logBytes >= 3*firstBytes { // both copies of the logs fit in the limit while they move
+		if c.firstLogs, err = allocate(cacheShards * firstBytes); err != nil {
+			return errors.Join(err, c.close())
+		}
+	}
 	c.segment, c.buckets, c.recordBytes = segment, segments*segment, full.records
 	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
 	logs := c.memory[total*(bucketBytes+routeBytes):]
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.cache = c
-		s.records = logs[i*logBytes:][:min(logBytes, int(initial.records/cacheShards)):logBytes]
+		s.records = logs[i*logBytes:][:firstBytes:logBytes]
+		if c.firstLogs != nil {
+			s.records, s.fullLog = c.firstLogs[i*firstBytes:][:firstBytes:firstBytes], s.records
+		}
 		s.buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&c.memory[0])), total)[i:]
 		if segments > 1 {
 			s.routes = unsafe.Slice((*[bucketSlots]byte)(c.memory[total*bucketBytes:]), total)[i:]
@@ -109,10 +122,26 @@ func (s *cacheShard) growIndex() {
 // growLog extends a log that is about to wrap around, unless three quarters of it are garbage.
 func (s *cacheShard) growLog() {
 	size := len(s.records)
-	if size == cap(s.records) || s.live < size/4 {
+	if size == max(cap(s.records), cap(s.fullLog)) || s.live < size/4 {
 		return
 	}
-	if room := s.cache.hasRoom(); room {
-		s.records = s.records[:min(size+size/8, cap(s.records))]
+	if room := s.cache.hasRoom(); !room {
+		return
+	}
+	if s.fullLog != nil {
+		copy(s.fullLog, s.records)
+		s.records = s.fullLog
+		s.leaveFirstLogs()
+	}
+	s.records = s.records[:min(size+size/8, cap(s.records))]
+}
+
+// leaveFirstLogs records that the shard no longer uses firstLogs. The last shard releases that memory.
+func (s *cacheShard) leaveFirstLogs() {
+	s.fullLog = nil
+	c := s.cache
+	if moved := c.movedLogs.Add(1); moved == cacheShards {
+		_ = release(c.firstLogs) // a failure only wastes the memory
+		c.firstLogs = nil
 	}
 }

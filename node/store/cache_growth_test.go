@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -71,6 +72,21 @@ func TestCacheGrowsWithItsData(t *testing.T) {
 		if cached < test.minCached || used > test.maxBytes {
 			t.Errorf("%+v: got %d records in %d bytes", test, cached, used)
 		}
+		if grown := test.minCached > 1000; grown != (c.firstLogs == nil) {
+			t.Errorf("%s: the first logs have %d bytes", test.name, len(c.firstLogs))
+		}
+	}
+}
+
+// If the kernel always uses huge pages, the first record of a shard makes a whole one resident.
+func TestLargeCacheStartsInFewHugePages(t *testing.T) {
+	const hugePage = 2 << 20
+	c, touched := openCache(t, 1<<20, 256<<20), make(map[uintptr]bool)
+	for i := range c.shards {
+		touched[uintptr(unsafe.Pointer(&c.shards[i].records[0]))/hugePage] = true
+	}
+	if most := int(initialCache.records/hugePage) + 1; len(touched) > most {
+		t.Errorf("the logs start in %d huge pages, want at most %d", len(touched), most)
 	}
 }
 

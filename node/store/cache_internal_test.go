@@ -29,6 +29,13 @@ func openCache(t *testing.T, indexBytes, recordBytes int64) *cache {
 // All keys share one small shard, so slots are reused and the log wraps around thousands of times.
 func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 	t.Run("fixed", func(t *testing.T) { checkLatestOrNothing(t, openCache(t, cacheShards*1000, cacheShards*2000), 50) })
+	t.Run("moving", func(t *testing.T) {
+		c := openGrowing(t, cacheSize{cacheShards * 1000, cacheShards * 6000})
+		checkLatestOrNothing(t, c, 50)
+		if got := c.movedLogs.Load(); got != 1 {
+			t.Errorf("%d logs have moved, want 1", got)
+		}
+	})
 	t.Run("growing", func(t *testing.T) {
 		c, calls := openGrowing(t, cacheSize{cacheShards * 8000, cacheShards * 4000}), 0
 		c.hasRoom = func() bool { calls++; return calls%1000 == 0 } // spreads the growth over the test
