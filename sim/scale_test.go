@@ -173,6 +173,27 @@ func TestFailoverTimesAmongNine(t *testing.T) {
 	}
 }
 
+// A readiness check soon turns to the other partners if the first one hangs, even if that one is known to be slow.
+func TestReadinessWithHungPartner(t *testing.T) {
+	skipUnderRace(t)
+	for _, servers := range []int{3, 9} {
+		w := dataCenter(t, servers, 1)
+		w.Host(1).Pause()
+		on(t, w.Host(0), w, func(p *node.Process) {
+			for range 10 {
+				p.HearRoundTrip(w.Host(1).Addr(), time.Second, 0)
+			}
+			for range servers { // each partner is the first one once
+				ctx, cancel := w.Host(0).Runtime().WithTimeout(context.Background(), 300*time.Millisecond)
+				if err := p.CheckQuorum(ctx); err != nil || ctx.Err() != nil {
+					t.Errorf("%d servers: the check returned %v, and its context has the error %v", servers, err, ctx.Err())
+				}
+				cancel()
+			}
+		})
+	}
+}
+
 // The background traffic of a server hardly grows with the ring. Each server checks its readiness every second, as
 // chordd does while it has clients. With -v, the test prints the table in docs/performance.md.
 func TestBackgroundTraffic(t *testing.T) {

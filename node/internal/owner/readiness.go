@@ -73,6 +73,10 @@ func (o *Owner) nextPartners(groups [][]kv.Member, partners []string) []string {
 	return first[:min(len(first), len(group)/2)]
 }
 
+// maxPatience limits the wait for the first partners. A few slow responses raise Env.Late to a second or more, which
+// would use up the timeout of a health check before the other partners have been asked.
+const maxPatience = 250 * time.Millisecond
+
 // patienceWith is Env.Late for some addresses, but assumes that a server without a measured round trip is near.
 func (o *Owner) patienceWith(addrs []string) (d time.Duration) {
 	for _, addr := range addrs {
@@ -82,7 +86,7 @@ func (o *Owner) patienceWith(addrs []string) (d time.Duration) {
 			d = max(d, o.Late([]ring.Ref{{Addr: addr}}))
 		}
 	}
-	return d
+	return min(d, maxPatience)
 }
 
 // ownGroups returns the replica sets that this server is a member of, as far as it knows.
