@@ -111,25 +111,25 @@ func testUpdate(t *testing.T) {
 func TestTransactionSizeLimit(t *testing.T) { memnet.Bubble(t, testTransactionSizeLimit) }
 
 func testTransactionSizeLimit(t *testing.T) {
-	value := make([]byte, 600_000)
+	value := make([]byte, 8<<20)
 	for i, c := range chord.Test(t, 2) {
-		update := func(n int) error {
+		update := func(n, size int) error {
 			keys := make([]string, n)
 			for k := range keys {
 				keys[k] = fmt.Sprintf("{big}%d.%d.%d", i, n, k)
 			}
 			return c.Update(t.Context(), func(tx *chord.Tx) (err error) {
 				for _, key := range keys {
-					err = errors.Join(err, tx.Put(key, value))
+					err = errors.Join(err, tx.Put(key, value[:size]))
 				}
 				return err
 			}, keys...)
 		}
-		if err := update(2); err != nil {
+		if err := update(2, 1_200_000); err != nil {
 			t.Errorf("2 values through server %d: %v", i, err)
 		}
-		for _, n := range []int{4, 10} { // 10 do not fit in a message
-			if err := update(n); err == nil || errors.Is(err, chord.ErrUnknown) || !strings.Contains(err.Error(), "keys and values total") {
+		for _, n := range []int{4, 5} { // 5 do not fit in a message
+			if err := update(n, len(value)); err == nil || errors.Is(err, chord.ErrUnknown) || !strings.Contains(err.Error(), "keys and values total") {
 				t.Errorf("%d values through server %d: got %v", n, i, err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testtier"
@@ -98,7 +99,7 @@ func TestLongCollections(t *testing.T) {
 	for i := range testtier.Pick(5_000, 50_000) {
 		fmt.Fprintf(&log, "RPUSH k e%d\nHSET h f%d e%d\n", i, i, i)
 	}
-	for i := range testtier.Pick(65, 80) { // 6.5 MB is just over the longest line that a plain value can need
+	for i := range testtier.Pick(65, 80) { // 6.5 MB is just over the longest line that a plain value of 1 MiB can need
 		fmt.Fprintf(&elements, `,"%0100000d"`, i)
 		fmt.Fprintf(&words, " %0100000d", i)
 	}
@@ -122,12 +123,20 @@ func TestLongCollections(t *testing.T) {
 			if err := json.Unmarshal([]byte(newWorld().must(t, "import", path, "--dry-run", "-o", "json")), &got); err != nil || got.Pairs != test.pairs || len(got.LeftOut) > 0 {
 				t.Errorf("%d pairs, left out %v, %v", got.Pairs, got.LeftOut, err)
 			}
+			// A dry run assumes the highest default limits, so it does not reach that length.
+			r, err := format.Open(strings.NewReader(test.file), format.Auto, lowestDefaults().readOptions(nil))
+			if err == nil {
+				err = r.Each(func(e format.Entry) error { return e.Err })
+			}
+			if err != nil {
+				t.Errorf("with the lowest limits: %v", err)
+			}
 		})
 	}
 	path := filepath.Join(t.TempDir(), "file")
-	writeText(t, path, `{"key":"k","value":"`+words.String()+`"}`+"\n")
+	writeText(t, path, `{"key":"k","value":"`+strings.Repeat("v", defaultLimits().valueBytes+1)+`"}`+"\n")
 	if code := newWorld().chord(t, "import", path, "--dry-run"); code != cli.ExitUsage {
-		t.Errorf("a plain value of several MB: exit code %d", code)
+		t.Errorf("a plain value above the limit: exit code %d", code)
 	}
 }
 

@@ -182,7 +182,7 @@ func TestDirRefuses(t *testing.T) {
 	}{
 		{"another cluster", nil, func(o *store.DirOptions) { o.Cluster = [16]byte{1} }, []string{"cluster 0500", "not 0100"}},
 		{"other vnodes", nil, func(o *store.DirOptions) { o.VNodes = 8 }, []string{"started with --vnodes 8", "Restart with --vnodes 4"}},
-		{"newer format", edit(`"format": 6`, `"format": 9`), nil, []string{"format 9", "newer version"}},
+		{"newer format", edit(`"format": 6`, `"format": 99`), nil, []string{"format 99", "newer version"}},
 		{"flipped digit", edit(`"incarnation": 1`, `"incarnation": 5`), nil, []string{"chord.json is corrupt", "checksum"}},
 		{"cut short", edit("\"vnodes\"", "\x00"), nil, []string{"chord.json is corrupt"}},
 		{"short id", edit(`"process": "`, `"process": "00`), nil, []string{"chord.json is corrupt"}},
