@@ -190,3 +190,20 @@ func TestLargestMulti(t *testing.T) {
 		}
 	})
 }
+
+// However high its COUNT is, a SCAN of the longest keys returns pages that fit in a reply.
+func TestScanOfLongestKeys(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		_, c := startRedisRing(t, 1, 1)
+		const keys = 5000
+		for i := range keys {
+			c.must("SET", fmt.Sprintf("%04096d", i), "v")
+		}
+		first := strings.Fields(c.do("SCAN", 0, "COUNT", 30_000))
+		rest := strings.Fields(c.do("SCAN", first[0], "COUNT", 30_000))
+		if first[0] == "0" || rest[0] != "0" || len(first)+len(rest) != keys+2 {
+			t.Errorf("got pages of %d and %d keys", len(first)-1, len(rest)-1)
+		}
+	})
+}

@@ -188,11 +188,12 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 }
 
 // page scans from a cursor until count keys match like. It returns the names of those that have the given type, and the
-// next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped or deleted keys.
+// next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped or deleted keys,
+// and well before its names exceed the limit for a reply.
 func (s *session) page(ctx context.Context, cursor uint64, count int, like func([]byte) bool, form string) (names [][]byte, next uint64, err error) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
-	seen, read, listings, last := 0, 0, 0, cursor
+	seen, read, size, listings, last := 0, 0, 0, 0, cursor
 	wanted := func(key []byte) bool { return s.mine(key) && like(key) }
 	opts := rpc.ScanOptions{Bare: true, Page: min(count+1, 512)}
 	opts.Only = func(key []byte) bool {
@@ -208,13 +209,14 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 	}
 	err = s.door.keys.Scan(ctx, s.rangeFrom(cursor), node.Cursor{}, opts, func(r node.Record) error {
 		at, ok := s.cursorAt(r.Place), wanted(r.Key)
-		if at != last && (read >= count || !ok) {
+		if at != last && (read >= count || size >= maxNames/2 || !ok) {
 			next = at
 			return errEnough
 		}
 		read++
 		if last = at; ok && (form == "" || form == redis.TypeName(r.Form)) {
 			names = append(names, r.Key[len(s.prefix()):])
+			size += len(r.Key)
 			return quota.Acquire(ctx, len(r.Key)+redis.ItemBytes)
 		}
 		return nil
