@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 )
@@ -74,7 +75,7 @@ const redial = 300 * time.Millisecond
 
 // send makes a call.
 func (b *Bus) send(addr string, q *chordv1.RelayRequest) (answer *chordv1.RelayResponse, err error) {
-	ctx, cancel := context.WithTimeout(b.life, patience)
+	ctx, cancel := context.WithTimeout(b.life, patience+dataformat.TransferTime(q.SizeVT()))
 	defer cancel()
 	for began := time.Now(); ; time.Sleep(redial / 10) {
 		answer, err = b.setup.Peers.Relay(ctx, addr, q)

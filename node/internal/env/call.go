@@ -145,7 +145,7 @@ func (e *Env) verify(peer ring.Ref) {
 }
 
 // deadlines provides contexts that end after Timeout, or up to a sixteenth of Timeout later. RPCs on the data path
-// share these contexts, because a timer per RPC would cost as much as the rest of the RPC.
+// share these contexts, because a timer per RPC would cost as much as the rest of the RPC. Env.Transit adds to Timeout.
 type deadlines struct {
 	Timeout time.Duration
 	current atomic.Pointer[sharedContext]
@@ -153,7 +153,8 @@ type deadlines struct {
 
 type sharedContext struct {
 	context.Context
-	until time.Time // RPCs that start before this time may use the context
+	until time.Time     // RPCs that start before this time may use the context
+	delay time.Duration // what Env.Transit has added
 }
 
 // Get returns a shared context. The context also ends when the server stops.
@@ -161,12 +162,12 @@ func (d *deadlines) Get(e *Env) context.Context { return d.At(e, e.Steady()) }
 
 // At is like Get for a caller that has just read Env.Steady.
 func (d *deadlines) At(e *Env, now time.Time) context.Context {
-	c := d.current.Load()
+	c, delay := d.current.Load(), e.Transit.Delay()
 	// The current time can precede the creation of the context if the clock was set back.
-	usable := c != nil && now.Before(c.until) && !now.Before(c.until.Add(-d.Timeout/16))
+	usable := c != nil && c.delay == delay && now.Before(c.until) && !now.Before(c.until.Add(-d.Timeout/16))
 	if !usable {
-		ctx, _ := e.Runtime.WithTimeout(e.Context, d.Timeout+d.Timeout/16) // the timeout releases the context
-		c = &sharedContext{ctx, now.Add(d.Timeout / 16)}
+		ctx, _ := e.Runtime.WithTimeout(e.Context, d.Timeout+d.Timeout/16+delay) // the timeout releases the context
+		c = &sharedContext{ctx, now.Add(d.Timeout / 16), delay}
 		d.current.Store(c)
 	}
 	return c.Context
@@ -211,7 +212,12 @@ func (e *Env) CallSoon(ctx context.Context, to ring.Ref, f func(ctx context.Cont
 
 // Ask is like Call, but for an RPC that returns a result. The timeout is Config.ReplicaTimeout.
 func Ask[T any](ctx context.Context, e *Env, to ring.Ref, f func(ctx context.Context) (T, error)) (answer T, err error) {
-	err = e.Call(ctx, to, e.Config.ReplicaTimeout, func(ctx context.Context) error {
+	return AskLonger(ctx, e, to, 0, f)
+}
+
+// AskLonger is like Ask, but adds to the timeout.
+func AskLonger[T any](ctx context.Context, e *Env, to ring.Ref, extra time.Duration, f func(ctx context.Context) (T, error)) (answer T, err error) {
+	err = e.Call(ctx, to, e.Config.ReplicaTimeout+extra, func(ctx context.Context) error {
 		answer, err = f(ctx)
 		return err
 	})

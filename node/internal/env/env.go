@@ -32,6 +32,7 @@ type Env struct {
 	Sink            atomic.Pointer[feed.Sink] // of the change feed; nil while that has no readers
 	Began           time.Time
 	RecordDeadlines deadlines    // shared contexts for data RPCs to replicas
+	Transit         transit      // lengthens the timeouts of those RPCs
 	verifying       atomic.Bool  // JudgeRecords is checking whether a peer is alive
 	Ring            neighborhood // implemented by package overlay
 	Callbacks       callbacks    // nil if Peers has only blocking RPCs

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/internal/env"
@@ -16,6 +17,14 @@ import (
 
 // The Call methods send the RPCs of elections and repairs, each with its own deadline. ApplyAt, FetchFrom and the Start
 // methods send the RPCs of client operations, which share deadlines so that an operation needs no timer of its own.
+
+const (
+	// repairPatience multiplies the time that a repair or an election has for a large value. Several of them can share a
+	// link, and each must advance even where a write of that value would time out.
+	repairPatience = 4
+	// slowFetchTime is how long a timeout of CallFetch lengthens the next calls to the same server.
+	slowFetchTime = 10 * time.Minute
+)
 
 // CallGrant calls Grant on a replica, which may be this server. It fails without an RPC if the replica is suspected to
 // be down.
@@ -43,7 +52,10 @@ func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Pr
 
 // CallApply calls Apply on another server.
 func (r *Replica) CallApply(ctx context.Context, to kv.Member, by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
-	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Version, error) {
+	large := r.Transit.Begin(records)
+	defer r.Transit.End(large)
+	extra := max(r.Transit.Delay(), repairPatience*dataformat.TransferTime(large))
+	return env.AskLonger(ctx, r.Env, kv.RefOf(to), extra, func(ctx context.Context) ([]kv.Version, error) {
 		return r.Peers.Apply(ctx, to, by, records, replaces)
 	})
 }
@@ -53,6 +65,8 @@ func (r *Replica) ApplyAt(to kv.Member, by kv.Ballot, records []kv.Record) ([]kv
 	if to.Addr == r.Address {
 		return r.ApplyBy(by, records)
 	}
+	large := r.Transit.Begin(records)
+	defer r.Transit.End(large)
 	versions, err := r.Peers.Apply(r.RecordDeadlines.Get(r.Env), to, by, records, nil)
 	return versions, r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err)
 }
@@ -97,11 +111,20 @@ func checkFound(wants []kv.Want, found []kv.Found) error {
 	return nil
 }
 
-// CallFetch calls Fetch on another server.
+// CallFetch calls Fetch on another server. The size of the response is unknown, and an election must not wait long for a
+// disk that hangs. Only after a timeout does it therefore allow for the largest value.
 func (r *Replica) CallFetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
-	found, err := env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) ([]kv.Found, error) {
+	extra := r.Transit.Delay()
+	if r.slowFetches.Has(to.Addr, r.Steady()) {
+		extra += repairPatience * dataformat.TransferTime(r.Config.MaxValueBytes)
+	}
+	found, err := env.AskLonger(ctx, r.Env, kv.RefOf(to), extra, func(ctx context.Context) ([]kv.Found, error) {
 		return r.Peers.Fetch(ctx, to, by, wants)
 	})
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		now := r.Steady()
+		r.slowFetches.Add(to.Addr, now, now.Add(slowFetchTime))
+	}
 	return found, cmp.Or(err, r.placeFound(found))
 }
 

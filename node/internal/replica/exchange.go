@@ -146,6 +146,8 @@ func (r *Replica) ExchangeWith(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 func (r *Replica) exchangeAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	began := r.Runtime.Now()
 	asked := len(parts[0].Wants) > 0
+	large := r.Transit.BeginParts(parts)
+	defer r.Transit.End(large)
 	answers := r.Peers.(kv.Exchanger).Exchange(r.RecordDeadlines.Get(r.Env), to, parts)
 	if err := answers[0].Err; asked && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
 		r.RoundTrips.Observe(to.Addr, r.Runtime.Now().Sub(began))

@@ -39,6 +39,7 @@ type Replica struct {
 	Overseer overseer    // the server's owner.Owner
 
 	ClaimedBytes atomic.Int64 // see headroom.Report
+	slowFetches  env.Lapsing  // see CallFetch
 
 	Hooks    forced.Hooks
 	retiring atomic.Bool // a task is setting records aside

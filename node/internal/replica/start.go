@@ -17,7 +17,9 @@ func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, don
 		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })
 		return
 	}
+	large := r.Transit.BeginParts(parts)
 	r.Callbacks.StartExchange(r.RecordDeadlines.At(r.Env, r.Steady()), to, parts, mayWait, func(answers []kv.PartAnswer) {
+		r.Transit.End(large)
 		if answers[0].Err == nil {
 			r.Suspects.Drop(to.Addr)
 		}

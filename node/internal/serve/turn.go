@@ -29,6 +29,9 @@ type turn struct {
 
 	cells []*cell // the keys that the turn has used, in the order of first use
 	cellIndex
+	// replacedBytes counts the large values that single-key writes have read. Even a delete holds its key's value until
+	// the commit, so the sizes of the jobs do not bound a turn's memory.
+	replacedBytes int
 
 	// What the turn waits for after it has run, and how much of that has not ended yet.
 	commits  []*commit

@@ -42,7 +42,11 @@ func (t *turn) writeAll() {
 	if len(t.jobs) > 1 {
 		seen = make(map[kv.RequestID]bool, len(t.jobs))
 	}
-	for _, j := range t.jobs {
+	for i, j := range t.jobs {
+		if t.replacedBytes >= maxBatchBytes {
+			later = append(later, t.jobs[i:]...)
+			break
+		}
 		// A sender that gets no response sends its request again. The second attempt must find out what the first has
 		// done. Otherwise one could report a failed condition while the other takes effect (mutant.MessagesOverlap).
 		if seen[j.Request] && !mutant.MessagesOverlap.On() {
@@ -96,6 +100,9 @@ func (t *turn) writeOne(j *job, space *space) error {
 			return errLater
 		}
 		latest = &c.chain.records[len(c.chain.records)-1]
+	}
+	if len(latest.Value) > maxSpanBytes {
+		t.replacedBytes += len(latest.Value)
 	}
 	if latest.Form != kv.Plain && j.needsCheckpoint(latest) {
 		t.checkpoint(j.Key, j)

@@ -70,9 +70,9 @@ func deadServer(err error) bool {
 	return errors.Is(err, node.ErrUnreachable)
 }
 
-// send makes one attempt of an operation at a server, and gives up at the deadline. If direct is true, the server does
-// not forward the operation to another owner.
-func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline time.Time) (node.Result, error) {
+// send makes one attempt of an operation at a server, and gives up at the deadline, or at latest if a large reply is
+// arriving. If direct is true, the server does not forward the operation to another owner.
+func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline, latest time.Time) (node.Result, error) {
 	acquired := s.acquire()
 	if !acquired {
 		return node.Result{}, wire.Unreachable(s.addr, "connection closed", false)
@@ -88,20 +88,20 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, d
 	}
 	left := (time.Until(deadline) + time.Millisecond - 1).Milliseconds()
 	call := &wire.OpCall{Op: op, Direct: direct, LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32))}
-	result, err := s.call(ctx, call, deadline)
+	result, err := s.call(ctx, call, deadline, latest)
 	c.recordHealth(ctx, s, err)
 	return result, err
 }
 
 // call sends an operation over the network.
-func (s *server) call(ctx context.Context, call *wire.OpCall, deadline time.Time) (node.Result, error) {
+func (s *server) call(ctx context.Context, call *wire.OpCall, deadline, latest time.Time) (node.Result, error) {
 	op := &call.Op
 	if wire.LargeProgram(op) {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		return s.conn.RunLarge(ctx, call)
 	}
-	reply, err := s.ops.CallUntil(ctx, deadline, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
+	reply, err := s.ops.CallUntil(ctx, deadline, latest, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
 	if err != nil {
 		return node.Result{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -195,7 +196,7 @@ func (a *attempts) worthTrying(s *server) bool {
 func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
 	deadline := a.deadline
 	if repeatable(a.op, OutcomeUnknown) {
-		if d := now.Add(a.c.cfg.AttemptTimeout); d.Before(deadline) {
+		if d := now.Add(a.c.cfg.AttemptTimeout + dataformat.TransferTime(len(a.op.Value))); d.Before(deadline) {
 			deadline = d
 		}
 	}
@@ -211,7 +212,7 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 		// next attempt finds its result.
 		t.Stamp(&a.op, now, a.deadline)
 	}
-	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline)
+	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline, a.deadline)
 	switch {
 	case errors.Is(err, node.ErrOverdue): // the deadline had not passed here, so the cached ring time may be wrong
 		a.c.clock.reading.Store(nil)

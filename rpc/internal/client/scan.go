@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node"
@@ -21,7 +22,7 @@ import (
 type ScanOptions struct {
 	Level       node.Level            // consistency level for reading values; default node.LevelQuorum
 	Page        int                   // keys listed per request, or more where most keys are deleted; default 512, at most 1024
-	Concurrency int                   // values read concurrently and held in memory; default 64
+	Concurrency int                   // most values read concurrently and held in memory; default 64
 	Patience    time.Duration         // how long the scan may make no progress before it fails; default 30s
 	Bare        bool                  // omit the values
 	Only        func(key []byte) bool // selects the keys to return; default all
@@ -63,7 +64,7 @@ func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {
 	opts = opts.withDefaults()
-	s := &scan{c: c, arc: arc, opts: opts, fn: fn, page: opts.Page, pos: arc.After, start: time.Now()}
+	s := &scan{c: c, arc: arc, opts: opts, fn: fn, page: opts.Page, window: opts.Concurrency, pos: arc.After, start: time.Now()}
 	hello, err := c.Hello(ctx)
 	if err != nil {
 		return s.failed(err)
@@ -99,6 +100,7 @@ type scan struct {
 	sparse bool    // the next request asks the replicas to omit tombstones
 	dense  int     // how many more requests must not be sparse
 	page   int     // how many keys the next request lists
+	window int     // how many values may be read ahead; see deliver
 	pos    ring.ID // all keys up to this position are done
 	after  []byte  // the last key that is done, if a key range is partly done; its position is pos.Next()
 	done   bool
@@ -227,6 +229,9 @@ func (s *scan) progress() float64 {
 
 // deliver reads the values of the keys concurrently, and passes them to the caller's function in order. It advances the
 // cursor after each key, so a retry repeats none.
+//
+// Large values that are read together take much memory, and can all time out. After such a value, or a failed read, the
+// concurrency therefore starts again from one.
 func (s *scan) deliver(ctx context.Context, keys []listed) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
@@ -237,7 +242,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		err error
 	}
 	answers := make([]chan answer, len(keys)) // nil for a key that is not read
-	next := 0
+	next, ahead := 0, 0                       // ahead counts the undelivered keys before next that are not deleted
 	read := func() {
 		for next < len(keys) && keys[next].deleted { // deleted keys must not use up the concurrency
 			next++
@@ -247,6 +252,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		}
 		i := next
 		next++
+		ahead++
 		if !s.opts.Only(keys[i].key) || keyspace.KindOf(keys[i].key).Hidden() {
 			return
 		}
@@ -256,13 +262,18 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 			answers[i] <- answer{r, err}
 		})
 	}
-	for range s.opts.Concurrency {
-		read()
-	}
 	for i, k := range keys {
+		for ahead < s.window && next < len(keys) {
+			read()
+		}
 		var a answer
 		if answers[i] != nil {
 			a = <-answers[i]
+		}
+		if a.err != nil || len(a.Value) > dataformat.LargeTransfer {
+			s.window = 1
+		} else if answers[i] != nil {
+			s.window = min(s.window+1, s.opts.Concurrency)
 		}
 		if a.err != nil {
 			return a.err
@@ -277,7 +288,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		}
 		s.after, s.pos = k.key, k.id.Prev()
 		if !k.deleted {
-			read()
+			ahead--
 		}
 	}
 	return nil

@@ -82,6 +82,7 @@ type waiter[C batchCall, R batchReply] struct {
 	call    C
 	bytes   int
 	until   time.Time // the deadline; zero if only the caller's context limits the call
+	latest  time.Time // replaces an earlier until while a large message is arriving
 	seq     uint64
 	state   waiterState
 	reply   R
@@ -136,14 +137,15 @@ func newBatcher[C batchCall, R batchReply](
 // Call sends c and waits for its reply. bytes is the approximate encoded size of c. If ctx ends first, the sender may
 // still read c after Call has returned, so the caller must never modify the slices in c again.
 func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
-	return b.CallUntil(ctx, time.Time{}, c, bytes)
+	return b.CallUntil(ctx, time.Time{}, time.Time{}, c, bytes)
 }
 
 // CallUntil is like Call, but also fails the call at the given deadline. That is cheaper than a context with a
-// deadline, because all calls share one timer; see expireCalls.
-func (b *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
+// deadline, because all calls share one timer; see expireCalls. While a large message is arriving, the call may wait
+// until latest instead: that message may be its reply, and another attempt would only repeat the transfer.
+func (b *batcher[C, R]) CallUntil(ctx context.Context, until, latest time.Time, c C, bytes int) (reply R, err error) {
 	w := b.waiters.Get().(*waiter[C, R])
-	w.call, w.bytes, w.until, w.state, w.pace = c, bytes, until, queued, balanced
+	w.call, w.bytes, w.until, w.latest, w.state, w.pace = c, bytes, until, latest, queued, balanced
 	if err := b.enqueue(ctx, bytes, w); err != nil {
 		return reply, err
 	}

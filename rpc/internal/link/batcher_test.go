@@ -280,7 +280,7 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 			for i := range calls {
 				go func() {
 					call := new(wire.OpCall)
-					reply, err := g.CallUntil(t.Context(), began.Add(time.Duration(i%2+1)*expiryInterval), call, 1)
+					reply, err := g.CallUntil(t.Context(), began.Add(time.Duration(i%2+1)*expiryInterval), time.Time{}, call, 1)
 					switch {
 					case err != nil && (!errors.Is(err, node.ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded)):
 						t.Errorf("late: got %v", err)
@@ -315,7 +315,7 @@ func TestGatherEndsCallsInTime(t *testing.T) {
 		t.Logf("%d of the calls were answered", answered)
 		stuck := g.start(t.Context(), 1, 1) // which the peer does not read
 		began := time.Now()
-		_, err := g.CallUntil(t.Context(), began.Add(time.Second), new(wire.OpCall), 1)
+		_, err := g.CallUntil(t.Context(), began.Add(time.Second), time.Time{}, new(wire.OpCall), 1)
 		if took := time.Since(began); !errors.Is(err, wire.ErrNotSent) || !errors.Is(err, context.DeadlineExceeded) || took > time.Second+expiryInterval {
 			t.Errorf("not sent: got %v after %v", err, took)
 		}

@@ -24,11 +24,13 @@ func (b *batcher[C, R]) expireCalls() {
 	b.tasks.Add(1) // so that no callback runs after Close has returned
 	defer b.tasks.Done()
 	pending := false // whether a call may expire in the future
+	arriving := b.conn != nil && b.conn.arriving.Load()
 	expired := func(w *waiter[C, R]) bool {
 		if w.state == abandoned || !w.expires() {
 			return false
 		}
-		ended := w.context().Err() != nil || (!w.until.IsZero() && !now.Before(w.until))
+		extended := arriving && now.Before(w.latest)
+		ended := w.context().Err() != nil || (!w.until.IsZero() && !now.Before(w.until) && !extended)
 		pending = pending || !ended
 		return ended
 	}
