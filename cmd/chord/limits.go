@@ -65,12 +65,12 @@ func (l limits) checkLarge(p format.Pair) error {
 	for _, item := range items {
 		longest = max(longest, len(item))
 	}
-	return l.checkElement(p.Form, longest)
+	return l.checkElement(p.Key, p.Form, longest)
 }
 
-// checkElement checks the size of an item of a collection that is stored in pages.
-func (l limits) checkElement(form node.Form, size int) error {
-	if most := l.valueBytes - l.keyBytes - 64; size > most {
+// checkElement checks the size of an item of a collection that is stored in pages, each of which holds the key.
+func (l limits) checkElement(key []byte, form node.Form, size int) error {
+	if most := l.valueBytes - len(key) - 64; size > most {
 		return tooLong("an element of the "+form.String(), size, most)
 	}
 	return nil
