@@ -95,6 +95,9 @@ func TestWayBackNamesLargeKeys(t *testing.T) {
 		for _, write := range append(writes, []any{"APPEND", "grows", "v"}, []any{"PUBLISH", "channel", large}) {
 			c.want("until the ring uses data format 9", write...)
 		}
+		other := newRedisClient(t, visit(t, r[1].Doors()[0])) // one of the servers must relay the owner's reason
+		other.must("SELECT", 16)
+		other.want("until the ring uses data format 9", "SET", long, "v")
 		early := client(t, r[1].Addr())
 		if _, err := early.Put(t.Context(), []byte(long), []byte(large), node.LevelQuorum); !errors.Is(err, node.ErrInvalid) {
 			t.Errorf("in format 8: got %v", err)

@@ -190,10 +190,11 @@ func closedOf(err error) (e *node.ClosedError) {
 
 const maxErrorText = 4 << 10 // bytes; HTTP/2 trailers are limited
 
-// Clip truncates a human-readable text so that it fits in a response, and replaces invalid UTF-8.
+// Clip shortens a human-readable text so that it fits in a response, and replaces invalid UTF-8. It keeps both ends,
+// because the cause of an error follows its key, which may be longer than the limit.
 func Clip(text string) string {
 	if len(text) > maxErrorText {
-		text = strings.ToValidUTF8(text[:maxErrorText], "") + "..."
+		text = strings.ToValidUTF8(text[:maxErrorText/2]+"..."+text[len(text)-maxErrorText/2:], "")
 	}
 	return strings.ToValidUTF8(text, "\uFFFD") // protobuf strings and HTTP/2 trailers require UTF-8, but keys may be binary
 }
