@@ -19,7 +19,8 @@ const (
 )
 
 // outbox holds the messages that a peer has not acknowledged. A message leaves it only by being acknowledged, by being
-// recorded in missed, or with the subscribers of a peer that has restarted. The lock of the Bus protects it.
+// recorded in missed, with the subscribers of a peer that has restarted, or with a failed call to an outdated peer. The
+// lock of the Bus protects it.
 type outbox struct {
 	posts     []*post
 	waiting   int                   // bytes of posts

@@ -1,6 +1,7 @@
 package channels_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -153,4 +154,33 @@ func TestOverflowIsReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+// outdatedWire sends the requests of release ec927ce1.
+type outdatedWire struct{ wire }
+
+func (c outdatedWire) Relay(ctx context.Context, to string, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
+	q.Divisible = false
+	return c.wire.Relay(ctx, to, q)
+}
+
+// A server of release ec927ce1 may not recognize a repeated call, so it is sent each message only once.
+func TestNoRepetitionForLastRelease(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		w, sent := newWorld(t, 1), new(ear)
+		old := channels.New(channels.Setup{Addr: "old", Process: place{w, "old"}, Peers: outdatedWire{wire{w, "old"}}})
+		defer old.Close()
+		w.buses["old"] = old
+		w.spoil = func(q *chordv1.RelayRequest) bool {
+			for _, m := range q.GetPublications() {
+				sent.Hear(&channels.News{Message: &channels.Message{Text: m.GetMessage()}})
+			}
+			return len(q.GetPublications()) > 0
+		}
+		listen(t, old, channels.Channel, "a")
+		publish(w.buses["p00"], "a", "1")
+		publish(w.buses["p00"], "a", "2")
+		time.Sleep(time.Minute)
+		hears(t, sent, "1", "2")
+	})
 }

@@ -21,6 +21,7 @@ type peer struct {
 	next     time.Time
 	pause    time.Duration // between calls while it is down
 	around   []string      // whom it knows
+	outdated bool          // it runs release ec927ce1; see leaveOut
 
 	// What its clients want to hear.
 	process uint64
@@ -148,6 +149,10 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResp
 func (b *Bus) leaveOut(p *peer) {
 	for _, post := range p.posts {
 		post.answer(0)
+	}
+	// Release ec927ce1 forgets a server as soon as it cannot reach it, and would then deliver a repeated call again.
+	if p.outdated {
+		p.acknowledge(nil)
 	}
 	if len(p.unsettled.GetPublications()) == 0 {
 		p.abandonRequest()

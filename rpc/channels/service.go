@@ -85,7 +85,7 @@ func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, er
 	if q.GetTurn() <= p.turn {
 		return nil, errLate
 	}
-	p.turn, p.contact = q.GetTurn(), time.Now()
+	p.turn, p.contact, p.outdated = q.GetTurn(), time.Now(), !q.GetDivisible()
 	answer := &chordv1.RelayResponse{Unaware: !p.hear(q.GetWants())}
 	if p.down { // it is there, after all
 		p.down, p.pause, p.ask = false, 0, true
