@@ -68,7 +68,7 @@ func TestManyShortNotices(t *testing.T) {
 			kept++
 		}
 	}
-	if most := (memory - 2*size - notices*48) / (notices * 16); kept > most {
+	if most := (memory - 2*size - notices*48) / (notices * 16); kept == 0 || kept > most {
 		t.Errorf("%d slow clients were kept, there is room for %d", kept, most)
 	}
 }
