@@ -22,7 +22,7 @@ func New(limit int, onRefusal func()) *Budget { return &Budget{limit: limit, onR
 func (b *Budget) Limit() int { return b.limit }
 
 // Reserve returns how many connections a port may have even if other ports have used up the budget. An application that
-// leaks connections to one port therefore locks out neither operators nor Sentinel discovery.
+// leaks connections to one port therefore does not close the others completely.
 func (b *Budget) Reserve() int { return min(max(b.limit/128, 2), b.limit) }
 
 // PerHolder returns how many connections may use the tokens of one name, so that some remain for other names.

@@ -46,6 +46,7 @@ type connLimiter struct {
 	mu      sync.Mutex
 	open    map[*clientConn]struct{} // excludes connections that turned out to come from servers
 	clients int                      // how many of the open connections are clients
+	holders map[string]int           // open connections by access.Grant.ID; see holders.go
 }
 
 // clientConn is an accepted connection. In a plaintext ring it is also the AuthInfo of its RPCs.
@@ -61,7 +62,7 @@ type clientConn struct {
 func newConnLimiter(maxClients int) *connLimiter {
 	return &connLimiter{
 		TransportCredentials: insecure.NewCredentials(), maxClients: maxClients, open: make(map[*clientConn]struct{}),
-		share: connlimit.New(maxClients, nil).NewPort(),
+		share: connlimit.New(maxClients, nil).NewPort(), holders: make(map[string]int),
 	}
 }
 

@@ -118,3 +118,35 @@ func TestSharedBudget(t *testing.T) {
 		}
 	})
 }
+
+// One token name cannot fill the ring's port, even if the budget of all ports is much larger than that port's limit.
+func TestHolderLeavesRoom(t *testing.T) {
+	keys := access.NewKeys([]access.Secret{{1}})
+	guard := access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
+	g := New("", guard, nil, 640, zerolog.Nop())
+	g.Share(connlimit.New(100_000, nil))
+	login := func(name string, want error) *session {
+		t.Helper()
+		token, err := keys.NewToken(access.Grant{Role: access.Operator, Name: name}, time.Now(), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, _ := net.Pipe()
+		s := &session{port: g.port, conn: conn, idle: time.NewTimer(time.Hour)}
+		if _, err := s.verify(token.Text()); !errors.Is(err, want) {
+			t.Fatalf("%s: got %v, want %v", name, err, want)
+		}
+		return s
+	}
+	var last *session
+	for range 560 {
+		last = login("app", nil)
+	}
+	login("app", access.ErrCrowded)
+	login("alice", nil)
+	last.leave()
+	login("app", nil)
+	if got := len(guard.Visits()); got != 561 {
+		t.Errorf("the guard has %d connections, want 561", got)
+	}
+}

@@ -76,6 +76,7 @@ func (s *session) leave() {
 	}
 	for _, v := range s.visits {
 		s.port.guard.Leave(v)
+		s.port.limiter.releaseHolder(&v.Token.Grant)
 	}
 	s.visits, s.left = nil, true
 	if s.client != nil {
@@ -161,10 +162,15 @@ func (s *session) verify(token string) (*access.Token, error) {
 		return &t, &access.Refusal{Text: fmt.Sprintf("this connection has already presented %d tokens, which is the limit", maxTokensPerConn), Err: access.ErrCrowded}
 	}
 	v, err := guard.Enter(t, s.conn.RemoteAddr().String(), func() { _ = s.conn.Close() })
-	if err == nil {
-		s.visits = append(s.visits, v)
+	if err != nil {
+		return &t, err
 	}
-	return &t, err
+	if err := s.port.limiter.admitHolder(&t.Grant); err != nil {
+		guard.Leave(v)
+		return &t, err
+	}
+	s.visits = append(s.visits, v)
+	return &t, nil
 }
 
 // Authenticated reports whether an RPC has a session. Otherwise SpeaksFor and SpeaksBy always succeed.
