@@ -216,3 +216,17 @@ tests:
             exp_annotations:
               summary: r is behind, and has made no progress for 2m 0s
               description: 'Run chord doctor to see the last error, and check that server''s disk, network and log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
+
+  - interval: 30s
+    input_series:
+      - {series: 'chord_refused_clients_total{job="c",instance="a"}', values: '0x10 3x20'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: ChordClientsRefused, exp_alerts: []}
+      - eval_time: 7m
+        alertname: ChordClientsRefused
+        exp_alerts:
+          - exp_labels: {severity: now, job: c, instance: a}
+            exp_annotations:
+              summary: a is refusing clients because it has too many connections
+              description: 'Shrink the connection pools of the applications, or raise the server''s open-file limit. See https://github.com/chordkv/chord/blob/main/docs/limits.md#connections-and-memory'
+      - {eval_time: 12m, alertname: ChordClientsRefused, exp_alerts: []}

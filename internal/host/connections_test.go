@@ -64,6 +64,9 @@ func TestPortsShareConnections(t *testing.T) {
 		if got, want := len(fill(p.Doors()[2])), p.connections.Reserve(); got != want {
 			t.Errorf("another port served %d clients, want %d", got, want)
 		}
+		if got := p.refused.Load(); got != 2 {
+			t.Errorf("%d refusals were counted, want 2", got)
+		}
 		put(t, cfg.Listen, "key", "value")
 		if r := examine(); len(r.Findings) == 0 || r.Findings[0].ID != "connections" {
 			t.Errorf("got %+v", r)

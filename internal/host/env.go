@@ -26,6 +26,7 @@ type env struct {
 	started time.Time
 
 	connections *connlimit.Budget // of the clients of all ports
+	refused     atomic.Uint64     // clients, because of any limit on connections
 
 	log         zerolog.Logger
 	logThrottle telemetry.Throttle

@@ -58,7 +58,7 @@ groups:
           summary: '{{ $labels.instance }} is out of space, so its writes go to other servers or are rejected'
           description: 'Free up or add space, or add a server. See https://github.com/chordkv/chord/blob/main/docs/operations.md#full-disk'
       - alert: ChordClientsRefused
-        expr: 'sum by (instance, job) (increase(chord_door_refused_connections_total[5m])) > 0'
+        expr: 'increase(chord_refused_clients_total[5m]) > 0'
         labels: {severity: now}
         annotations:
           summary: '{{ $labels.instance }} is refusing clients because it has too many connections'

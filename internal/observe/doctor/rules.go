@@ -142,7 +142,7 @@ func Rules() []Rule {
 			Do:      "Shrink the connection pools of the applications, or raise the server's open-file limit.",
 			Section: "limits.md#connections-and-memory",
 			Alerts: []Alert{{
-				Name: "ChordClientsRefused", Expr: "sum by (instance, job) (increase(chord_door_refused_connections_total[5m])) > 0",
+				Name: "ChordClientsRefused", Expr: "increase(chord_refused_clients_total[5m]) > 0",
 				Summary: "{{ $labels.instance }} is refusing clients because it has too many connections",
 			}},
 		},
