@@ -22,6 +22,9 @@ type round struct {
 	announces bool
 	// announced holds the queues of such a round: its own, and all others in which its client has an announcement due.
 	announced []*waitQueue
+	// spared holds, by group, the consumers of a stream that make no attempt; see fewConsumers. The leader deletes each
+	// group that it finds without new entries.
+	spared map[string][]*waiter
 	// covers is the moment up to which the round sees all writes. It is 0 if clients of a stream remain untried.
 	covers moment
 }
@@ -49,7 +52,8 @@ func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
 	}
 	q.due, q.changed, q.running = false, false, true
 	if q.stream {
-		if r.waiters = q.takeUntried(); len(q.untried) == 0 {
+		q.takeUntried(r)
+		if len(q.untried) == 0 {
 			r.covers = q.touched
 		}
 		return r, false
@@ -114,6 +118,10 @@ func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
 		}
 	}
 	q.running, q.backlog = false, q.found && served == len(r.waiters)
+	if len(r.spared) > 0 {
+		q.retrySpared(r)
+		q.backlog, r.covers = true, 0
+	}
 	if !r.announces && (q.stream || served < len(r.waiters)) {
 		q.tried = max(q.tried, r.covers)
 	}

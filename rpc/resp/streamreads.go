@@ -48,8 +48,12 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	for i, key := range c.Keys {
 		names[i] = c.prefix + string(key)
 	}
+	probes := s.probeStreams(c, names, together)
 	// An error in a later stream must not follow a delivery from an earlier one, which the client would never see.
 	for i := 0; i < len(names) && r.Grouped && !together; i++ {
+		if probes[i].valid {
+			continue
+		}
 		replies, err := s.attempt(names[i], []*blockedCommand{c}, []program.Step{c.streamStep(program.Check, i, i+1)})
 		if err != nil {
 			return nil, err
@@ -63,6 +67,10 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	}
 	var found [][]byte
 	for from := 0; from < len(names); from += width {
+		if p := probes[from]; p.drained && !r.Grouped { // a group must record the consumer's attempt
+			r.IDs[from] = p.after
+			continue
+		}
 		reply, err := s.firstRead(c, names[from], from, from+width)
 		switch failed := err != nil || isErrorReply(reply); {
 		case failed && (len(found) == 0 || !r.Grouped), errors.Is(err, node.ErrUnknown): // see addOtherStreams
@@ -87,7 +95,11 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 func (s *session) addOtherStreams(c *blockedCommand, names []string, width int, reply []byte) ([]byte, error) {
 	woken := c.index(c.servedBy)
 	replies := make([][]byte, len(names))
+	probes := s.probeStreams(c, names, width > 1)
 	for from := 0; from < len(names); from += width {
+		if probes[from].drained {
+			continue
+		}
 		var steps []program.Step
 		var places []int
 		for i := from; i < from+width; i++ {
@@ -169,12 +181,21 @@ func (s *session) leadStreams(r *round, replies [][]byte) error {
 		if !bytes.HasPrefix(reply, []byte("+")) { // see hasEntries
 			replies[i] = reply
 		}
+		if read := commands[i].stream; err == nil && len(reply) == 0 && read.Grouped {
+			delete(r.spared, string(read.Group))
+		}
 	}
 	return err
 }
 
 // The clients of a stream wait for different things: an ID, or an entry for their group. One that finds nothing says
 // nothing about the next, so a queue tries each of its clients once after every change of the key.
+//
+// Consumers of one group are the exception: if one finds nothing, so would the others. Each poll of a consumer can
+// change the key, so n idle consumers would otherwise cause n² attempts.
+
+// fewConsumers is how many consumers of each group a round tries, unless the previous round has left entries.
+const fewConsumers = 4
 
 // retryAll makes all clients of a stream's queue untried. If they do not fit in one round, those that are already
 // untried stay in front, so that frequent changes cannot starve them.
@@ -199,14 +220,37 @@ func (q *waitQueue) retry(clients []*waiter) {
 	}
 }
 
-// takeUntried removes the clients of the next round from the untried ones.
-func (q *waitQueue) takeUntried() (waiters []*waiter) {
+// takeUntried moves the clients of the next round from the untried ones to r.waiters and r.spared.
+func (q *waitQueue) takeUntried(r *round) {
+	taken, consumers := 0, make(map[string]int)
 	for _, w := range q.untried {
-		if w.inRound || len(waiters) == q.size {
+		read := w.command.stream
+		if group := read.Group; read.Grouped && !q.backlog && consumers[string(group)] >= fewConsumers {
+			if r.spared == nil {
+				r.spared = make(map[string][]*waiter)
+			}
+			r.spared[string(group)] = append(r.spared[string(group)], w)
+			taken++
+			continue
+		}
+		if w.inRound || len(r.waiters) == q.size {
 			break
 		}
-		w.inRound, waiters = true, append(waiters, w)
+		if read.Grouped {
+			consumers[string(read.Group)]++
+		}
+		w.inRound, r.waiters = true, append(r.waiters, w)
+		taken++
 	}
-	q.untried = slices.Delete(q.untried, 0, len(waiters))
-	return waiters
+	q.untried = slices.Delete(q.untried, 0, taken)
+}
+
+// retrySpared puts the consumers of the groups that may have more entries back in front of the untried clients.
+func (q *waitQueue) retrySpared(r *round) {
+	later := q.untried
+	q.untried = nil
+	for _, consumers := range r.spared {
+		q.retry(consumers)
+	}
+	q.retry(later)
 }

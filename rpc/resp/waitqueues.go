@@ -75,7 +75,7 @@ type waitQueue struct {
 	progress chan struct{} // closed when a round ends or a client leaves; may be nil
 
 	// See widepops.go.
-	backlog bool      // the last round has served all its clients, and the key still exists
+	backlog bool      // the last round has served all its clients, or all of one group, and the key still exists
 	claimed time.Time // until when the owner keeps a standing claim of this server
 	missing moment    // the start of the last survey that did not find the key
 	survey  *survey   // the latest, while it is in flight
