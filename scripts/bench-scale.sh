@@ -54,10 +54,10 @@ compare() {
   cat "$dir/out"
 }
 
-# preload SIDE KEYS writes the keys of the workloads.
+# preload SIDE KEYS [PORT [FLAG...]] writes the keys of the workloads.
 preload() {
-  include "$1" $any_port
-  generate -rounds 1 -keys "$2" load
+  include "$1" "${3:-$any_port}"
+  generate -rounds 1 -keys "$2" "${@:4}" load
 }
 
 # baseline PROGRAM reports whether a row should run that program, and prints its version.
@@ -201,6 +201,75 @@ row_clients() {
   processes=1 include new $any_port
   compare -rounds 1 -clients 10000 crowd
   echo "10000 clients were connected to one port, and all were served"
+}
+
+# footprint SIDE LABEL waits for --settle, and prints the highest disk use and resident memory among the servers.
+footprint() {
+  local disk pages
+  sleep "$settle"
+  disk=$(du -sm "$dir"/data/* | sort -n | awk 'END { print $1 }') || true # a compaction may delete a file that du has listed
+  pages=$(consumed "$1" | sort -nk 2 | awk 'END { print $2 }')
+  echo "$1: $2: disk $disk MiB, memory $((pages * $(getconf PAGESIZE) >> 20)) MiB"
+}
+
+row_footprint() {
+  local keys=${given_keys:-1000000} side
+  for side in $builds; do
+    restart
+    found "$side" "$side"
+    footprint "$side" empty
+    fill "$side" # the values of preload would compress to almost nothing
+    footprint "$side" "$keys values"
+  done
+}
+
+row_single() {
+  local duration=${duration:-1}
+  found new new
+  echo "new is a single-shard database"
+  compare -system "new;$(addresses new $single_port)" -system "ordinary;$(addresses new $any_port)" -keys "$keys" jobs set16 get16
+}
+
+# request SIDE WANT sends the commands on its input, one per line, to a single-shard database. It prints the seconds until
+# the first integer reply, which must be WANT.
+request() {
+  local began reply
+  awk '{ printf "*%d\r\n", NF; for (i = 1; i <= NF; i++) printf "$%d\r\n%s\r\n", length($i), $i }' >"$dir/request"
+  began=$EPOCHREALTIME
+  {
+    cat "$dir/request" >&3 & # the server may stop reading until its replies have been read
+    reply=$(timeout 60 grep -m 1 '^[-:]' <&3) || true
+  } 3<>"/dev/tcp/127.0.0.1/$((ports[$1] + single_port))"
+  [ "$reply" = ":$2"$'\r' ] || fail "got ${reply:-no reply}, want :$2"
+  awk '{ printf "%.1f", $2 - $1 }' <<<"$began $EPOCHREALTIME"
+}
+
+# transaction SIDE WANT LABEL times the request on its input, and then a write to another key.
+transaction() {
+  local reply further
+  reply=$(request "$1" "$2")
+  further=$(request "$1" 1 <<<"INCR probe$EPOCHREALTIME")
+  echo "$1: $3: reply $reply s, further wait $further s"
+}
+
+# multi KEYS FORMAT prints a transaction with one command for each key.
+multi() { echo MULTI && seq -f "$2" 0 $(($1 - 1)) && echo EXEC; }
+
+row_transactions() {
+  local keys=${given_keys:-200000} side values
+  values=$(((keys + 199) / 200))
+  for side in $builds; do
+    restart
+    found "$side" "$side"
+    await_steady
+    preload "$side" "$keys" $single_port
+    echo "DEL $(seq -s ' ' -f k%.0f 0 $((keys - 1)))" | transaction "$side" "$keys" "DEL of $keys keys"
+    preload "$side" "$keys" $single_port
+    multi "$keys" 'DEL k%.0f' | transaction "$side" 1 "MULTI with $keys DEL commands"
+    preload "$side" "$values" $single_port -value-bytes 50000
+    multi "$values" 'EXPIRE k%.0f 3600' | transaction "$side" 1 "MULTI that adds a TTL to $values values of 50 KB"
+    multi "$values" 'EXPIRE k%.0f 7200' | transaction "$side" 1 "MULTI that extends those TTLs"
+  done
 }
 
 for row in $scale; do
