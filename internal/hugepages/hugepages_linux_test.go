@@ -6,11 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chordkv/chord/internal/raced"
 )
 
 func TestOnlyTheModeMadviseIsWanted(t *testing.T) {
@@ -96,7 +97,7 @@ func TestUserCanOptOut(t *testing.T) {
 }
 
 func TestPassWaitsWhilePostponed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		const copying = time.Minute
 		began := time.Now()
 		Postpone()
