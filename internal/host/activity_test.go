@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/observe/activity"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"

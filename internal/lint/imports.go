@@ -27,7 +27,7 @@ var ours = []struct{ dir, imports string }{
 	{"node/store", "ring node/kv internal/dataformat internal/hugepages internal/salvage internal/storework"},
 	{"node", nodeBase + " node/internal/replica node/internal/overlay node/internal/reconcile node/internal/owner node/internal/serve"},
 
-	{"internal/observe/activity", "ring"},
+	{"internal/activity", "ring"},
 	{"internal/bulk", "ring node/kv"},
 	{"internal/cut", "ring node/kv"},
 	{"internal/dataformat", "node/kv"},
@@ -63,7 +63,7 @@ var ours = []struct{ dir, imports string }{
 
 const (
 	nodeBase = "ring node/kv node/internal/env node/internal/hlc node/internal/watch"
-	belowRPC = "ring node proto internal/observe/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis internal/snapshot/codec"
+	belowRPC = "ring node proto internal/activity internal/dataformat internal/defaults internal/handover internal/reach internal/retry internal/redis internal/snapshot/codec"
 	aboveRPC = belowRPC + " rpc node/store internal/observe/doctor internal"
 )
 

@@ -3,8 +3,8 @@ package door
 import (
 	"time"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/internal/observe/activity"
 )
 
 // NewActivity returns a tracker for the operations of all clients of one server.

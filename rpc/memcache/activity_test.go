@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"
 )

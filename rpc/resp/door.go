@@ -9,8 +9,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/observe/activity"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/program"

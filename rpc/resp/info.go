@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/gossip"

@@ -3,7 +3,7 @@ package dash
 import (
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

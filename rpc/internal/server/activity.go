@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/gate"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/observe/activity"
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/gate"
