@@ -93,7 +93,7 @@ func TestBatchIsCheap(t *testing.T) {
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(procs[0], 200)
 		for _, ops := range [][]node.Op{puts(keys), gets(keys)} {
-			before := c.calls
+			before := c.callsMade()
 			for i, o := range c.batch(procs[0], ops) {
 				if o.Err != nil || o.Result.Acks < 2 || !o.Result.Arc.Contains(o.Result.Owner.ID) {
 					c.t.Fatalf("%v %q: result %+v, error %v", ops[i].Kind, ops[i].Key, o.Result, o.Err)
@@ -104,7 +104,7 @@ func TestBatchIsCheap(t *testing.T) {
 			}
 			// The two other replicas are chosen from four servers, which gives at most six batches of two RPCs each. The
 			// limit also allows one further RPC for each of the 16 virtual nodes.
-			if calls := c.calls - before; calls > 20+16 {
+			if calls := c.callsMade() - before; calls > 20+16 {
 				c.t.Errorf("200 times %v took %d calls", ops[0].Kind, calls)
 			}
 			time.Sleep(2 * delay) // the writes have waited for only W of the N replicas
@@ -127,13 +127,13 @@ func TestBatchAtANewOwnerIsCheap(t *testing.T) {
 		owner := c.join(c.bootstrap(3, 1)[0], 1)
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(owner, 200)
-		before := c.calls
+		before := c.callsMade()
 		for _, o := range c.batch(owner, puts(keys)) {
 			if o.Err != nil {
 				c.t.Fatal(o.Err)
 			}
 		}
-		if calls := c.calls - before; calls < 3 || calls > 10 { // one recall, two writes, and the ring's background RPCs
+		if calls := c.callsMade() - before; calls < 3 || calls > 10 { // one recall, two writes, and the ring's background RPCs
 			c.t.Errorf("200 puts took %d calls", calls)
 		}
 	})

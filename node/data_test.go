@@ -371,11 +371,11 @@ func TestRepairCost(t *testing.T) {
 		count := func() int {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			before := c.calls
+			before := c.callsMade()
 			c.mu.Unlock()
 			time.Sleep(2 * c.cfg.RepairInterval)
 			c.mu.Lock()
-			return c.calls - before
+			return c.callsMade() - before
 		}
 		equal := count()
 		for _, key := range keys[:3] {
