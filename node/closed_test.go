@@ -52,12 +52,8 @@ func TestClosedIsRemembered(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		asked := func(via *process, key []byte) (calls int, err error) {
-			c.mu.Lock()
 			before := c.callsMade()
-			c.mu.Unlock()
 			_, err = via.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: key})
-			c.mu.Lock()
-			defer c.mu.Unlock()
 			return c.callsMade() - before, err
 		}
 		var via *process // a server that forwards operations on the key

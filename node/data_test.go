@@ -369,12 +369,8 @@ func TestRepairCost(t *testing.T) {
 		c.converge(time.Minute)
 		c.copies(time.Minute, keys)
 		count := func() int {
-			c.mu.Lock()
-			defer c.mu.Unlock()
 			before := c.callsMade()
-			c.mu.Unlock()
 			time.Sleep(2 * c.cfg.RepairInterval)
-			c.mu.Lock()
 			return c.callsMade() - before
 		}
 		equal := count()
