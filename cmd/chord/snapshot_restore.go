@@ -27,7 +27,7 @@ interrupted, run it again with the same snapshot.
 
 ` + snapshotInputHelp,
 		Example: `  chord snapshot restore ring.snapshot
-  age -d -i key.txt ring.snapshot.age | chord snapshot restore -`,
+  age -d -i key.txt ring.age | chord snapshot restore -`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, err := a.openSnapshot(cmd.Context(), args[0])

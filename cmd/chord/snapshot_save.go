@@ -37,7 +37,7 @@ With --keep, FILE is a directory. The command adds a file that is named after th
 and then deletes the oldest such files of the same ring.`,
 		Example: `  chord snapshot save ring.snapshot
   chord snapshot save --keep 7 /mnt/backup
-  chord snapshot save - | age -R recipients.txt >ring.snapshot.age`,
+  chord snapshot save - | age -R recipients.txt >new.age && mv new.age ring.age`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := args[0]
