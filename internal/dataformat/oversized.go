@@ -45,6 +45,9 @@ func (o *Oversized) Add(key []byte, tombstone bool) {
 
 func describe(key []byte) string {
 	const maxShown = 100
+	if keyspace.KindOf(key) == keyspace.Page { // only a running ring can tell the collection's key
+		return "an element of a collection"
+	}
 	db := max(keyspace.DatabaseOf(key), 0)
 	key = key[len(keyspace.DatabasePrefix(db)):]
 	name := fmt.Sprintf("%q", key[:min(len(key), maxShown)])

@@ -99,8 +99,9 @@ func (r *upgradeRing) findOversized(ctx context.Context) (clean bool, refusal st
 	if err := r.readSelected(ctx, finishJournal, nil); err != nil {
 		return false, "", err
 	}
-	// Such a read can return while the last commit of its transaction is in flight.
-	if err := r.live.Sleep(ctx, r.local.Config.ReplicaTimeout); err != nil {
+	// Such a read can return while the last commit of its transaction is in flight. Also, the page of an element that
+	// the user has just removed stays for a moment.
+	if err := r.live.Sleep(ctx, r.local.Config.ReplicaTimeout+collection.ReaderGrace); err != nil {
 		return false, "", err
 	}
 	clean = true
@@ -121,14 +122,17 @@ func (r *upgradeRing) findOversized(ctx context.Context) (clean bool, refusal st
 		// The local record may be outdated or expired. It then only delays the switch, until it has been replaced.
 		clean = false
 		return &node.Op{Kind: node.OpGet, Key: e.Key, Bare: true, Peek: true}, nil
-	}, func(key []byte, current *node.Result) {
+	}, func(key []byte, current *node.Result) (err error) {
 		if !current.Found || !found.Exceeds(key, current.Size) {
-			return
+			return nil
 		}
-		if name, isPage := collections[string(key)]; isPage {
-			key = name
+		if named, isPage := collections[string(key)]; isPage {
+			key, err = collection.CurrentKey(func(gets []node.Op) []node.Answer { return r.getAll(ctx, gets) }, key, named)
 		}
-		found.Add(key, false)
+		if err == nil {
+			found.Add(key, false)
+		}
+		return err
 	})
 	if refusal = found.Refusal(); refusal != "" {
 		refusal = r.local.Addr + " " + refusal
@@ -142,7 +146,7 @@ func (r *upgradeRing) findOversized(ctx context.Context) (clean bool, refusal st
 // readSelected passes each entry of the local store to choose, and executes the gets that it returns. It passes their
 // results to got, unless that is nil. It continues after an error, and returns the first one.
 func (r *upgradeRing) readSelected(
-	ctx context.Context, choose func(*node.Entry) (*node.Op, error), got func(key []byte, current *node.Result),
+	ctx context.Context, choose func(*node.Entry) (*node.Op, error), got func(key []byte, current *node.Result) error,
 ) (failed error) {
 	// Bound: each round continues after the previous one, until the store ends.
 	for from, more := (node.Cursor{}), true; more && ctx.Err() == nil; {
@@ -156,9 +160,10 @@ func (r *upgradeRing) readSelected(
 			}
 		}
 		for i, a := range r.getAll(ctx, gets) {
-			if failed = cmp.Or(failed, a.Err); a.Err == nil && got != nil {
-				got(gets[i].Key, &a.Result)
+			if a.Err == nil && got != nil {
+				a.Err = got(gets[i].Key, &a.Result)
 			}
+			failed = cmp.Or(failed, a.Err)
 		}
 		if more = len(entries) == drainBatch; more {
 			from = node.Cursor{Key: entries[drainBatch-1].Key}

@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,37 @@ func TestWayBackNamesLargeKeys(t *testing.T) {
 			t.Errorf("a client from before the switch: got %v", err)
 		}
 	})
+}
+
+// The refusal names a collection's current key, and ends when the large element has been replaced or removed.
+func TestWayBackAfterCollectionShrinks(t *testing.T) {
+	large := strings.Repeat("v", 1<<20+1)
+	for _, tc := range []struct{ add, shrink []any }{
+		{[]any{"HSET", "{t}old", "field", large}, []any{"HSET", "{t}new", "field", "small"}},
+		{[]any{"HSET", "{t}old", "field", large}, []any{"HDEL", "{t}new", "field"}},
+		{[]any{"RPUSH", "{t}old", large}, []any{"LSET", "{t}new", -1, "small"}},
+		{[]any{"RPUSH", "{t}old", large}, []any{"LTRIM", "{t}new", 0, -2}},
+	} {
+		t.Run(tc.shrink[0].(string), func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				r, c := startRedisRing(t, 1, 1)
+				fill := slices.Clone(tc.add[:2]) // enough for the collection to stay in pages
+				for i := range 200 {
+					fill = append(fill, fmt.Sprintf("%500d", i))
+				}
+				c.must(fill...)
+				c.must(tc.add...)
+				c.must("RENAME", "{t}old", "{t}new")
+				if state := switchTo(t, r, 0, 8); !strings.Contains(state.GetRefusal(), `including "{t}new")`) {
+					t.Errorf("got %v, want a refusal that names only the new key", state)
+				}
+				c.must(tc.shrink...)
+				if state := switchTo(t, r, 0, 8); state.GetFormat() != 8 {
+					t.Errorf("without the large element: got %v", state)
+				}
+			})
+		})
+	}
 }
 
 // The retry of a large write gets the result of its first attempt, although the ring has begun to switch back.

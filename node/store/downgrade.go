@@ -143,7 +143,8 @@ func (p *Pebble) refuseOversized(ctx context.Context, step dataformat.Step, read
 	case err != nil:
 		return err
 	case found.Refusal() != "":
-		return fmt.Errorf("it %s, which older builds cannot replicate; start the server with this build, delete those keys, %s", found.Refusal(), advice)
+		return fmt.Errorf("it %s, which older builds cannot replicate; "+
+			`start the server with this build, delete the keys that "chord data-format 8" names until it succeeds, and try again`, found.Refusal())
 	case found.NeedsPurge(), journals && step.Required() == dataformat.Current:
 		return errors.New("it holds unfinished changes in data format 9; start the server with this build, " + advice)
 	}

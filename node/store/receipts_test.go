@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
@@ -233,6 +234,7 @@ func TestFormat9(t *testing.T) {
 		{large, held, "", `"large"`},
 		{large, held, `{"max_key_bytes":1024,"max_value_bytes":2000000}`, ""},
 		{long, held, "", `"kkkk`},
+		{put(keyspace.PagePrefix+"{tag}collectnpage-id.", string(large.Value), 1), held, "", "including an element of a collection)"},
 		{tombstone(string(long.Key), 1), dataformat.Upgraded, "", ""},
 		{journal, dataformat.Upgraded, "", "unfinished changes"},
 		{journal, held, "", ""},

@@ -17,8 +17,8 @@ const (
 	maxGone = 64  // dropped pages that a head lists before updates start to shorten the list
 	deleted = 512 // how many entries an update removes from that list, besides twice the pages that it creates
 
-	// readerGrace is how long a few dropped pages stay. It lets clients read a whole queue while workers consume it.
-	readerGrace = 5 * time.Second
+	// ReaderGrace is how long a few dropped pages stay. It lets clients read a whole queue while workers consume it.
+	ReaderGrace = 5 * time.Second
 )
 
 // followUp is the work that remains once the outcome of an update is known.
@@ -63,7 +63,7 @@ func (c *Collection) Commit(ring Ring) *Cleanup {
 	names.sizes.Runtime = nil
 	cleanup := &Cleanup{pages: &names}
 	if len(p.after.dropped) <= maxGone && c.all.size > -maxGone*p.sizes.Page {
-		cleanup.Delay = readerGrace
+		cleanup.Delay = ReaderGrace
 	}
 	return cleanup
 }
