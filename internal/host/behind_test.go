@@ -223,6 +223,7 @@ func TestBehindAfterBriefCut(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Millisecond)
+		p.delay.Store(int64(50 * time.Millisecond)) // or the copy could end in the instant in which the owner reconnects
 		p.cut.Store(false)
 		time.Sleep(100 * time.Millisecond)
 		w.await(p.cfg.Listen+" is behind", "have missed writes", "of about 200 records")
@@ -234,6 +235,7 @@ func TestBehindAfterBriefCut(t *testing.T) {
 		if !slices.ContainsFunc(behind, func(l replication.Lag) bool { return l.Addr == p.cfg.Listen && l.State == replication.Missed }) {
 			t.Errorf("got %+v, want the server itself", behind)
 		}
+		p.delay.Store(0)
 		w.awaitHealthy()
 	})
 }
