@@ -36,6 +36,8 @@ type budget struct {
 const (
 	// ownFiles are the listeners, logs, and tables that are being written.
 	ownFiles = 64
+	// ownMemory is the part of a small server's memory that is not available for connections and large values.
+	ownMemory = 128 << 20
 	// minConns is how many clients may come in however few files there are.
 	minConns = 24
 	// memoryPerConn is about three times the memory of an idle connection.
@@ -59,11 +61,12 @@ func newBudget(memory int64, files int) budget {
 		unread:    share(20, 8<<20, 256<<20),
 		frontends: share(64, 4<<20, 256<<20),
 		reads:     share(4, 16<<20, 2<<30-1),
-		value:     int(min(max((memory-128<<20)/56, 1<<20), 16<<20)), // a busy server holds about 45 copies
+		value:     int(min(max((memory-ownMemory)/56, 1<<20), 16<<20)), // a busy server holds about 45 copies
 		tables:    min(max(files/4, 64), 1000),
 	}
 	clients := files - ownFiles - files/4 - b.tables
-	b.conns = min(max(clients, minConns), share(memoryPerConn, 12_000, 100_000))
+	affordable := int(min(max((memory-ownMemory)/memoryPerConn, 2048), 100_000))
+	b.conns = min(max(clients, minConns), affordable)
 	return b
 }
 
