@@ -76,3 +76,38 @@ func TestLargeValuesWaitToBeReceived(t *testing.T) {
 		senders.Wait()
 	})
 }
+
+// An owner does not wait for its slowest replica, so a small replica with a slow disk has to limit the writes in flight.
+func TestSlowReplicaHoldsFewWrites(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const writes = 16
+		var held atomic.Int32
+		disk, lis := make(chan struct{}), newPipes()
+		serveOn(t, lis, &stub{apply: func(_ context.Context, records []node.Record) ([]node.Version, error) {
+			held.Add(1)
+			<-disk
+			return make([]node.Version, len(records)), nil
+		}}, rpc.ServerOptions{MaxLoad: 8 << 20})
+		stream := openFrames(t, lis, chordv1.ReplicaService_Batch_FullMethodName, nil, "")
+		records := []*chordv1.Record{{Key: key(0), Value: make([]byte, 1<<20), Version: &chordv1.Version{Time: 1, Origin: 1}}}
+		go func() {
+			for seq := range uint64(writes) {
+				if err := stream.SendMsg(&chordv1.ReplicaBatch{Calls: []*chordv1.ReplicaCall{{Seq: seq, Records: records}}}); err != nil {
+					t.Error(err)
+				}
+			}
+		}()
+		synctest.Wait()
+		if got := held.Load(); got < 1 || got > 4 {
+			t.Errorf("the replica holds %d writes of 1 MiB", got)
+		}
+		close(disk)
+		for replies := 0; replies < writes; {
+			var m chordv1.ReplicaBatchReply
+			if err := stream.RecvMsg(&m); err != nil {
+				t.Fatal(err)
+			}
+			replies += len(m.GetReplies())
+		}
+	})
+}

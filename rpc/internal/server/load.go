@@ -32,6 +32,9 @@ func newLoad(limit int) *load {
 	return &load{limit: int64(limit), capacity: semaphore.NewWeighted(int64(limit))}
 }
 
+// perCaller returns how many bytes one caller may have in flight. One client must not use the whole load.
+func (l *load) perCaller() int { return int(min(maxOpenBytes, l.limit/2)) }
+
 // weight returns how many bytes a request counts. One that exceeds the limit by itself runs alone. l may be nil.
 func (l *load) weight(bytes int) int {
 	if l == nil {

@@ -76,7 +76,7 @@ func (b *replicaBatch) inBackground(task func()) {
 // Batch executes a stream of record reads and writes from another server.
 func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]) error {
 	ctx := stream.Context()
-	open := newWindow(newBudget(nil))
+	open := newReplicaWindow(r.s.accounts.load)
 	unread := backlogOf(ctx, chordv1.ReplicaService_Batch_FullMethodName)
 	replies := newReplier[wire.ReplicaReply](stream, open, unread, r.s.count.Batches("ReplicaService", "reply"))
 	replicas := &replicaStream{s: r.s, ctx: ctx, authenticated: gate.Authenticated(ctx), replies: replies}

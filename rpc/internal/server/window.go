@@ -21,11 +21,12 @@ type window struct {
 // windows have left, so a stream that is stuck cannot block the client's other streams. Any other stream has a budget
 // of its own.
 type budget struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	calls   int   // calls in flight in all windows
-	bytes   int   // their total size
-	load    *load // shared by all clients; nil if the caller is a server
+	mu       sync.Mutex
+	changed  sync.Cond
+	calls    int   // calls in flight in all windows
+	bytes    int   // their total size
+	maxBytes int   // of a window that is the only one in the budget
+	load     *load // shared by all clients; nil if the caller is a server
 }
 
 // admission is how a call must be treated.
@@ -44,9 +45,20 @@ const (
 )
 
 func newBudget(clients *load) *budget {
-	b := &budget{load: clients}
+	b := &budget{load: clients, maxBytes: maxOpenBytes}
+	if clients != nil {
+		b.maxBytes = clients.perCaller()
+	}
 	b.changed.L = &b.mu
 	return b
+}
+
+// newReplicaWindow returns the window for the calls of an owner to this replica. The owner's load limit does not bound
+// them, because the owner commits without its slowest replica. Their limit must therefore fit this server's memory.
+func newReplicaWindow(clients *load) *window {
+	b := newBudget(nil)
+	b.maxBytes = clients.perCaller()
+	return newWindow(b)
 }
 
 func newWindow(b *budget) *window { return &window{budget: b} }
@@ -55,13 +67,8 @@ func newWindow(b *budget) *window { return &window{budget: b} }
 // message only ever waits here for calls of the same client. The caller holds the lock.
 func (w *window) full(calls, bytes int) bool {
 	b := w.budget
-	maxBytes := maxOpenBytes
-	if b.load != nil {
-		maxBytes = int(min(int64(maxBytes), b.load.limit/2)) // one client must not use the whole load
-	}
-
 	callShare := (2*maxOpenCalls - (b.calls - w.calls)) / 2
-	byteShare := (2*maxBytes - (b.bytes - w.bytes)) / 2
+	byteShare := (2*b.maxBytes - (b.bytes - w.bytes)) / 2
 	return b.calls > 0 && (w.calls+calls > callShare || w.bytes+bytes > byteShare)
 }
 
