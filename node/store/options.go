@@ -121,9 +121,8 @@ func (o PebbleOptions) blockCacheBytes() int64 {
 func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 && !p.space.low() }
-	sublevels := func() int { return int(p.db.Metrics().Levels[0].Sublevels) }
 	o := &pebble.Options{
-		FS:                          newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, sublevels),
+		FS:                          newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, p.sublevels),
 		CacheSize:                   p.opts.blockCacheBytes() + usualMemTables*p.opts.MemTableBytes, // Pebble subtracts its memtables
 		MemTableSize:                uint64(p.opts.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
