@@ -84,7 +84,9 @@ func (s *session) inspect(r *node.Record) error {
 		s.journals[string(keyspace.TagOfJournal(r.Key))] = struct{}{}
 	case kind != keyspace.User:
 	case keyspace.TooLong(r.Key, s.maxKey):
-		return fmt.Errorf("the key %.100q has %d bytes; restart the servers with a higher --max-key-bytes", r.Key, len(r.Key))
+		db := max(keyspace.DatabaseOf(r.Key), 0)
+		return fmt.Errorf("the key %.100q in database %d has %d bytes, but the ring's limit is %d; restart the servers with a higher --max-key-bytes",
+			r.Key[len(keyspace.DatabasePrefix(db)):], db, keyspace.Size(r.Key), s.maxKey)
 	}
 	return s.checkValue(snapshot.ValueBytes(r))
 }
