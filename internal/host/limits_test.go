@@ -33,6 +33,20 @@ func TestLimitsFollowMemoryAndFlags(t *testing.T) {
 	}
 }
 
+// A command on keys of several owners changes none of them if one key is too long.
+func TestLongKeyRefusesWholeCommand(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		_, c := startRedisRing(t, 2, 1)
+		const refusal = "ERR the key has 4097 bytes, but the limit is 4096"
+		long := strings.Repeat("k", 4097)
+		c.must("SET", "old", "v")
+		c.want(refusal, "MSET", "new", "v", long, "v")
+		c.want(refusal, "DEL", "old", long)
+		c.want(":0", "EXISTS", "new")
+		c.want(":1", "EXISTS", "old")
+	})
+}
+
 // switchTo asks a server for a data format, and returns its report once all servers rest.
 func switchTo(t *testing.T, r Ring, at int, format uint32) *chordv1.DataFormatResponse {
 	t.Helper()

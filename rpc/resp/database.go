@@ -2,8 +2,10 @@ package resp
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -25,6 +27,8 @@ func (s *session) checkKey(key []byte) error {
 	switch {
 	case len(key) == 0:
 		return errEmptyKey
+	case s.door.maxKey > 0 && len(key) > s.door.maxKey: // the owner's refusal would come too late for the other keys of an MSET
+		return redis.Error(fmt.Sprintf("ERR the key has %d bytes, but the limit is %d", len(key), s.door.maxKey))
 	case s.db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
 		return errReserved
 	}

@@ -69,6 +69,7 @@ type Door struct {
 	tracked   tracking.Table
 
 	format      dataformat.SizeSwitch // Config.Upgrade, if it is one
+	maxKey      int                   // the size limit for a key, or 0 if only the owners know it
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
@@ -117,6 +118,9 @@ func New(cfg Config) *Door {
 		cleanups: make(chan struct{}, maxCleanups),
 	}
 	d.format, _ = cfg.Upgrade.(dataformat.SizeSwitch)
+	if d.format != nil {
+		d.maxKey = d.format.Limits().Format9.Key
+	}
 	d.instance = instance{time.Now(), newRunID()}
 	d.waitQueues.popTimeouts.Timeout, d.waitQueues.popTimeouts.Slack = popTimeout, popTimeoutSlack
 	if d.activity = cfg.Keys.Activity; d.activity == nil {
