@@ -205,7 +205,7 @@ func TestDropBesideLastRelease(t *testing.T) {
 				ring[i].enableFrontends()
 			}
 			ring[0].useDisk("176m")
-			startAll(t, ring)
+			startAll(t, []*chordd{ring[1], ring[0], ring[2]}) // a ring that a new server creates refuses old ones
 			waitSettled(t, ring...)
 			forEachMarker(ring[0], "SET deleted%d v", "OK")
 			ring[2].kill()
