@@ -105,6 +105,34 @@ faults:
 `), sim.Observer{})
 }
 
+// The last partition of this run ends while an isolated node surveys the whole ring. The node must serve its own keys
+// without first asking the owners of all the others.
+func TestElectionNarrowsAfterPartition(t *testing.T) {
+	testtier.FullOnly(t)
+	runScenario(t, parse(t, `
+seed: 770046
+nodes: 50
+groups: 5
+duration: 30m
+heal: 5m
+placement: slot
+node: {grace: 1m}
+series: 1m
+revive: true
+checks: {every: 10s, ring: true, lookups: true, data: true}
+churn: []
+workload: []
+faults:
+  - {kind: crash, every: 90s, for: 20s, count: 1}
+  - {kind: crash, every: 3m, for: 2m, count: 1}
+  - {kind: pause, every: 2m, for: 800ms, count: 2}
+  - {kind: pause, every: 5m, for: 15s, count: 1}
+  - {kind: partition, every: 10m, for: 30s, shares: [0.5, 0.5]}
+  - {kind: partition, every: 8m, for: 20s, share: 0.1}
+  - {kind: oneway, every: 8m, for: 15s, count: 1}
+`), sim.Observer{})
+}
+
 // A peer-to-peer ring replaces dead replicas fast enough to keep every quorum, even if all servers are far apart.
 func TestPeerToPeerRepairKeepsUp(t *testing.T) {
 	testtier.FullOnly(t)

@@ -25,6 +25,12 @@ func (e *Election) deferToCloser(ctx context.Context) {
 	var kept []*Span
 	defers := make(map[ring.Ref]bool) // several spans often have the same owner
 	for _, span := range e.Spans {
+		// An isolated node has a span for nearly every owner of the ring. Asking them all would keep its own keys
+		// unavailable long after the ring has taken the other spans from it.
+		e.narrow()
+		if !e.covers(span) {
+			continue
+		}
 		incumbent, closer := e.closerOwner(span)
 		_, asked := defers[incumbent]
 		if closer && !asked {
