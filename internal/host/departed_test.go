@@ -33,7 +33,7 @@ func countElements(p *process) map[string]int {
 }
 
 // uncounted lists the types that lead to other servers, and the logs and caches whose small capacity is fixed.
-var uncounted = []string{"host.Options", "memnet.", "journal.Log", "peertable.Table", "replica.memorySpan"}
+var uncounted = []string{"host.Options", "memnet.", "eventlog.Log", "peertable.Table", "replica.memorySpan"}
 
 func (c *heapCensus) visit(field string, v reflect.Value) {
 	switch v.Kind() {
