@@ -28,8 +28,7 @@ func median(rounds []rebuilt, figure func(rebuilt) float64) float64 {
 }
 
 func (b *bench) rebuild(ctx context.Context) error {
-	// The floor is set for the full sizes, which have at least a million keys. docs/performance.md gives the ratio for a
-	// smaller ring, and why it is higher.
+	// The floor is set for the full sizes, which have at least a million keys. A smaller ring only reports its ratio.
 	var maxSlowdown limit
 	if b.data.keys >= 1_000_000 {
 		maxSlowdown = atMost(3)
