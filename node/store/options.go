@@ -129,7 +129,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		MaxOpenFiles:                p.opts.OpenTables,
 		L0StopWritesThreshold:       100,
 		LBaseMaxBytes:               64 << 20,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		CompactionConcurrencyRange:  p.compactionConcurrency,
 		MaxManifestFileSize:         2 << 20, // by default, two manifests grow to 128 MiB each, however small the store is
 		WALBytesPerSync:             512 << 10,
 		FormatMajorVersion:          pebble.FormatNewest,
@@ -142,6 +142,16 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	o.Levels[0].BlockSize = 4 << 10 // a read that misses the caches loads a whole block for one record
 	o.ApplyCompressionSettings(p.compression)
 	return o
+}
+
+// compactionConcurrency returns the usual and the highest number of concurrent compactions. Pebble deletes no table
+// that existed when a running compaction began. If compactions overlap without a pause, the replaced tables can
+// therefore take more space than all current ones, so a disk with little free space gets one compaction at a time.
+func (p *Pebble) compactionConcurrency() (usual, highest int) {
+	if p.space != nil && p.space.low() { // offline tools do not monitor the space
+		return 1, 1
+	}
+	return 1, 2
 }
 
 // compression returns the settings for the next table. Zstandard makes tables of text about 30% smaller. But without
