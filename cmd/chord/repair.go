@@ -256,6 +256,8 @@ func repairText(status *chordv1.StatusResponse) string {
 		parts[0] = "some key ranges have no quorum, and cannot be repaired yet"
 	case underReplicated(status.GetGossip(), status.GetReplicas()), len(replicationOf(status).Behind) > 0:
 		parts[0] = "the remaining replicas are in sync; do not stop another server"
+	case status.GetUnsettled() != "": // --check also covers the key ranges of other owners
+		parts[0] = "this server's key ranges are in sync; do not stop another server yet"
 	}
 	if s.GetBehind() > 0 {
 		parts[0] = cli.Plural(int64(s.GetBehind()), "key range") + " out of sync"

@@ -57,6 +57,10 @@ func TestRepairText(t *testing.T) {
 			t.Errorf("%d alive, %d away: got %q, want %q", c.alive, c.dead, got, c.want)
 		}
 	}
+	s.Unsettled = "another owner is refilling this server"
+	if got, want := repairText(s), "this server's key ranges are in sync; do not stop another server yet"; got != want {
+		t.Errorf("after a failed check: got %q, want %q", got, want)
+	}
 	s.Closed = []*chordv1.ClosedArc{{}}
 	if got, want := repairText(s), "some key ranges have no quorum, and cannot be repaired yet"; got != want {
 		t.Errorf("without a quorum: got %q, want %q", got, want)
