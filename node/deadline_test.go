@@ -17,7 +17,8 @@ import (
 // timedRing is a ring whose servers agree on the time, and run programs with runLists.
 type timedRing struct {
 	programRing
-	stall atomic.Int64 // how long the next write to any store takes
+	stall      atomic.Int64 // how long the next write to any store takes
+	clockStall atomic.Int64 // how long the next save of any server's clock takes
 }
 
 // stallingStore is the store of a timedRing.
@@ -51,6 +52,10 @@ func (r *timedRing) startServer(id node.Identity, addr string, st node.Store) *p
 	p := r.restart(id, addr, st)
 	p.SetPlacement(ring.BySlot)
 	p.SetRunner(runLists, nil)
+	p.RecallClock(time.Time{}, func(time.Time) error {
+		time.Sleep(time.Duration(r.clockStall.Swap(0)))
+		return nil
+	})
 	return p
 }
 
@@ -110,6 +115,21 @@ func TestNoWriteBeginsAfterItsDeadline(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An owner that has been idle saves its clock's bound before it assigns a version. A write's deadline can pass meanwhile.
+func TestDeadlinePassesWhileClockIsSaved(t *testing.T) {
+	inTimedRing(t, 3, func(r *timedRing) {
+		owner, via := r.roles("{t}k")
+		r.put(via, "{t}k", "1")
+		time.Sleep(10 * time.Second)
+		r.clockStall.Store(int64(3 * time.Second))
+		op := stamped(via, putOp("{t}k", "2"), time.Second)
+		if _, err := owner.Serve(r.t.Context(), op); !errors.Is(err, node.ErrOverdue) || errors.Is(err, node.ErrUnknown) {
+			r.t.Errorf("got %v, want %v", err, node.ErrOverdue)
+		}
+		r.wantValue(via, "{t}k", "1")
+	})
 }
 
 // The deadline is checked when the version is assigned. A program that outlasts its deadline commits nothing, and does

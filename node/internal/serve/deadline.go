@@ -90,9 +90,13 @@ var errStuck = fmt.Errorf("%w, and the replicas cannot tell whether it has been 
 // deadline is checked again here because, since the write arrived, it may have waited for other replicas or for the
 // disk, or this server may have been paused.
 func (s *Server) nextVersion(after kv.Version, deadline int64) (kv.Version, error) {
-	v, err := s.replica.Clock.Next(after)
-	// A version's time is never behind the clock, so comparing it with the deadline is a cheap first test.
-	if err == nil && int64(v.Time>>16) > deadline && s.overdue(deadline) {
+	clock := &s.replica.Clock
+	saved := clock.Noted.Load()
+	v, err := clock.Next(after)
+	// A version's time is behind the clock only if Next has waited for the disk. Otherwise comparing that time with the
+	// deadline is a cheap first test.
+	waited := clock.Note != nil && v.Time > saved
+	if err == nil && (waited || int64(v.Time>>16) > deadline) && s.overdue(deadline) {
 		return kv.Version{}, kv.ErrOverdue
 	}
 	return v, err
