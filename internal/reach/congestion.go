@@ -13,6 +13,8 @@ const (
 	// minCongestedSilence keeps the short bursts of work in a failover from slowing down the next one.
 	minCongestedSilence = 600 * time.Millisecond
 	congestionHalfLife  = 5 * time.Second
+	// recursWithin is how soon after overlapping silences the next ones must begin to indicate congestion.
+	recursWithin = 5 * time.Second
 	// maxCongestedStep is so long that calls end by their own timeouts before a search begins.
 	maxCongestedStep = 2 * time.Second
 )
@@ -25,6 +27,7 @@ type congestion struct {
 	of              *peer         // the peer with the longest silence
 	at              time.Duration // the time up to which decay has been applied
 	ended           time.Duration // when the latest silence ended
+	firstOverlap    time.Duration // when the first of the recent overlaps of two silences was seen; 0 if none was
 }
 
 // decay shortens the silences for the time that has passed.
@@ -41,15 +44,22 @@ func (c *congestion) decay(now time.Duration) {
 
 // wasAlive records a silence of p after which p turned out to be alive.
 //
-// Congestion begins only if the silences of two peers overlap. Servers that pause one after the other are not
-// overloaded, and must not delay the next failover. Once the steps are long, few silences are measured at all, so each
-// of them counts.
+// Congestion begins only if the silences of two peers overlap, and if that soon happens again. Servers that pause one
+// after the other, or together but only once, are not overloaded, and must not delay the next failover. Once the steps
+// are long, few silences are measured at all, so each of them counts.
 func (t *Table) wasAlive(p *peer, silence time.Duration) {
-	c := &t.congestion
-	began := t.net.Now() - silence - probeRoundTrips*p.roundTrip
-	unrelated := silence >= minCongestedSilence && began > c.ended
-	if unrelated && !t.congested() {
-		c.longest, c.of = c.second, p
+	if silence < minCongestedSilence {
+		return
+	}
+	c, now := &t.congestion, t.net.Now()
+	began := now - silence - probeRoundTrips*p.roundTrip
+	overlaps := began <= c.ended && p != c.of
+	if overlaps && (c.firstOverlap == 0 || began > c.firstOverlap+recursWithin) {
+		c.firstOverlap = now
+	}
+	recurs := overlaps && began > c.firstOverlap
+	if !recurs && !t.congested() {
+		c.longest, c.of = c.second, p // the silence replaces the longest one, and so does not lengthen the steps
 	}
 	t.noteSilence(p, silence)
 }

@@ -68,26 +68,30 @@ func TestOneLateResponseDoesNotDelayVerdicts(t *testing.T) {
 	}
 }
 
-// If several peers answer only after a second, the machine or the network is overloaded, and such a silence means
-// nothing. One slow peer does not have that effect, and the effect ends with the overload.
+// If several peers repeatedly answer only after a second, the machine or the network is overloaded, and such a silence
+// means nothing. Neither one slow peer nor one common pause has that effect, and the effect ends with the overload.
 func TestCongestionDelaysVerdicts(t *testing.T) {
 	for name, test := range map[string]struct {
 		slow      []string
-		wait      time.Duration
+		waits     []time.Duration // after each round of slow calls
 		congested bool
 	}{
-		"two peers": {[]string{"b", "c"}, 0, true},
-		"one peer":  {[]string{"b"}, 0, false},
-		"afterward": {[]string{"b", "c"}, 20 * time.Second, false},
+		"two peers":      {[]string{"b", "c"}, []time.Duration{0, 0}, true},
+		"one peer":       {[]string{"b"}, []time.Duration{0, 0}, false},
+		"one pause":      {[]string{"b", "c"}, []time.Duration{0}, false},
+		"distant pauses": {[]string{"b", "c"}, []time.Duration{10 * time.Second, 0}, false},
+		"afterward":      {[]string{"b", "c"}, []time.Duration{0, 20 * time.Second}, false},
 	} {
 		n := newNetwork(t, ms)
-		n.roundTrip = time.Second
-		for _, peer := range test.slow {
-			n.call(peer)
+		for _, wait := range test.waits {
+			n.roundTrip = time.Second
+			for _, peer := range test.slow {
+				n.call(peer)
+			}
+			n.run(1500 * ms)
+			n.roundTrip = ms
+			n.run(wait)
 		}
-		n.run(1500 * ms)
-		n.roundTrip = ms
-		n.run(test.wait)
 		if got := lose(n); test.congested && got < 2*time.Second || !test.congested && got != 400*ms {
 			t.Errorf("%s: the verdict took %v", name, got)
 		}

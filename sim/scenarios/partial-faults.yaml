@@ -1,7 +1,6 @@
 # Partial network faults in a small ring with the settings of chordd. Even during the faults, every key must be served
 # within two seconds through each server that reaches a majority of its replicas. To run it with many seeds and ring
-# sizes: chordsim seeds partial-faults --swarm --count 1000. A few of those variations pause several servers at once
-# just before another fault, and miss the two seconds; see "Failover" in docs/known-issues.md.
+# sizes: chordsim seeds partial-faults --swarm --count 1000.
 name: partial-faults
 nodes: 5
 vnodes: 8
