@@ -35,16 +35,19 @@ func TestLimitsFollowMemoryAndFlags(t *testing.T) {
 
 // A command on keys of several owners changes none of them if one key is too long.
 func TestLongKeyRefusesWholeCommand(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		_, c := startRedisRing(t, 2, 1)
-		const refusal = "ERR the key has 4097 bytes, but the limit is 4096"
-		long := strings.Repeat("k", 4097)
-		c.must("SET", "old", "v")
-		c.want(refusal, "MSET", "new", "v", long, "v")
-		c.want(refusal, "DEL", "old", long)
-		c.want(":0", "EXISTS", "new")
-		c.want(":1", "EXISTS", "old")
-	})
+	for format, limit := range map[uint32]int{8: 1024, 9: 4096} {
+		memnet.Bubble(t, func(t *testing.T) {
+			r, c := startRedisRing(t, 2, 1)
+			switchTo(t, r, 0, format)
+			refusal := fmt.Sprintf("the key has %d bytes, but the limit is %d", limit+1, limit)
+			long := strings.Repeat("k", limit+1)
+			c.must("MSET", "old", "v", long[1:], "v")
+			c.want(refusal, "MSET", "new", "v", long, "v")
+			c.want(refusal, "DEL", "old", long)
+			c.want(":0", "EXISTS", "new")
+			c.want(":1", "EXISTS", "old")
+		})
+	}
 }
 
 // switchTo asks a server for a data format, and returns its report once all servers rest.
@@ -112,7 +115,7 @@ func TestWayBackNamesLargeKeys(t *testing.T) {
 		}
 		other := newRedisClient(t, visit(t, r[1].Doors()[0])) // one of the servers must relay the owner's reason
 		other.must("SELECT", 16)
-		other.want("until the ring uses data format 9", "SET", long, "v")
+		other.want("until the ring uses data format 9", "APPEND", "grows", "v")
 		early := client(t, r[1].Addr())
 		if _, err := early.Put(t.Context(), []byte(long), []byte(large), node.LevelQuorum); !errors.Is(err, node.ErrInvalid) {
 			t.Errorf("in format 8: got %v", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -27,10 +28,23 @@ func (s *session) checkKey(key []byte) error {
 	switch {
 	case len(key) == 0:
 		return errEmptyKey
-	case s.door.maxKey > 0 && len(key) > s.door.maxKey: // the owner's refusal would come too late for the other keys of an MSET
-		return redis.Error(fmt.Sprintf("ERR the key has %d bytes, but the limit is %d", len(key), s.door.maxKey))
 	case s.db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
 		return errReserved
+	case s.door.format != nil && len(s.prefix())+len(key) > s.door.portableKey:
+		return s.checkLongKey(key)
+	}
+	return nil
+}
+
+// checkLongKey refuses a key that is too long for the ring's data format. The owner's refusal would come too late for
+// the other keys of an MSET.
+func (s *session) checkLongKey(key []byte) error {
+	limits, step := s.door.format.Limits(), s.door.format.Step()
+	switch {
+	case len(key) > limits.Format9.Key:
+		return redis.Error(fmt.Sprintf("ERR the key has %d bytes, but the limit is %d", len(key), limits.Format9.Key))
+	case step.Required() < dataformat.Current: // during a switch, the key may exist, and only its owner can tell
+		return limits.CheckWrite(step, len(s.prefix())+len(key), 0)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ type Door struct {
 	tracked   tracking.Table
 
 	format      dataformat.SizeSwitch // Config.Upgrade, if it is one
-	maxKey      int                   // the size limit for a key, or 0 if only the owners know it
+	portableKey int                   // the longest key that every data format allows, including its prefix
 	collections collection.Sizes
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
@@ -119,7 +119,7 @@ func New(cfg Config) *Door {
 	}
 	d.format, _ = cfg.Upgrade.(dataformat.SizeSwitch)
 	if d.format != nil {
-		d.maxKey = d.format.Limits().Format9.Key
+		d.portableKey = d.format.Limits().Format8.Key
 	}
 	d.instance = instance{time.Now(), newRunID()}
 	d.waitQueues.popTimeouts.Timeout, d.waitQueues.popTimeouts.Slack = popTimeout, popTimeoutSlack
