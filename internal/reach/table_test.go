@@ -98,6 +98,26 @@ func TestCongestionDelaysVerdicts(t *testing.T) {
 	}
 }
 
+// An overload causes wrong verdicts only at its beginning, however long it lasts.
+func TestLastingCongestion(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.roundTrip = 2 * time.Second
+	callFor := func(rounds int) {
+		for range rounds {
+			for _, peer := range members {
+				n.call(peer)
+			}
+			n.run(2500 * ms)
+		}
+	}
+	callFor(2)
+	n.lost = nil
+	callFor(100)
+	if len(n.lost) > 0 {
+		t.Errorf("%d wrong verdicts after the first two rounds of calls", len(n.lost))
+	}
+}
+
 // Two peers that pause at different times do not indicate an overload, so a crash after that is detected at full speed.
 func TestSeparatePausesAreNoCongestion(t *testing.T) {
 	n := newNetwork(t, ms)
