@@ -39,7 +39,7 @@ func TestLongKeyRefusesWholeCommand(t *testing.T) {
 		memnet.Bubble(t, func(t *testing.T) {
 			r, c := startRedisRing(t, 2, 1)
 			switchTo(t, r, 0, format)
-			refusal := fmt.Sprintf("the key has %d bytes, but the limit is %d", limit+1, limit)
+			refusal := fmt.Sprintf("-ERR the key has %d bytes, but the limit is %d", limit+1, limit)
 			long := strings.Repeat("k", limit+1)
 			c.must("MSET", "old", "v", long[1:], "v")
 			c.want(refusal, "MSET", "new", "v", long, "v")

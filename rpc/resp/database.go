@@ -44,7 +44,9 @@ func (s *session) checkLongKey(key []byte) error {
 	case len(key) > limits.Format9.Key:
 		return redis.Error(fmt.Sprintf("ERR the key has %d bytes, but the limit is %d", len(key), limits.Format9.Key))
 	case step.Required() < dataformat.Current: // during a switch, the key may exist, and only its owner can tell
-		return limits.CheckWrite(step, len(s.prefix())+len(key), 0)
+		if err := limits.CheckWrite(step, len(s.prefix())+len(key), 0); err != nil {
+			return failureOf(err)
+		}
 	}
 	return nil
 }
