@@ -283,9 +283,17 @@ func storeError(what string, err error) error {
 func (p *Pebble) Stats() kv.StoreStats {
 	return kv.StoreStats{
 		Records: p.tree.root.count.Load(), Tombstones: max(p.deleted.Load(), 0), Expiring: max(p.expiring.Load(), 0),
-		DiskBytes: int64(p.db.Metrics().DiskSpaceUsage()), FreeBytes: p.space.freeBytes(),
+		DiskBytes: p.diskBytes(), FreeBytes: p.space.freeBytes(),
 		TombstoneBytes: max(p.deletedBytes.Load(), 0),
 	}
+}
+
+// diskBytes returns the size of the store's files. Pebble counts the current write-ahead log with the size that it had
+// when it was opened, which would hide all data of a new store.
+func (p *Pebble) diskBytes() int64 {
+	m := p.db.Metrics()
+	m.WAL.PhysicalSize = max(m.WAL.PhysicalSize, m.WAL.Size)
+	return int64(m.DiskSpaceUsage())
 }
 
 // Writable implements kv.Store.

@@ -593,3 +593,12 @@ func TestReplaceConcurrently(t *testing.T) {
 		}
 	})
 }
+
+func TestDiskBytesIncludeTheCurrentLog(t *testing.T) {
+	p := openPebble(t, t.TempDir(), manualOptions())
+	const size = 100_000
+	apply(t, p, put("key", string(make([]byte, size)), 1))
+	if got := p.Stats().DiskBytes; got < size {
+		t.Errorf("got %d bytes on disk after a write of %d bytes", got, size)
+	}
+}
