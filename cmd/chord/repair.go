@@ -263,7 +263,7 @@ func repairText(status *chordv1.StatusResponse) string {
 		parts[0] = cli.Plural(int64(s.GetBehind()), "key range") + " out of sync"
 	}
 	if s.GetHeld() > 0 {
-		held := cli.Plural(int64(s.GetHeld()), "key range") + " missing a replica, re-replicating in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
+		held := cli.Plural(int64(s.GetHeld()), "key range") + " missing a replica, grace period ends in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
 		if s.GetBehind() == 0 {
 			parts[0] = held
 		} else {

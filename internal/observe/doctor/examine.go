@@ -216,10 +216,11 @@ func (x *exam) until() string {
 	if size := x.replicas.smallest; size > 0 {
 		return capital(DescribeShortSet(size, x.members[0].Replicas)) + ". A server that returns or joins needs a full copy of those keys."
 	}
-	if held := x.held(); held > 0 {
+	held := x.held()
+	if held > 0 && len(x.members) >= x.members[0].Replicas { // otherwise no server can take the missing replicas
 		return fmt.Sprintf("Some keys are under-replicated until %s or re-replication starts in %s.", x.back(), about(held))
 	}
-	if slices.ContainsFunc(x.members, func(p *Process) bool { return p.group() < p.Replicas }) {
+	if held > 0 || slices.ContainsFunc(x.members, func(p *Process) bool { return p.group() < p.Replicas }) {
 		return fmt.Sprintf("Some keys are under-replicated until %s or new servers join.", x.back())
 	}
 	return "Missing replicas are being rebuilt."

@@ -357,3 +357,14 @@ func TestEvictText(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestReplacementNeedsSpareServer(t *testing.T) {
+	for servers, want := range map[int]string{3: "or new servers join", 4: "or re-replication starts in 10 minutes"} {
+		v := five()
+		die(&v, Dead)
+		v.Processes = v.Processes[5-servers:]
+		if got := Examine(v).Detail; !strings.Contains(got, want) {
+			t.Errorf("one of %d servers is down: got %q, want %q", servers, got, want)
+		}
+	}
+}
