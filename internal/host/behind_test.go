@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -80,6 +81,7 @@ func startWard(t *testing.T, servers int, change func(*Config)) *ward {
 		w.servers = append(w.servers, w.start(cfg, byte(i+1)))
 		put(t, cfg.Listen, "ready", "")
 	}
+	synctest.Wait() // the last put may still be in flight to its third replica, which is normal in a healthy ring
 	w.client = client(t, w.servers[0].cfg.Listen)
 	w.awaitHealthy()
 	return w
