@@ -132,6 +132,18 @@ type (
 type (
 	// Peers makes RPCs to other servers.
 	Peers = kv.Peers
+	// Lineage says which forced election an election result descends from.
+	Lineage = kv.Lineage
+	// Side is a server's verdict on whether it is cut off from its ring.
+	Side = kv.Side
+	// Headroom describes the space in a server's store.
+	Headroom = kv.Headroom
+	// Effort says how much an Outline RPC costs the server that answers it.
+	Effort = kv.Effort
+	// Explanation lists all differences between two replicas in a key range.
+	Explanation = kv.Explanation
+	// MissedWrite is one of the differences in an Explanation.
+	MissedWrite = kv.MissedWrite
 	// Gatherer is an optional extension of Peers that sends a batch of client operations in one message.
 	Gatherer = kv.Gatherer
 	// Exchanger is an optional extension of Peers that sends a batch of reads and writes to a replica in one message.
@@ -354,3 +366,13 @@ func ParseStyle(s string) (Style, error) { return kv.ParseStyle(s) }
 
 // ParseVersion parses the output of Version.String.
 func ParseVersion(s string) (Version, error) { return kv.ParseVersion(s) }
+
+// The values of Granted.Side and Outline.Effort.
+const (
+	SideUndecided   = kv.SideUndecided
+	SideMajority    = kv.SideMajority
+	SideMinority    = kv.SideMinority
+	EffortUnbounded = kv.EffortUnbounded
+	EffortBounded   = kv.EffortBounded
+	EffortCheap     = kv.EffortCheap
+)

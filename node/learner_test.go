@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -74,12 +74,12 @@ func (w coldCopies) Fetch(ctx context.Context, to node.Member, by node.Ballot, w
 	return found, err
 }
 
-func (w coldCopies) Handover(ctx context.Context, to node.Member, req handover.Request) (handover.State, error) {
+func (w coldCopies) Handover(ctx context.Context, to node.Member, req contract.HandoverRequest) (contract.HandoverState, error) {
 	if w.ring.released.Load() {
-		return handover.Declined, nil
+		return contract.HandoverDeclined, nil
 	}
 	if left := w.ring.refusals.Add(-1); left >= 0 {
-		return handover.NotServing, nil
+		return contract.HandoverNotServing, nil
 	}
 	return w.wire.Handover(ctx, to, req)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
@@ -245,7 +246,7 @@ func (s interruptedStore) List(arc ring.Arc, from node.Cursor, limit int) ([]nod
 func TestJournalCompletedDuringAListing(t *testing.T) {
 	inCluster(t, 62, node.DefaultConfig(), func(c *cluster) {
 		r := &loopRing{programRing: &programRing{cluster: c, sender: node.NewSender(1)}}
-		records := interruptedStore{rejecting{Store: store.NewMemory(), ring: r}, new(atomic.Pointer[func()])}
+		records := interruptedStore{rejecting{Store: contract.StoreOf(store.NewMemory()), ring: r}, new(atomic.Pointer[func()])}
 		p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.0.1:7400", records)
 		p.SetPlacement(ring.BySlot)
 		p.SetRunner(runLists, nil)

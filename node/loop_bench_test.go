@@ -53,7 +53,7 @@ func startAlone(b *testing.B) *node.Process {
 	b.Cleanup(p.rt.Close)
 	c := &cluster{procs: map[string]*process{addr: p}}
 	var err error
-	if p.Process, err = node.New(node.DefaultConfig(), p.id, addr, &wire{c: c, from: addr, rt: p.rt}, p.rt, p.store, node.Events{}); err != nil {
+	if p.Process, err = node.New(node.DefaultConfig(), p.id, addr, callbacks{&wire{c: c, from: addr, rt: p.rt}}, p.rt, p.store, node.Events{}); err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(p.Stop)

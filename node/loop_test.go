@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -44,7 +45,7 @@ func inLoopRingWith(t *testing.T, cfg node.Config, cache node.Cache, f func(r *l
 		var procs []*process
 		for i := range 3 {
 			id, addr := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}, fmt.Sprintf("10.0.0.%d:7400", i+1)
-			p := c.restart(id, addr, rejecting{store.NewMemory(), addr, r})
+			p := c.restart(id, addr, rejecting{contract.StoreOf(store.NewMemory()), addr, r})
 			p.SetPlacement(ring.BySlot)
 			p.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
 				r.turns.Add(1)
@@ -90,7 +91,7 @@ func (n filtered) Apply(ctx context.Context, to node.Member, by node.Ballot, rec
 
 // rejecting is the store of a loopRing.
 type rejecting struct {
-	node.Store
+	contract.Store
 	addr string
 	ring *loopRing
 }

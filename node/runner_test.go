@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -91,7 +92,7 @@ type programRing struct {
 
 // refusing is the store of a programRing.
 type refusing struct {
-	node.Store
+	contract.Store
 	ring *programRing
 }
 
@@ -138,7 +139,7 @@ func inProgramRing(t *testing.T, placement ring.Placement, f func(r *programRing
 		var procs []*process
 		for i := range 5 {
 			id := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}
-			p := c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), refusing{store.NewMemory(), r})
+			p := c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), refusing{contract.StoreOf(store.NewMemory()), r})
 			p.SetPlacement(placement)
 			p.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
 				r.turns.Add(1)

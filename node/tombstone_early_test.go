@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -16,6 +17,11 @@ import (
 // prefixCache is a node.Cache for the keys that begin with "c". It admits every write and evicts nothing.
 type prefixCache struct{}
 
+var _ contract.Cache = prefixCache{}
+
+func (prefixCache) MemoryLimit() int64           { return 0 }
+func (prefixCache) ReplicasFull(int64)           {}
+func (prefixCache) MayOverdraw([]byte) bool      { return true }
 func (prefixCache) Bounded([]byte) bool          { return false }
 func (prefixCache) Touch([]byte)                 {}
 func (prefixCache) CheckGrowth(*node.Op) error   { return nil }

@@ -8,16 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
-
-// callbacks is the part of the result of Peers.Callbacks that these tests use.
-type callbacks interface {
-	StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer))
-	StartAll(ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error))
-}
 
 func TestCallbacksDoNotBypassAWrapper(t *testing.T) {
 	peers := newPeers(t)
@@ -75,7 +70,7 @@ func TestStartExchangeWithSeveralParts(t *testing.T) {
 		}
 		for _, when := range []string{"before the server's release is known", "afterward"} {
 			done := make(chan []node.PartAnswer)
-			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr}, parts, false,
+			peers.Internal(contract.InModule{}).StartExchange(t.Context(), node.Member{Addr: s.addr}, parts, false,
 				func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
 			for i, a := range <-done {
 				stored := slices.EqualFunc(a.Versions, parts[i].Records, func(v node.Version, r node.Record) bool { return v == r.Version })
@@ -100,7 +95,7 @@ func TestStartExchange(t *testing.T) {
 				records = append(records, node.Record{Key: key(i), Value: make([]byte, size), Version: want[i]})
 			}
 			done := make(chan []node.PartAnswer)
-			peers.Callbacks(peers).(callbacks).StartExchange(t.Context(), node.Member{Addr: s.addr},
+			peers.Internal(contract.InModule{}).StartExchange(t.Context(), node.Member{Addr: s.addr},
 				[]node.Part{{Records: records}}, size == 1, func(answers []node.PartAnswer) { done <- slices.Clone(answers) })
 			if a := (<-done)[0]; a.Err != nil || !slices.Equal(a.Versions, want) || !slices.Equal(replica.stored, want) {
 				t.Errorf("values of %d bytes: got %v, %v, and %v were stored", size, a.Versions, a.Err, replica.stored)
@@ -119,7 +114,7 @@ func TestStartAllWithLargePrograms(t *testing.T) {
 		peers := newPeers(t)
 		for _, op := range []node.Op{program(1, 0), program(large, 0)} {
 			done := make(chan node.Answer)
-			peers.Callbacks(peers).(callbacks).StartAll(t.Context(), time.Second, s.node(), []node.Op{op}, []int{0},
+			peers.Internal(contract.InModule{}).StartAll(t.Context(), time.Second, s.node(), []node.Op{op}, []int{0},
 				func(_ int, r node.Result, err error) { done <- node.Answer{Result: r, Err: err} })
 			if a := <-done; a.Err != nil || len(a.Result.Value) != large {
 				t.Errorf("a program of %d bytes: got %d bytes, %v", len(op.Value), len(a.Result.Value), a.Err)

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	ringclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 // scanned is what a scan delivered.
@@ -410,7 +410,7 @@ func TestCountKeysOnOlderServers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := ringclient.CountKeys(ctx, newFakeRing(t, 3).client(nil), []ring.Arc{ring.FullArc()}, census.AllDatabases)
+		_, err := newFakeRing(t, 3).client(nil).Internal(contract.InModule{}).CountKeys(ctx, []ring.Arc{ring.FullArc()}, census.AllDatabases)
 		if !errors.Is(err, census.ErrUncounted) {
 			t.Errorf("got %v, want %v", err, census.ErrUncounted)
 		}
@@ -431,7 +431,7 @@ func TestDeniedCountIsRarelyRepeated(t *testing.T) {
 		}
 		c := newClient(t, s.addr, passOf(t, ringKeys, everything), grpc.WithChainUnaryInterceptor(count))
 		for range 30 {
-			_, err := ringclient.CountKeys(within(t, time.Second), c, []ring.Arc{ring.FullArc()}, census.AllDatabases)
+			_, err := c.Internal(contract.InModule{}).CountKeys(within(t, time.Second), []ring.Arc{ring.FullArc()}, census.AllDatabases)
 			if !errors.Is(err, census.ErrUncounted) {
 				t.Fatalf("got %v, want %v", err, census.ErrUncounted)
 			}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -61,7 +61,7 @@ type dataRequest struct {
 	ballot   node.Ballot // the ballot that the owner acts under, or asks to be granted
 	replaces []node.Version
 	promises []node.Promise
-	handover *handover.Request
+	handover *contract.HandoverRequest
 	ranges   []node.OwnedRange // that are to be confirmed
 
 	said *node.Hello // of who says hello while it waits to start a ring, or has started one
@@ -86,7 +86,7 @@ type dataAnswer struct {
 	parts    []node.PartAnswer
 	hello    *node.Hello
 	granted  node.Granted
-	handover handover.State
+	handover contract.HandoverState
 	refused  []bool // ranges
 }
 

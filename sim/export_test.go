@@ -1,6 +1,9 @@
 package sim
 
-import "github.com/chordkv/chord/node"
+import (
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node"
+)
 
 // Peers returns how the processes of a host call others.
 func (h *Host) Peers() node.Peers { return hostPeers{h} }
@@ -12,7 +15,7 @@ func (h *Host) Runtime() node.Runtime { return hostRuntime{h} }
 var IgnoredSettings = ignoredSettings
 
 // Callbacks returns the callback form of the host's RPCs.
-func (h *Host) Callbacks() callbacks { return callbacks{hostPeers{h}} }
+func (h *Host) Callbacks() contract.Callbacks { return hostPeers{h} }
 
 // CallbackCounts returns how often the servers have taken each path of the callback form.
 func (w *World) CallbackCounts() callbackCounts { return w.callbacks }

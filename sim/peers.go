@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -12,7 +13,10 @@ import (
 // hostPeers is the node.Peers of the processes of a host.
 type hostPeers struct{ h *Host }
 
-var _ node.Confirmer = hostPeers{}
+var (
+	_ contract.Peers = hostPeers{}
+	_ node.Confirmer = hostPeers{}
+)
 
 // Neighbors implements node.Peers.
 func (p hostPeers) Neighbors(ctx context.Context, to ring.Ref) (ring.View, error) {
@@ -92,6 +96,17 @@ func (p hostPeers) Grant(ctx context.Context, to node.Member, ballot node.Ballot
 	return a.granted, err
 }
 
+// Probe implements contract.Peers.
+func (p hostPeers) Probe(ctx context.Context, to node.Member) (node.Granted, error) {
+	return contract.ProbeByGrant(ctx, p, to)
+}
+
+// Handover implements contract.Peers. As on a real network, the request is part of a Grant without key ranges.
+func (p hostPeers) Handover(ctx context.Context, to node.Member, req contract.HandoverRequest) (contract.HandoverState, error) {
+	a, err := p.data(ctx, MethodGrant, refOf(to), dataRequest{member: to, handover: &req})
+	return a.handover, err
+}
+
 // Settle implements node.Peers.
 func (p hostPeers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
 	_, err := p.data(ctx, MethodSettle, refOf(to), dataRequest{member: to, promises: slices.Clone(promises)})
@@ -118,6 +133,9 @@ func (p hostPeers) Confirm(ctx context.Context, to node.Member, ranges []node.Ow
 	a, err := p.data(ctx, MethodFetch, refOf(to), dataRequest{member: to, ranges: slices.Clone(ranges)})
 	return a.refused, err
 }
+
+// Confirms implements contract.Peers.
+func (hostPeers) Confirms() bool { return true }
 
 // Digest implements node.Peers.
 func (p hostPeers) Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]node.Summary, error) {

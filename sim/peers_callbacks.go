@@ -9,13 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Callbacks offers package node the callback form of the most frequent RPCs, as rpc.Peers does.
-func (p hostPeers) Callbacks(node.Peers) any { return callbacks{p} }
-
-// callbacks implements the interface of the same name in package node/internal/env, and holds the caller to that
-// contract. It reads the arguments only when their message leaves, clears each list whose validity has ended, and fails
-// the world if a callback blocks.
-type callbacks struct{ hostPeers }
+// This file implements contract.Callbacks, and holds the caller to that contract. It reads the arguments only when their
+// message leaves, clears each list whose validity has ended, and fails the world if a callback blocks.
 
 // callbackCounts shows the tests which paths a run has taken.
 type callbackCounts struct {
@@ -28,7 +23,7 @@ type callbackCounts struct {
 }
 
 // StartExchange is the callback form of Exchange.
-func (p callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
+func (p hostPeers) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
 	p.h.w.callbacks.Exchanges++
 	s := &started{ctx: ctx, pace: paceAtOnce, to: to, parts: parts, done: done}
 	if mayWait {
@@ -43,7 +38,7 @@ func (p callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 }
 
 // Flush sends the messages that StartExchange holds for the server at addr.
-func (p callbacks) Flush(addr string) {
+func (p hostPeers) Flush(addr string) {
 	if p.h.Running() {
 		p.h.w.callbacks.Flushes++
 		p.h.sendHeld(MethodApply, addr)
@@ -51,7 +46,7 @@ func (p callbacks) Flush(addr string) {
 }
 
 // exchangeAll sends exchanges in one message, so that the replica stores them with one sync.
-func (p callbacks) exchangeAll(calls []*started) {
+func (p hostPeers) exchangeAll(calls []*started) {
 	var parts []node.Part
 	for _, s := range calls {
 		parts = append(parts, s.parts...)
@@ -68,7 +63,7 @@ func (p callbacks) exchangeAll(calls []*started) {
 }
 
 // StartFetch is the callback form of Fetch without a ballot.
-func (p callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
+func (p hostPeers) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
 	p.h.w.callbacks.Fetches++
 	s := &started{ctx: ctx, pace: paceGathered, bytes: replicaRequestSize(node.Ballot{}, nil, wants)}
 	s.fail = func(err error) { done(nil, err) }
@@ -81,7 +76,7 @@ func (p callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.
 }
 
 // StartConfirm is the callback form of Confirm.
-func (p callbacks) StartConfirm(ctx context.Context, to node.Member, ranges []node.OwnedRange, done func([]bool, error)) {
+func (p hostPeers) StartConfirm(ctx context.Context, to node.Member, ranges []node.OwnedRange, done func([]bool, error)) {
 	p.h.w.callbacks.Confirms++
 	s := &started{ctx: ctx, pace: paceAtOnce}
 	s.fail = func(err error) { done(nil, err) }
@@ -94,10 +89,10 @@ func (p callbacks) StartConfirm(ctx context.Context, to node.Member, ranges []no
 }
 
 // StartAll is the callback form of DoAll, for the operations with the given indexes.
-func (p callbacks) StartAll(
+func (p hostPeers) StartAll(
 	ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int,
 	answer func(i int, r node.Result, err error),
-) {
+) bool {
 	p.h.w.callbacks.Forwards++
 	ctx, _ = p.h.w.withTimeout(ctx, p.h.truly(timeout)) // it has no timer to release
 	s := &started{ctx: ctx, pace: paceGathered}
@@ -118,4 +113,5 @@ func (p callbacks) StartAll(
 		})
 	}
 	p.h.startCall(laneOf(MethodDo, to.Addr), s)
+	return true
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
@@ -22,19 +22,19 @@ func TestHandoverRPC(t *testing.T) {
 	promise := g.Holdings[0].Deed
 	owner, candidate := promise.Group[0], promise.Group[1]
 	foreignBallot := node.Ballot{Epoch: promise.Filled.Epoch, Owner: foreign.Through}
-	caller := servers[1].peers.Callbacks(servers[1].peers).(handover.Caller)
+	caller := servers[1].peers.Internal(contract.InModule{})
 	for _, test := range []struct {
 		name string
-		req  handover.Request
-		want handover.State
+		req  contract.HandoverRequest
+		want contract.HandoverState
 		err  error
 	}{
-		{"in sync", handover.Request{Candidate: candidate, Arc: owned, InSync: promise.Filled}, handover.Ready, nil},
-		{"behind", handover.Request{Candidate: candidate, Arc: owned}, handover.Filling, nil},
-		{"for another server", handover.Request{Candidate: owner, Arc: owned}, handover.Declined, access.ErrDenied},
-		{"without a candidate", handover.Request{Arc: owned}, handover.Declined, node.ErrInvalid},
-		{"to a replica", handover.Request{Candidate: candidate, Arc: foreign}, handover.NotServing, nil},
-		{"to an interim owner", handover.Request{Candidate: candidate, Arc: foreign, Replaces: foreignBallot}, handover.Filling, nil},
+		{"in sync", contract.HandoverRequest{Candidate: candidate, Arc: owned, InSync: promise.Filled}, contract.HandoverReady, nil},
+		{"behind", contract.HandoverRequest{Candidate: candidate, Arc: owned}, contract.HandoverFilling, nil},
+		{"for another server", contract.HandoverRequest{Candidate: owner, Arc: owned}, contract.HandoverDeclined, access.ErrDenied},
+		{"without a candidate", contract.HandoverRequest{Arc: owned}, contract.HandoverDeclined, node.ErrInvalid},
+		{"to a replica", contract.HandoverRequest{Candidate: candidate, Arc: foreign}, contract.HandoverNotServing, nil},
+		{"to an interim owner", contract.HandoverRequest{Candidate: candidate, Arc: foreign, Replaces: foreignBallot}, contract.HandoverFilling, nil},
 	} {
 		if got, err := caller.Handover(t.Context(), owner, test.req); got != test.want || !errors.Is(err, test.err) {
 			t.Errorf("%s: got %v, %v; want %v, %v", test.name, got, err, test.want, test.err)

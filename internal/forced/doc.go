@@ -1,3 +1,3 @@
-// Package forced defines what servers store, exchange and report about forced elections, which continue without a
-// quorum. See docs/decisions/0043-reopening-a-lost-range.md.
+// Package forced connects forced elections, which continue without a quorum, to the program that hosts a server. See
+// docs/decisions/0043-reopening-a-lost-range.md.
 package forced

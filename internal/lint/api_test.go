@@ -71,17 +71,21 @@ func TestAPIFindsEveryName(t *testing.T) {
 			type Sealed interface { Open(names ...string) (n int, err error); seal() }
 			func Dial[T any](options [2]T, done <-chan Set[int]) *impl.Conn { return nil }`,
 		"internal/impl/impl.go": `package impl
+			import "example.com/m/internal/contract"
 			type Conn struct { Addr string "json"; secret int; *base }
 			type base struct { Addr, Retries int }
 			func (base) Close() {}
 			func (*Conn) Stats() Stats { return Stats{} }
 			func (*Conn) reset() Unused { return Unused{} }
+			func (*Conn) Internal(contract.InModule) Unused { return Unused{} }
+			func (Stats) Internal() int { return 0 }
 			type Stats struct{ Calls int }
 			type Unused struct{ Field int }`,
 		"wire/wire.pb.go": `package wire
 			type Message struct { Key []byte "protobuf" }
 			func (*Message) GetKey() []byte { return nil }`,
-		"cmd/main.go": "package main\nfunc Run() {}\nfunc main() {}",
+		"internal/contract/accessor.go": "package contract\ntype InModule struct{ _ struct{} }",
+		"cmd/main.go":                   "package main\nfunc Run() {}\nfunc main() {}",
 	}))
 	got, err := module.API()
 	if err != nil {
@@ -90,9 +94,11 @@ func TestAPIFindsEveryName(t *testing.T) {
 	want := []string{
 		"internal/impl.Stats type struct",
 		"internal/impl.Stats.Calls field int",
+		"internal/impl.Stats.Internal method() int",
 		"m.Client type struct",
 		"m.Client.Addr field string `json`",
 		"m.Client.Close method()",
+		"m.Client.Internal accessor",
 		"m.Client.Retries field int",
 		"m.Client.Stats pointer method() internal/impl.Stats",
 		"m.Default var *m.Client",

@@ -41,6 +41,7 @@ var rules = []rule{
 	{outsideRetry, retryRule},
 	{outsideKeyspace, reservedPrefixes},
 	{outsideFrontends, frontendImports},
+	{anywhere, foreignVariables},
 	{library, printing},
 	{library, documentation},
 	{anywhere, packageComment},

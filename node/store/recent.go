@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -99,11 +100,11 @@ func (r *recentWrites) oldest() uint64 {
 }
 
 // Explain implements treediff.Store.
-func (r *recentWrites) Explain(arcs []ring.Arc, excess []uint64) []treediff.Explanation {
+func (r *recentWrites) Explain(arcs []ring.Arc, excess []uint64) []kv.Explanation {
 	r.mu.Lock()
 	segments := slices.Clone(r.segments)
 	r.mu.Unlock()
-	found := make([]treediff.Explanation, len(arcs))
+	found := make([]kv.Explanation, len(arcs))
 	open := make([]*history, len(arcs))
 	for i := range arcs {
 		open[i] = &history{arc: arcs[i], excess: excess[i], result: &found[i]}
@@ -149,7 +150,7 @@ type history struct {
 	excess uint64   // this store's hash of the range minus the other replica's
 	writes [][]byte // newest first; each starts with an encoded write
 	tried  int      // the length of writes at the last search
-	result *treediff.Explanation
+	result *kv.Explanation
 }
 
 // wantedSpan is a span whose writes belong to a history.
@@ -190,7 +191,7 @@ func collect(segments []segment, histories []*history) {
 // explain searches for a run of consecutive writes that the other replica has missed. That replica may have received the
 // writes after the run. It then lags only in the keys whose last write is in the run, and has the versions that those
 // keys had before the run.
-func (h *history) explain() treediff.Explanation {
+func (h *history) explain() kv.Explanation {
 	// For each key, the net effect of the writes since the start of the run. The most recently written key is first.
 	net := make([]keyWrite, 0, treediff.MaxChanges)
 	var hashes [treediff.MaxChanges]uint64
@@ -214,14 +215,14 @@ func (h *history) explain() treediff.Explanation {
 			}
 		}
 	}
-	return treediff.Explanation{}
+	return kv.Explanation{}
 }
 
-func explanationOf(missed []keyWrite) treediff.Explanation {
-	e := treediff.Explanation{Found: true}
+func explanationOf(missed []keyWrite) kv.Explanation {
+	e := kv.Explanation{Found: true}
 	for _, w := range missed {
 		if w.old != w.new { // the hashes say nothing about a key that has returned to its old version
-			e.Changes = append(e.Changes, treediff.Change{Key: bytes.Clone(w.key), Old: treediff.Version(w.old), New: treediff.Version(w.new)})
+			e.Changes = append(e.Changes, kv.MissedWrite{Key: bytes.Clone(w.key), Old: w.old, New: w.new})
 		}
 	}
 	return e

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
@@ -26,5 +28,27 @@ func (l *localRing) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64,
 	return nil, errors.ErrUnsupported
 }
 
-// Unwrap lets client.CountKeys find the client.
-func (l *localRing) Unwrap() any { return l.Ring }
+// Internal is for Chord's own packages. Other modules cannot call it.
+func (k *Keys) Internal(contract.InModule) keysInternals { return keysInternals{k} }
+
+type keysInternals struct{ k *Keys }
+
+// clientRing is an rpc.Client, or a Ring that embeds one.
+type clientRing interface {
+	Internal(contract.InModule) contract.Client
+}
+
+var _ clientRing = (*rpc.Client)(nil)
+
+// CountKeys is contract.Client.CountKeys. For an application's own Ring, the error is census.ErrUncounted.
+func (i keysInternals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error) {
+	r := i.k.Ring
+	if local, ok := r.(*localRing); ok {
+		r = local.Ring
+	}
+	client, ok := r.(clientRing)
+	if !ok {
+		return census.Sizes{}, census.ErrUncounted
+	}
+	return client.Internal(contract.InModule{}).CountKeys(ctx, arcs, databases)
+}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
-	ringclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 // DBSIZE and INFO add up the counts that the owners keep. While an owner has none, they list the keys instead, and
@@ -45,7 +45,7 @@ func (s *session) countAtOwners(ctx context.Context) (int64, error) {
 	if !contiguous || !s.visitor.Lists(s.db) { // the listing explains which permission is missing
 		return 0, census.ErrUncounted
 	}
-	all, err := ringclient.CountKeys(ctx, s.door.keys.Ring, arcs, census.Database(s.db))
+	all, err := s.door.keys.Internal(contract.InModule{}).CountKeys(ctx, arcs, census.Database(s.db))
 	n := all[s.db].Keys
 	var probed []node.Op
 	for key := range s.pipeline.execution.earlier {
@@ -161,7 +161,7 @@ func (s *session) databaseSizes() []census.Size {
 func (z *sizes) count(d *Door) {
 	ctx, cancel := context.WithTimeout(door.Own(context.Background()), scanTimeout)
 	defer cancel()
-	all, err := ringclient.CountKeys(ctx, d.keys.Ring, []ring.Arc{ring.FullArc()}, census.AllDatabases)
+	all, err := d.keys.Internal(contract.InModule{}).CountKeys(ctx, []ring.Arc{ring.FullArc()}, census.AllDatabases)
 	if errors.Is(err, census.ErrUncounted) {
 		all, err = d.count(ctx, maxSampled, census.AllDatabases.HasKey)
 		if err == nil {

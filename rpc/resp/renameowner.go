@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
@@ -202,8 +203,9 @@ func (d *Door) runRename(t node.Tag, code []byte, runner *program.Runner, pool *
 	if err != nil {
 		return node.Batch{}, err
 	}
-	if turn, ok := t.(interface{ Yield() }); ok { // the owner's other tags need not wait for the copy
-		turn.Yield()
+	owner := contract.OwnerOf(t)
+	if owner != nil {
+		owner.Yield() // its other tags need not wait for the copy
 	}
 	if err = d.copyHeld(&q, &source, pool); err != nil {
 		return node.Batch{Replies: []node.Reply{{Value: []byte(renamePrefix + failureOf(err))}}}, nil
@@ -211,7 +213,10 @@ func (d *Door) runRename(t node.Tag, code []byte, runner *program.Runner, pool *
 	args := [][]byte{[]byte("del"), bytes.TrimPrefix(q.From, q.Prefix)}
 	removal := program.Program{Steps: []program.Step{{Kind: program.Command, Prefix: string(q.Prefix), Args: args}}}
 	batch, err := runner.RunHeld(t, [][]byte{removal.Encode()})
-	if events := feed.EventsOf(t); events != nil && len(events.List) > 0 {
+	if owner == nil {
+		return batch, err
+	}
+	if events := owner.Events(); events != nil && len(events.List) > 0 {
 		events.List[0].Event = feed.RenameFrom
 	}
 	return batch, err

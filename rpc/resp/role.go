@@ -2,29 +2,22 @@ package resp
 
 import (
 	"context"
-
-	"github.com/chordkv/chord/internal/roles"
 )
 
 // Every server accepts writes, so it reports the role of a master. The replica port reports the role of a replica,
 // because libraries that read from replicas check the role.
 
-var _ roles.Session = (*session)(nil)
-
-// ReportAsReplica implements roles.Session.
-func (s *session) ReportAsReplica() { s.replica = true }
-
 func (d *Door) inSyncReplicas() int {
-	if ring, ok := d.cfg.Ring.(roles.Ring); ok {
-		return ring.InSyncReplicas()
+	if d.roles != nil {
+		return d.roles.InSyncReplicas()
 	}
 	return 0
 }
 
 // master returns the address that Sentinel clients are given for the selected database.
 func (s *session) master() (host string, port int) {
-	if ring, ok := s.door.cfg.Ring.(roles.Ring); ok {
-		return ring.Master(s.shownDB())
+	if s.door.roles != nil {
+		return s.door.roles.Master(s.shownDB())
 	}
 	return "", 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -44,7 +45,7 @@ type Server interface {
 // Cache enforces the bounds of one server's databases. It implements node.Cache.
 type Cache struct {
 	server    Server
-	store     node.Store // without the wrapper
+	store     contract.Store // without the wrapper
 	log       zerolog.Logger
 	databases []*database
 	byNumber  [door.AllDatabases]*database
@@ -56,7 +57,7 @@ type Cache struct {
 	purges bool  // the store has limited space, and a database has an allkeys policy
 }
 
-var _ node.Cache = (*Cache)(nil)
+var _ contract.Cache = (*Cache)(nil)
 
 // database is the state of one bounded database.
 type database struct {
@@ -72,7 +73,7 @@ type database struct {
 
 // New returns a Cache for the records in a store. The server must access that store only through [Cache.Store].
 // Nothing is evicted, delayed or refused until Run is called.
-func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cache {
+func New(rules Rules, server Server, store contract.Store, log zerolog.Logger) *Cache {
 	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1), memory: newMemory(store)}
 	c.peers.rules, c.peers.limits = make(map[string]Rules), make(map[string]int64)
 	onDisk := newDisk(store)

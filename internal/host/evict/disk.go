@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -34,15 +35,15 @@ const reclaimTime = 30 * time.Second
 // disk describes a store on disk. A nil *disk stands for any other store. The store's statistics are too expensive for
 // the write path, so they are sampled once per tick.
 type disk struct {
-	store    node.Store
+	store    contract.Store
 	writable time.Time // when sample last found space
 
 	purge, wait, stuck atomic.Bool
 	purgeHelps         atomic.Bool // set by runDiskPurger
 }
 
-func newDisk(store node.Store) *disk {
-	if _, inMemory := store.(node.Prompter); inMemory {
+func newDisk(store contract.Store) *disk {
+	if store.Prompt() {
 		return nil
 	}
 	return &disk{store: store, writable: time.Now()}

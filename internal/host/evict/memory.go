@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/node"
 )
 
 // An in-memory store has a limit of its own, --max-memory, which also counts tombstones, replicas and the other
@@ -36,7 +36,7 @@ const maxPurgePause = time.Second
 
 // memory describes an in-memory store with a limit. A nil *memory stands for any other store.
 type memory struct {
-	store node.Store
+	store contract.Store
 	limit atomic.Int64  // the store's, or less; see approach
 	stuck atomic.Int64  // bytes of the tombstones that repeated purges have failed to remove
 	wake  chan struct{} // wakes runPurger
@@ -45,8 +45,8 @@ type memory struct {
 	purging sync.Mutex  // concurrent purges would interrupt each other with their elections
 }
 
-func newMemory(store node.Store) *memory {
-	if _, inMemory := store.(node.Prompter); !inMemory || store.Stats().MemoryLimit == 0 {
+func newMemory(store contract.Store) *memory {
+	if !store.Prompt() || store.Stats().MemoryLimit == 0 {
 		return nil
 	}
 	m := &memory{store: store, wake: make(chan struct{}, 1)}

@@ -3,12 +3,13 @@ package evict
 import (
 	"testing"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/store"
 )
 
 // Caches evict for full replicas in proportion to their sizes, so that empty ones do not dilute the relief.
 func TestFullReplicasChargeCachesBySize(t *testing.T) {
-	c := &Cache{memory: newMemory(store.NewMemoryIn(store.NewCapacity(1 << 30)))}
+	c := &Cache{memory: newMemory(contract.StoreOf(store.NewMemoryIn(store.NewCapacity(1 << 30))))}
 	for _, used := range []int64{3 << 20, 1 << 20, 0} {
 		d := &database{index: new(index)}
 		d.used.Store(used)

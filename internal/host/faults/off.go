@@ -5,6 +5,7 @@ package faults
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 )
 
@@ -12,10 +13,10 @@ import (
 func Runtime(live *node.Live) node.Steadier { return live }
 
 // Peers returns the peers themselves.
-func Peers(p node.Peers) node.Peers { return p }
+func Peers(p contract.Peers) contract.Peers { return p }
 
 // Store returns the store itself.
-func Store(s node.Store) node.Store { return s }
+func Store(s contract.Store) contract.Store { return s }
 
 // Disk returns the file system for a store; nil is the real one.
 func Disk() vfs.FS { return nil }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/keyindex"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -36,6 +36,7 @@ type batch struct {
 	cfg     *Config
 	ctx     context.Context
 	tag     node.Tag
+	owner   contract.OwnerTag // the same tag, or nil if the batch does not run at the owner
 	memory  *quota.Scope
 	settles bool      // memory is the scope of reusable, whose account is settled after the commit
 	now     time.Time // the time that all commands see
@@ -64,7 +65,7 @@ type span struct {
 // newBatch returns a batch that is charged to the scope of ctx.
 func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b := r.idle.Get().(*batch)
-	b.tag = t
+	b.tag, b.owner = t, contract.OwnerOf(t)
 	b.readClock()
 	b.now = b.clock
 	b.backing = redis.Backing{Ring: b.ring, Sizes: *r.cfg.Sizes, Moves: r.cfg.Free != nil, AllowStreams: r.cfg.AllowStreams}
@@ -72,8 +73,9 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	if r.cfg.MaxValue != nil {
 		b.backing.Sizes.Most = min(b.backing.Sizes.Most, r.cfg.MaxValue())
 	}
-	b.backing.Reserve, _ = t.(redis.Reserve)
-	b.backing.Events = feed.EventsOf(t)
+	if b.owner != nil {
+		b.backing.Reserve, b.backing.Events = b.owner, b.owner.Events()
+	}
 	b.charge(ctx, quota.From(ctx))
 	return b
 }

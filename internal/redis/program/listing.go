@@ -120,8 +120,8 @@ func (b *batch) size() (int64, error) {
 		}
 	}
 	err := census.ErrUncounted
-	if owner, ok := b.tag.(keyCounter); ok {
-		b.wait(func() { others, err = owner.CountOthers(keyspace.DatabaseOf(prefix), known) })
+	if b.owner != nil {
+		b.wait(func() { others, err = b.owner.CountOthers(keyspace.DatabaseOf(prefix), known) })
 	}
 	if errors.Is(err, census.ErrUncounted) {
 		names, _, err := b.page(0, 0, selection{})
@@ -134,16 +134,11 @@ func (b *batch) size() (int64, error) {
 	return existing + others, b.checkTime()
 }
 
-// keyCounter is a node.Tag that can count the stored keys of a single-shard database, apart from the given ones.
-type keyCounter interface {
-	CountOthers(db int, keys [][]byte) (int64, error)
-}
-
 // writeJournaled waits until the stores have the keys of the previous batch, which the owner's loop may not have
 // written yet.
 func (b *batch) writeJournaled() error {
-	if owner, ok := b.tag.(interface{ WriteJournaled() error }); ok {
-		b.wait(func() { b.readErr = owner.WriteJournaled() })
+	if b.owner != nil {
+		b.wait(func() { b.readErr = b.owner.WriteJournaled() })
 		return b.readErr
 	}
 	return nil

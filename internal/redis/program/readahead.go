@@ -2,11 +2,6 @@ package program
 
 import "github.com/chordkv/chord/internal/readahead"
 
-// aheadReader is an optional interface of a [node.Tag]; see package readahead.
-type aheadReader interface {
-	ReadAhead(n int, keyAt func(i int) []byte)
-}
-
 // readAhead precedes each step of a program. At intervals, it announces the keys of the next steps to the tag.
 func (b *batch) readAhead() {
 	x := &b.current
@@ -14,9 +9,9 @@ func (b *batch) readAhead() {
 	if x.index%readahead.MaxKeys != 0 || len(steps) < readahead.MinKeys {
 		return
 	}
-	if tag, ok := b.tag.(aheadReader); ok {
+	if b.owner != nil {
 		b.wait(func() {
-			tag.ReadAhead(min(len(steps), readahead.MaxKeys), func(i int) []byte { return steps[i].likelyKey() })
+			b.owner.ReadAhead(min(len(steps), readahead.MaxKeys), func(i int) []byte { return steps[i].likelyKey() })
 		})
 	}
 }

@@ -3,12 +3,23 @@ package program
 import (
 	"slices"
 	"testing"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/feed"
 )
 
 type announced struct {
 	*owner
+	unusedMethods
 	keys []string
 }
+
+// unusedMethods completes a contract.OwnerTag. The extra level of embedding lets the methods of owner take precedence.
+type unusedMethods struct{ contract.OwnerTag }
+
+var _ contract.OwnerTag = (*announced)(nil)
+
+func (*announced) Events() *feed.Events { return nil }
 
 func (a *announced) ReadAhead(n int, keyAt func(i int) []byte) {
 	for i := range n {

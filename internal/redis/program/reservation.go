@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 )
@@ -17,14 +18,8 @@ const (
 	maxUnclaimed = 2 * time.Second
 )
 
-// parker is a [node.Tag] whose owner lets a program wait for memory without holding the tag. If the runner's error is
-// a *reservation, the owner calls Wait, and later passes the program first again. In the end it calls Release.
-type parker interface {
-	// Reservation returns that error, or nil if the first program has not waited.
-	Reservation() error
-}
-
-// reservation is the memory for which a program waits.
+// reservation is the memory for which a program waits without holding its tag. If the runner's error is a
+// *reservation, the owner calls Wait, and later passes the program first again. In the end it calls Release.
 type reservation struct {
 	scope    *quota.Scope
 	shortage error
@@ -63,7 +58,7 @@ func (r *reservation) Release() {
 
 // runCharged is like run, but charges the runner's pool, if there is one. If the pool is short of memory, it asks the
 // owner to park the first program. If owner is nil, it waits itself.
-func (b *batch) runCharged(owner parker, programs [][]byte) (done node.Batch, err error) {
+func (b *batch) runCharged(owner contract.OwnerTag, programs [][]byte) (done node.Batch, err error) {
 	if b.scope == nil {
 		return b.run(programs)
 	}

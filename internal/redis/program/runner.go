@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
@@ -113,8 +114,7 @@ func NewRunner(cfg Config) *Runner {
 //
 // [node.Batch.Done] is nil unless the outcome of the commit matters to the runner. If it is nil, t is not used again.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
-	owner, _ := t.(parker)
-	return r.run(t, owner, programs)
+	return r.run(t, contract.OwnerOf(t), programs)
 }
 
 // RunHeld is like Run, but keeps the tag while it waits for memory. It is for a caller that has had an effect already.
@@ -122,7 +122,7 @@ func (r *Runner) RunHeld(t node.Tag, programs [][]byte) (node.Batch, error) {
 	return r.run(t, nil, programs)
 }
 
-func (r *Runner) run(t node.Tag, owner parker, programs [][]byte) (node.Batch, error) {
+func (r *Runner) run(t node.Tag, owner contract.OwnerTag, programs [][]byte) (node.Batch, error) {
 	b := r.newOwnerBatch(t)
 	if key, ok := redo.CheckpointKey(programs[0]); ok {
 		// A checkpoint is not charged, because other operations wait for it. The limits of a log bound its memory.

@@ -124,10 +124,8 @@ func (b *batch) TimeLeft() time.Duration {
 	x, left := &b.current, lua.Forever
 	if x.Timeout > 0 {
 		used := b.tag.Now().Sub(x.began)
-		if owner, ok := b.tag.(interface {
-			Age(program int) time.Duration
-		}); ok {
-			used = owner.Age(len(b.results)) // the client has also waited for the queue, and for earlier attempts
+		if b.owner != nil {
+			used = b.owner.Age(len(b.results)) // the client has also waited for the queue, and for earlier attempts
 		}
 		left = x.Timeout - min(x.Timeout/8, maxReplyMargin) - used
 	}

@@ -17,7 +17,6 @@
 //   - env.go: Env, the phases of a server, and quorum sizes.
 //   - place.go: the ring positions of keys.
 //   - call.go: RPC timeouts, retries and suspicion.
-//   - callbacks.go: the forms of RPCs that do not block.
 //   - hedge.go, state_hedge.go: hedged requests. state_delays.go lets them share one timer.
 //   - timers.go: periodic and delayed tasks.
 //   - agreed.go: the time on which the servers agree.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/feed"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -20,7 +21,7 @@ type Env struct {
 	Placer          Placer
 	Yield           func() // nil unless the Runtime is a kv.Yielder
 	Address         string
-	Peers           kv.Peers
+	Peers           contract.Peers
 	Runtime         kv.Runtime
 	RoundTrips      peertable.RoundTrips
 	Context         context.Context // for background work; ends when the server stops
@@ -35,7 +36,6 @@ type Env struct {
 	Transit         transit      // lengthens the timeouts of those RPCs
 	verifying       atomic.Bool  // JudgeRecords is checking whether a peer is alive
 	Ring            neighborhood // implemented by package overlay
-	Callbacks       callbacks    // nil if Peers has only blocking RPCs
 	delays          delays       // the timers of hedged requests
 }
 
@@ -61,8 +61,7 @@ func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, 
 	e.Config = cfg
 	e.Identity = id
 	e.Address = addr
-	e.Peers = peers
-	e.Callbacks = callbacksOf(peers)
+	e.Peers = contract.PeersOf(peers, rt)
 	e.Runtime = rt
 	e.Events = events
 	e.RecordDeadlines.Timeout = cfg.ReplicaTimeout

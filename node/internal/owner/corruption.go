@@ -116,7 +116,7 @@ func (o *Owner) refillFrom(ctx context.Context, m kv.Member, arc ring.Arc, by kv
 	err := r.Perform(ctx, arc)
 	if err == nil {
 		// The hashes may have come from an empty server that has taken the address of m.
-		_, err = o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+		_, err = o.replica.CallProbe(ctx, m)
 	}
 	if o.Events.Reconciled != nil && (err != nil || r.Received > 0) {
 		o.Events.Reconciled(ring.Ref{Addr: o.Address}, r.Ref(), r.Sent, r.Received, err)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/handover"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -51,7 +51,7 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 		return nil
 	}
 	newest := span.holdingFrom(from.Seen).Deed.Filled
-	req := handover.Request{Candidate: self, Arc: span.Arc}
+	req := contract.HandoverRequest{Candidate: self, Arc: span.Arc}
 	if !slices.ContainsFunc(o.replica.Promises.Within(span.Arc), func(p kv.Promise) bool { return p.Filled != newest }) {
 		req.InSync = newest
 	}
@@ -61,15 +61,15 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 	}
 	state := e.callHandover(ctx, owner, req)
 	switch state {
-	case handover.Ready:
+	case contract.HandoverReady:
 		span.handedOver = true
 		return nil
-	case handover.Filling:
+	case contract.HandoverFilling:
 		return errFilling
-	case handover.NotServing:
+	case contract.HandoverNotServing:
 		e.bypassed = append(e.bypassed, span.newest)
 		e.owners = slices.DeleteFunc(slices.Clone(e.owners), func(p kv.Promise) bool { return p.Arc == span.Arc })
-	case handover.Yielding:
+	case contract.HandoverYielding:
 	default:
 		return nil
 	}
@@ -89,9 +89,9 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 				continue
 			}
 			switch e.callHandover(ctx, m, req) {
-			case handover.Filling:
+			case contract.HandoverFilling:
 				return errInterim
-			case handover.Declined:
+			case contract.HandoverDeclined:
 				declined = true
 			}
 		}
@@ -99,11 +99,11 @@ func (e *Election) requestHandover(ctx context.Context, span *Span) error {
 		// than a copy without that owner's help (mutant SurveyOnce).
 		last := e.Node.attempt.Load()
 		repeated := last != nil && errors.Is(last.err, errNoOwner)
-		if state == handover.NotServing && !declined && !repeated && !mutant.SurveyOnce.On() {
+		if state == contract.HandoverNotServing && !declined && !repeated && !mutant.SurveyOnce.On() {
 			return errNoOwner
 		}
 	}
-	if state == handover.Yielding {
+	if state == contract.HandoverYielding {
 		return errFilling
 	}
 	return nil
@@ -124,20 +124,13 @@ func (e *Election) mayRespond(m kv.Member) bool {
 }
 
 // callHandover sends a request to replica m. A server that does not respond counts as not serving.
-func (e *Election) callHandover(ctx context.Context, m kv.Member, req handover.Request) (state handover.State) {
+func (e *Election) callHandover(ctx context.Context, m kv.Member, req contract.HandoverRequest) (state contract.HandoverState) {
 	o := e.Node.owner
-	caller, ok := o.Peers.(handover.Caller)
-	if !ok {
-		caller, ok = o.Callbacks.(handover.Caller)
-	}
-	if !ok {
-		return handover.Declined
-	}
 	if !e.mayRespond(m) {
-		return handover.NotServing
+		return contract.HandoverNotServing
 	}
 	call := func(ctx context.Context) (err error) {
-		state, err = caller.Handover(ctx, m, req)
+		state, err = o.Peers.Handover(ctx, m, req)
 		return err
 	}
 	// One lost message must not abort a handover. But a server that has shown no sign of life may be the reason for the
@@ -149,7 +142,7 @@ func (e *Election) callHandover(ctx context.Context, m kv.Member, req handover.R
 		v.err = o.Timed(ctx, kv.RefOf(m), o.ownerTimeout(), call)
 	}
 	if v.err != nil {
-		return handover.NotServing
+		return contract.HandoverNotServing
 	}
 	return state
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
@@ -33,20 +33,20 @@ const (
 )
 
 // Handover handles a candidate's request. It starts the necessary tasks, and does not block.
-func (o *Owner) Handover(req handover.Request) handover.State {
+func (o *Owner) Handover(req contract.HandoverRequest) contract.HandoverState {
 	state, rest := o.handovers.poll(req.Candidate, req.Arc)
 	lostRecords := slices.ContainsFunc(o.replica.Store.Lost(), func(lost ring.Arc) bool { return len(lost.Overlap(req.Arc)) > 0 })
-	if state == handover.Declined || lostRecords || req.Candidate.Addr == o.Address {
-		return handover.Declined
+	if state == contract.HandoverDeclined || lostRecords || req.Candidate.Addr == o.Address {
+		return contract.HandoverDeclined
 	}
 	// An owner has no range while it is re-elected. If it said so, the candidate would run its own election, however far
 	// behind it is (mutant HandoverMidElection).
 	if o.handovers.decides(req.Arc) && !mutant.HandoverMidElection.On() {
-		return handover.Filling
+		return contract.HandoverFilling
 	}
 	for _, rng := range o.rangesIn(req.Arc) {
 		if !rng.hasQuorum(req.Candidate, true) {
-			return handover.NotServing
+			return contract.HandoverNotServing
 		}
 	}
 	for _, arc := range rest {
@@ -55,15 +55,15 @@ func (o *Owner) Handover(req handover.Request) handover.State {
 			unowned = outside(unowned, rng.Arc)
 			if req.InSync != rng.Ballot || rng.behind(req.Candidate) {
 				o.startTask(req.Candidate, rng.Arc, func(t *handoverTask) error { return rng.fillCandidate(o.Context, t) })
-				state = min(state, handover.Filling)
+				state = min(state, contract.HandoverFilling)
 			}
 		}
 		for _, part := range unowned {
 			state = min(state, o.becomeInterim(req, part))
 		}
 	}
-	if state == handover.Filling && o.Nodes[0].Yields() {
-		return handover.Yielding
+	if state == contract.HandoverFilling && o.Nodes[0].Yields() {
+		return contract.HandoverYielding
 	}
 	return state
 }
@@ -85,7 +85,7 @@ func (o *Owner) startTask(candidate kv.Member, arc ring.Arc, run func(*handoverT
 	}
 	o.Runtime.Go(func() {
 		if err := run(t); err != nil {
-			o.handovers.set(t, handover.Declined)
+			o.handovers.set(t, contract.HandoverDeclined)
 			_ = o.Runtime.Sleep(o.Context, resultLife*o.Config.RingTimeout) // fails only if the server stops
 		}
 		o.handovers.remove(t)
@@ -99,7 +99,7 @@ func (rng *Range) fillCandidate(ctx context.Context, t *handoverTask) (err error
 		progress := &reconcile.Progress{Began: o.Steady()}
 		var f *feed
 		if f, err = rng.syncCandidate(ctx, t.candidate, progress); err == nil {
-			o.handovers.set(t, handover.Ready)
+			o.handovers.set(t, contract.HandoverReady)
 			rng.awaitElection(ctx, t.candidate, f)
 			o.feeds.close(f)
 			return nil
@@ -132,7 +132,7 @@ func (rng *Range) syncCandidate(ctx context.Context, m kv.Member, progress *reco
 	}
 	if o.Suspected(kv.RefOf(m)) { // The candidate has just returned. A successful RPC clears the suspicion.
 		_, err := env.Ask(ctx, o.Env, kv.RefOf(m), func(ctx context.Context) (kv.Granted, error) {
-			return o.Peers.Grant(ctx, m, kv.Ballot{}, nil)
+			return o.Peers.Probe(ctx, m)
 		})
 		if err != nil {
 			return nil, err
@@ -246,17 +246,17 @@ func (rng *Range) stillOwned() bool {
 
 // becomeInterim starts an election for a key range that this server does not own, if the candidate has asked for that
 // and this server is fit to serve the range at once.
-func (o *Owner) becomeInterim(req handover.Request, arc ring.Arc) handover.State {
+func (o *Owner) becomeInterim(req contract.HandoverRequest, arc ring.Arc) contract.HandoverState {
 	n := o.nearestNode(arc.Through)
 	outOfSync := slices.ContainsFunc(o.replica.Promises.Within(arc), func(p kv.Promise) bool { return p.Filled != req.Replaces })
 	if req.Replaces.IsZero() || outOfSync || n == nil || !o.Ready() || n.Yields() || o.replica.Strained() != nil {
-		return handover.NotServing
+		return contract.HandoverNotServing
 	}
 	o.startTask(req.Candidate, arc, func(*handoverTask) error {
 		e := &Election{Node: n, arcs: []ring.Arc{arc}, replaces: req.Replaces}
 		return e.run(o.Context)
 	})
-	return handover.Filling
+	return contract.HandoverFilling
 }
 
 // renewInterim is like Node.renew, for a range that the ring may have assigned elsewhere.

@@ -115,7 +115,7 @@ func (n *Node) recheck(ctx context.Context) {
 		if slices.ContainsFunc(running, func(t *transfer) bool { return t.node == n }) {
 			continue
 		}
-		if _, err := n.owner.replica.CallGrant(ctx, m, kv.Ballot{}, nil); err == nil {
+		if _, err := n.owner.replica.CallProbe(ctx, m); err == nil {
 			n.repairAfter(0)
 			return
 		}

@@ -35,7 +35,7 @@ func (o *Owner) CheckQuorum(ctx context.Context) error {
 	addrs := addressesOf(slices.Concat(groups...), responded)
 	ask := func(ctx context.Context, peers []string, enough func() bool) {
 		o.Runtime.Gather(len(peers), func(i int) error {
-			_, err := o.replica.CallGrant(ctx, kv.Member{Addr: peers[i]}, kv.Ballot{}, nil)
+			_, err := o.replica.CallProbe(ctx, kv.Member{Addr: peers[i]})
 			return err
 		}, nil, func(i int, err error) bool {
 			if err == nil {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/node/kv"
 )
 
 // This file models the reopening of one key range among four servers. Server 0 is cut off at first, and its links
@@ -34,7 +34,7 @@ const (
 
 type reopenServer struct {
 	epoch   uint64
-	lineage forced.Lineage
+	lineage kv.Lineage
 	serves  bool
 	records uint8
 }
@@ -116,7 +116,7 @@ func (m reopenModel) steps(s reopenState, visit func(step string, a, b int, next
 		if !found && guard && !reconnecting && s.epoch < m.epochs {
 			next := s
 			next.epoch++
-			next.servers[a] = reopenServer{next.epoch, forced.Lineage{Forced: next.epoch, Since: 1}, true, newWrite}
+			next.servers[a] = reopenServer{next.epoch, kv.Lineage{Forced: next.epoch, Since: 1}, true, newWrite}
 			next.acked |= newWrite
 			if a != 0 {
 				next.kept |= newWrite
@@ -153,7 +153,7 @@ func (m reopenModel) search() (states int, path string) {
 	var visits []visit
 	for first := range 2 {
 		start := reopenState{epoch: 1, acked: oldWrite, kept: oldWrite * uint8(first)}
-		start.servers[first] = reopenServer{1, forced.Lineage{Since: 1}, true, oldWrite}
+		start.servers[first] = reopenServer{1, kv.Lineage{Since: 1}, true, oldWrite}
 		visits = append(visits, visit{start, -1, fmt.Sprintf("server %d has the range", first)})
 	}
 	seen := make(map[reopenState]bool)

@@ -142,12 +142,12 @@ func (n *Node) compare(ctx context.Context, rng *Range, r *reconcile.Comparison,
 // server ID does not matter, because it is lost together with the data directory. If m does return at another address,
 // the mistake has only cost a copy.
 func (rng *Range) replaced(ctx context.Context, m kv.Member) bool {
-	resp, err := rng.Node.owner.replica.CallGrant(ctx, kv.Member{Addr: m.Addr}, kv.Ballot{}, nil)
+	resp, err := rng.Node.owner.replica.CallProbe(ctx, kv.Member{Addr: m.Addr})
 	return err == nil && !kv.Has(rng.Group, resp.Member)
 }
 
 // isLeaving reports whether replica m is leaving the ring, and is waiting for other servers to take over its data.
 func (o *Owner) isLeaving(ctx context.Context, m kv.Member) bool {
-	resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, nil)
+	resp, err := o.replica.CallProbe(ctx, m)
 	return err == nil && resp.Leaving
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -21,22 +21,22 @@ type handovers struct {
 type handoverTask struct {
 	candidate kv.Member
 	arc       ring.Arc
-	state     handover.State // guarded by handovers.mu
+	state     contract.HandoverState // guarded by handovers.mu
 }
 
 // poll returns the least advanced state of a candidate's tasks in a key range, and the parts that have no task. It
 // reports a failed task only once, so that the next request starts a new attempt.
-func (s *handovers) poll(candidate kv.Member, arc ring.Arc) (state handover.State, rest []ring.Arc) {
+func (s *handovers) poll(candidate kv.Member, arc ring.Arc) (state contract.HandoverState, rest []ring.Arc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	state, rest = handover.Ready, []ring.Arc{arc}
+	state, rest = contract.HandoverReady, []ring.Arc{arc}
 	for _, t := range s.tasks {
 		if t.concerns(candidate, arc) {
 			state, rest = min(state, t.state), outside(rest, t.arc)
 		}
 	}
 	s.tasks = slices.DeleteFunc(s.tasks, func(t *handoverTask) bool {
-		return t.concerns(candidate, arc) && t.state == handover.Declined
+		return t.concerns(candidate, arc) && t.state == contract.HandoverDeclined
 	})
 	return state, rest
 }
@@ -62,7 +62,7 @@ func (s *handovers) filling(arc ring.Arc) (parts []ring.Arc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range s.tasks {
-		if t.state == handover.Filling {
+		if t.state == contract.HandoverFilling {
 			parts = append(parts, t.arc.Overlap(arc)...)
 		}
 	}
@@ -76,12 +76,12 @@ func (s *handovers) add(candidate kv.Member, arc ring.Arc) *handoverTask {
 	if slices.ContainsFunc(s.tasks, func(t *handoverTask) bool { return t.concerns(candidate, arc) }) {
 		return nil
 	}
-	t := &handoverTask{candidate, arc, handover.Filling}
+	t := &handoverTask{candidate, arc, contract.HandoverFilling}
 	s.tasks = append(s.tasks, t)
 	return t
 }
 
-func (s *handovers) set(t *handoverTask, state handover.State) {
+func (s *handovers) set(t *handoverTask, state contract.HandoverState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.state = state

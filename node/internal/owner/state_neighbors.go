@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/forced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -38,7 +37,7 @@ type neighbor struct {
 }
 
 type verdict struct {
-	side     forced.Side
+	side     kv.Side
 	holds    bool      // the server is in the majority, and its neighbors do not contradict that
 	regained time.Time // when holds last became true after a poll had failed
 	rejoined time.Time // when a neighbor last returned after a long time in the minority, or a long pause ended
@@ -57,7 +56,7 @@ type response struct {
 	reached bool
 	refused bool // the machine is reachable, and no server runs there
 	inSync  bool // the server owns all its key ranges, and their replicas are in sync
-	side    forced.Side
+	side    kv.Side
 }
 
 // establish records that the server has founded its ring. The receiver may be nil.
@@ -192,9 +191,9 @@ func (h *neighborhood) judge(p *poll) {
 			running++
 		}
 		switch r.side {
-		case forced.Majority:
+		case kv.SideMajority:
 			vouching++
-		case forced.Minority:
+		case kv.SideMinority:
 			denying++
 		}
 		intact = intact && (r.inSync || !slices.Contains(p.current, r.addr))
@@ -215,9 +214,9 @@ func (h *neighborhood) judge(p *poll) {
 		h.last.regained = p.began
 	}
 	h.last.holds, h.judged = holds, p.began
-	side := forced.Minority
+	side := kv.SideMinority
 	if majority {
-		side, h.cutOff = forced.Majority, time.Time{}
+		side, h.cutOff = kv.SideMajority, time.Time{}
 		h.adopt(p)
 	} else if h.cutOff.IsZero() {
 		h.cutOff = p.began

@@ -46,7 +46,7 @@ func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 	p := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}
 	responses := make([]kv.Granted, len(addrs))
 	o.Runtime.Gather(len(addrs), func(i int) (err error) {
-		responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, nil)
+		responses[i], err = o.replica.CallProbe(ctx, kv.Member{Addr: addrs[i]})
 		return err
 	}, nil, func(i int, err error) (enough bool) {
 		if err == nil {

@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -32,7 +31,7 @@ func (r *Comparison) unexplained(arcs []ring.Arc, theirs []uint64) (open []ring.
 }
 
 // addChange passes one key of a key range's explanation to addDifference.
-func (r *Comparison) addChange(arc ring.Arc, key []byte, ours, theirs treediff.Version) error {
+func (r *Comparison) addChange(arc ring.Arc, key []byte, ours, theirs kv.Version) error {
 	place, err := r.Replica.PlaceOf(key)
 	if err != nil {
 		return err
@@ -40,6 +39,6 @@ func (r *Comparison) addChange(arc ring.Arc, key []byte, ours, theirs treediff.V
 	if len(key) == 0 || !arc.Contains(place) {
 		return errlike.New(kv.ErrInvalid, "the differences in key range %v include a key outside that range", arc)
 	}
-	r.addDifference(difference{place, key, kv.Version(ours), kv.Version(theirs)})
+	r.addDifference(difference{place, key, ours, theirs})
 	return nil
 }

@@ -40,6 +40,19 @@ func (r *Replica) CallGrant(ctx context.Context, to kv.Member, ballot kv.Ballot,
 	})
 }
 
+// CallProbe is like CallGrant, but calls Probe.
+func (r *Replica) CallProbe(ctx context.Context, to kv.Member) (kv.Granted, error) {
+	if to.Addr == r.Address {
+		return r.probe(to)
+	}
+	if r.Suspected(kv.RefOf(to)) {
+		return kv.Granted{}, r.NotAsked(kv.RefOf(to))
+	}
+	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) (kv.Granted, error) {
+		return r.Peers.Probe(ctx, to)
+	})
+}
+
 // CallSettle calls Settle on a replica, which may be this server.
 func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Promise) error {
 	if to.Addr == r.Address {

@@ -43,6 +43,7 @@
 //	exchange.go        batches of writes and reads from owners
 //	records.go         other access to the store under a ballot
 //	fill_bulk.go       storing the large batches of a bulk copy
+//	probe.go           the status that a server reports to its peers
 //	handle.go          the remaining RPC handlers
 //	call.go            RPCs to other replicas
 //	start.go           the forms of those RPCs that do not block

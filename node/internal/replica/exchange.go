@@ -148,7 +148,7 @@ func (r *Replica) exchangeAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	asked := len(parts[0].Wants) > 0
 	large := r.Transit.BeginParts(parts)
 	defer r.Transit.End(large)
-	answers := r.Peers.(kv.Exchanger).Exchange(r.RecordDeadlines.Get(r.Env), to, parts)
+	answers := r.Peers.Exchange(r.RecordDeadlines.Get(r.Env), to, parts)
 	if err := answers[0].Err; asked && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
 		r.RoundTrips.Observe(to.Addr, r.Runtime.Now().Sub(began))
 	}

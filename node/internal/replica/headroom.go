@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"github.com/chordkv/chord/internal/headroom"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -9,12 +8,12 @@ import (
 const DiskReserve = 64 << 20
 
 // headroom describes the space in the local store.
-func (r *Replica) headroom() headroom.Report {
+func (r *Replica) headroom() kv.Headroom {
 	stats := r.Store.Stats()
-	if cache, ok := r.Disposer().(interface{ MemoryLimit() int64 }); ok {
+	if cache := r.Disposer(); cache != nil {
 		stats.MemoryLimit = cache.MemoryLimit() // the writes of a cache stop earlier if a neighbor has less memory
 	}
-	return headroom.Report{
+	return kv.Headroom{
 		Threatened:   threatened(&stats, r.Disposer() != nil),
 		FreeBytes:    stats.FreeBytes,
 		ClaimedBytes: r.ClaimedBytes.Load(),

@@ -7,13 +7,6 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// prefetcher is an optional interface of a kv.Store. Both stores of package store implement it.
-type prefetcher interface {
-	// Prefetch loads the records of some keys into the CPU cache, and reports whether all of them are in memory. It
-	// never waits for a disk.
-	Prefetch(keys []kv.Cursor) (cached bool)
-}
-
 var spareKeys recycle.Slices[kv.Cursor]
 
 // Prefetch prepares for reading a batch of n keys, so that their CPU cache misses overlap. It reports whether Vote, and
@@ -21,7 +14,7 @@ var spareKeys recycle.Slices[kv.Cursor]
 // answer outdated, so it suits only callers that tolerate a rare disk read. A nil key means that the caller needs
 // only the version, and ignores the result.
 func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached bool) {
-	if r.prefetcher == nil || (r.inMemory && n < 2) {
+	if r.Store == nil || (r.inMemory && n < 2) {
 		return r.inMemory
 	}
 	keys := spareKeys.Get(n)
@@ -29,7 +22,7 @@ func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached b
 	for i := range keys {
 		keys[i].Place, keys[i].Key = keyAt(i)
 	}
-	cached = r.prefetcher.Prefetch(keys)
+	cached = r.Store.Prefetch(keys)
 	if !cached || r.inMemory || r.Placement() != ring.BySlot {
 		return cached
 	}
@@ -39,7 +32,7 @@ func (r *Replica) Prefetch(n int, keyAt func(i int) (ring.ID, []byte)) (cached b
 			journals = append(journals, kv.Cursor{Place: ring.BySlot.Of(journal), Key: journal})
 		}
 	}
-	return r.prefetcher.Prefetch(journals)
+	return r.Store.Prefetch(journals)
 }
 
 // ReadAhead prepares for reading a batch of n keys, so that their disk reads overlap. Unlike Prefetch, it may block. It

@@ -13,12 +13,8 @@ import (
 // least one part. The records may have any total size, and those of one part are stored in order. If mayWait is
 // set, the message may wait for the next one.
 func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, done func([]kv.PartAnswer)) {
-	if r.Callbacks == nil {
-		r.Runtime.Go(func() { done(r.applyAll(to, parts)) })
-		return
-	}
 	large := r.Transit.BeginParts(parts)
-	r.Callbacks.StartExchange(r.RecordDeadlines.At(r.Env, r.Steady()), to, parts, mayWait, func(answers []kv.PartAnswer) {
+	r.Peers.StartExchange(r.RecordDeadlines.At(r.Env, r.Steady()), to, parts, mayWait, func(answers []kv.PartAnswer) {
 		r.Transit.End(large)
 		if answers[0].Err == nil {
 			r.Suspects.Drop(to.Addr)
@@ -32,31 +28,15 @@ func (r *Replica) StartExchange(to kv.Member, parts []kv.Part, mayWait bool, don
 	})
 }
 
-// applyAll is the blocking form of StartExchange. If one message cannot carry several parts, it sends them in sequence.
-func (r *Replica) applyAll(to kv.Member, parts []kv.Part) []kv.PartAnswer {
-	if _, ok := r.Peers.(kv.Exchanger); ok && len(parts) > 1 {
-		return r.exchangeAll(to, parts)
-	}
-	answers := make([]kv.PartAnswer, len(parts))
-	for i := range parts {
-		answers[i].Versions, answers[i].Err = r.ApplyAt(to, parts[i].By, parts[i].Records)
-	}
-	return answers
-}
-
 // StartFetch is like FetchFrom without a ballot.
 func (r *Replica) StartFetch(to kv.Member, wants []kv.Want, done func([]kv.Found, error)) {
-	if r.Callbacks == nil {
-		r.Runtime.Go(func() { done(r.FetchFrom(to, kv.Ballot{}, wants)) })
-		return
-	}
 	began := r.Steady()
-	r.Callbacks.StartFetch(r.RecordDeadlines.At(r.Env, began), to, wants, func(found []kv.Found, err error) {
+	r.Peers.StartFetch(r.RecordDeadlines.At(r.Env, began), to, wants, func(found []kv.Found, err error) {
 		done(found, r.judgeFetch(to, began, wants, found, err))
 	})
 }
 
-// StartConfirm calls Confirm, and validates the length of the response. Peers must be a kv.Confirmer.
+// StartConfirm calls Confirm, and validates the length of the response. Peers.Confirms must be true.
 func (r *Replica) StartConfirm(to kv.Member, ranges []kv.OwnedRange, done func(refused []bool, err error)) {
 	began := r.Steady()
 	ctx := r.RecordDeadlines.At(r.Env, began)
@@ -68,9 +48,5 @@ func (r *Replica) StartConfirm(to kv.Member, ranges []kv.OwnedRange, done func(r
 		}
 		done(refused, err)
 	}
-	if r.Callbacks == nil {
-		r.Runtime.Go(func() { ended(r.Peers.(kv.Confirmer).Confirm(ctx, to, ranges)) })
-		return
-	}
-	r.Callbacks.StartConfirm(ctx, to, ranges, ended)
+	r.Peers.StartConfirm(ctx, to, ranges, ended)
 }

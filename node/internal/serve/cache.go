@@ -41,8 +41,8 @@ func (j *job) retryIfCache(err error) error {
 // evictForReplicas asks the kv.Cache to free space for records that full replicas have rejected. Those replicas cannot
 // do that themselves, because only the owner of a key evicts it. reserve is true if the records may use the reserve.
 func (s *Server) evictForReplicas(records []kv.Record, reserve bool) {
-	cache, ok := s.Events.Cache.(interface{ ReplicasFull(bytes int64) })
-	if !ok {
+	cache := s.Disposer()
+	if cache == nil {
 		return
 	}
 	var bytes int64

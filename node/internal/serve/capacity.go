@@ -169,7 +169,7 @@ func withinReserve(stats *kv.StoreStats, part int64) bool {
 // MayOverdraw implements redis.Reserve for the Runner.
 func (v view) MayOverdraw(key []byte) bool {
 	s := v.server
-	if quota, ok := s.Events.Cache.(interface{ MayOverdraw(key []byte) bool }); ok && key != nil && !quota.MayOverdraw(key) {
+	if quota := s.Disposer(); quota != nil && key != nil && !quota.MayOverdraw(key) {
 		return false
 	}
 	if s.replica.Store.Writable() == nil {

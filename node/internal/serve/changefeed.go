@@ -24,7 +24,7 @@ func (s *Server) SetSink(sink *feed.Sink) { s.Sink.Store(sink) }
 // MaxKeyBytes implements feed.Owner.
 func (s *Server) MaxKeyBytes() int { return s.Config.MaxKeyBytes }
 
-// Events returns the result of feed.EventsOf.
+// Events implements contract.OwnerTag.
 func (v view) Events() *feed.Events { return v.events }
 
 // report passes a commit that has succeeded to the sink. The events of programs and transactions follow later, in

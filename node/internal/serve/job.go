@@ -202,16 +202,12 @@ func (s *Server) await(ctx, patience context.Context, jobs []*job) []kv.Answer {
 
 // groupJobs divides jobs into groups that can share their messages to the replicas.
 func (s *Server) groupJobs(jobs []*job) [][]*job {
-	return groupBy(jobs, func(a, b *job) bool { return a.Level == b.Level && s.shareMessages(a.keyRange, b.keyRange) })
+	return groupBy(jobs, func(a, b *job) bool { return a.Level == b.Level && shareMessages(a.keyRange, b.keyRange) })
 }
 
 // shareMessages reports whether one message to each replica can serve two key ranges.
-func (s *Server) shareMessages(a, b *owner.Range) bool {
-	if a == b {
-		return true
-	}
-	_, exchanges := s.Peers.(kv.Exchanger)
-	return exchanges && kv.SameMembers(a.Group, b.Group, slices.Contains)
+func shareMessages(a, b *owner.Range) bool {
+	return a == b || kv.SameMembers(a.Group, b.Group, slices.Contains)
 }
 
 // groupBy divides items into groups of alike items, and keeps their order.

@@ -58,8 +58,7 @@ func (s *Server) readNeed(j *job) int {
 
 // confirmable reports whether a read can do without the records of other replicas.
 func (s *Server) confirmable(j *job) bool {
-	_, confirms := s.Peers.(kv.Confirmer)
-	return s.readNeed(j) == 1 || (confirms && j.Level != kv.LevelAll)
+	return s.readNeed(j) == 1 || (s.Peers.Confirms() && j.Level != kv.LevelAll)
 }
 
 // readAll answers the gets that have waited for a turn. They see the keys as they are before the turn's own writes. If

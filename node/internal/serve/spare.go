@@ -162,7 +162,7 @@ func (b *batch) noteResponse(from *exchange, failed bool) {
 func (b *batch) sendHeld() {
 	for _, to := range b.targets[1:] {
 		if to.held {
-			b.server.Callbacks.Flush(to.member.Addr)
+			b.server.Peers.Flush(to.member.Addr)
 		}
 	}
 }

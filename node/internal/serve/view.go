@@ -7,13 +7,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/keyspace"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// view implements kv.Tag, through which the Runner accesses keys during a turn.
+// view implements contract.OwnerTag, through which the Runner accesses keys during a turn.
 type view struct{ *turn }
+
+var _ contract.OwnerTag = view{}
 
 // Now implements kv.Tag.
 func (v view) Now() time.Time { return v.server.Runtime.Now() }

@@ -20,27 +20,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// CountKeys returns the sizes of some databases within key ranges that do not overlap. It normally sends one request to
-// each server that owns a part of the ranges, and retries until ctx ends. The result reflects all writes that were
-// acknowledged before the call.
-//
-// via is a *Client, embeds one, or leads to one through a method Unwrap. If it does not, or if a server has no counts,
-// the error is census.ErrUncounted. CountKeys is not a method, because the methods of Client are public.
-func CountKeys(ctx context.Context, via any, arcs []ring.Arc, databases census.Set) (census.Sizes, error) {
-	switch via := via.(type) {
-	case keyCounter:
-		return via.countKeys(ctx, arcs, databases)
-	case interface{ Unwrap() any }:
-		return CountKeys(ctx, via.Unwrap(), arcs, databases)
-	}
-	return census.Sizes{}, census.ErrUncounted
-}
-
-type keyCounter interface {
-	countKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error)
-}
-
-func (c *Client) countKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, _ error) {
+// CountKeys implements contract.Client.
+func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, _ error) {
 	// Bound: each iteration either removes a part of the key ranges or pauses, and ctx limits the pauses.
 	for retries := 0; len(arcs) > 0; {
 		counted, sizes, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], databases)

@@ -13,20 +13,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Callbacks is for use by package node, which passes the node.Peers that it was given. If that is p itself, the result
-// has forms of the most frequent RPCs that do not block. Otherwise the result is nil, so that a type that embeds Peers
-// still sees every RPC. The result's methods are not part of the API.
-func (p *Peers) Callbacks(given node.Peers) any {
-	if given != node.Peers(p) {
-		return nil
-	}
-	return callbacks{p}
-}
-
-// callbacks implements the interface of the same name in package node/internal/env, which states the contract. In the
-// common case, the caller's goroutine writes the request, and the goroutine that reads the reply runs the callback.
-// Rare cases, such as errors and transfers that need several messages, use a goroutine.
-type callbacks struct{ p *Peers }
+// This file implements contract.Callbacks. In the common case, the caller's goroutine writes the request, and the
+// goroutine that reads the reply runs the callback. Rare cases, such as errors and transfers that need several messages,
+// use a goroutine.
 
 // exchange is the state of one call of StartExchange.
 type exchange struct {
@@ -47,8 +36,8 @@ var (
 )
 
 // StartExchange is the callback form of Exchange.
-func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
-	r, err := c.p.acquire(to.Addr)
+func (p fullPeers) StartExchange(ctx context.Context, to node.Member, parts []node.Part, mayWait bool, done func([]node.PartAnswer)) {
+	r, err := p.acquire(to.Addr)
 	if err != nil {
 		go done(slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts)))
 		return
@@ -67,13 +56,13 @@ func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 	}
 	if !planned {
 		r.release()
-		go func() { done(c.p.Exchange(ctx, to, parts)) }()
+		go func() { done(p.Exchange(ctx, to, parts)) }()
 		return
 	}
 	if x.onReply == nil {
 		x.onReply = x.replied
 	}
-	x.p, x.remote, x.to, x.done = c.p, r, to, done
+	x.p, x.remote, x.to, x.done = p.Peers, r, to, done
 	x.answers = slices.Grow(x.answers, len(parts))[:len(parts)]
 	x.pending.Store(int32(len(x.calls)))
 	pace := link.AtOnce
@@ -84,8 +73,8 @@ func (c callbacks) StartExchange(ctx context.Context, to node.Member, parts []no
 }
 
 // Flush sends the messages that StartExchange holds for the server at addr.
-func (c callbacks) Flush(addr string) {
-	if r := c.p.find(addr); r != nil {
+func (p fullPeers) Flush(addr string) {
+	if r := p.find(addr); r != nil {
 		r.replica.Flush()
 	}
 }
@@ -145,9 +134,9 @@ func (x *exchange) replied(i int, reply *wire.ReplicaReply, err error) {
 }
 
 // StartFetch is the callback form of Fetch without a ballot. wants must not be empty.
-func (c callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
+func (p fullPeers) StartFetch(ctx context.Context, to node.Member, wants []node.Want, done func([]node.Found, error)) {
 	call, n, bytes := fetchCall(wire.Terms{To: to}, wants)
-	c.start(ctx, link.Gathered, &call, bytes, func(reply *wire.ReplicaReply, err error) {
+	p.start(ctx, link.Gathered, &call, bytes, func(reply *wire.ReplicaReply, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -157,9 +146,9 @@ func (c callbacks) StartFetch(ctx context.Context, to node.Member, wants []node.
 }
 
 // StartConfirm is the callback form of Confirm. The call is not held, because the owner already combines its reads.
-func (c callbacks) StartConfirm(ctx context.Context, to node.Member, ranges []node.OwnedRange, done func([]bool, error)) {
+func (p fullPeers) StartConfirm(ctx context.Context, to node.Member, ranges []node.OwnedRange, done func([]bool, error)) {
 	call := &wire.ReplicaCall{Terms: wire.Terms{To: to}, Ranges: ranges}
-	c.start(ctx, link.AtOnce, call, wire.ItemOverhead*len(ranges), func(reply *wire.ReplicaReply, err error) {
+	p.start(ctx, link.AtOnce, call, wire.ItemOverhead*len(ranges), func(reply *wire.ReplicaReply, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -169,27 +158,27 @@ func (c callbacks) StartConfirm(ctx context.Context, to node.Member, ranges []no
 }
 
 // start is the callback form of callReplica.
-func (c callbacks) start(
+func (p fullPeers) start(
 	ctx context.Context, pace link.Pace, call *wire.ReplicaCall, bytes int, done func(*wire.ReplicaReply, error),
 ) {
-	r, err := c.p.acquire(call.Terms.To.Addr)
+	r, err := p.acquire(call.Terms.To.Addr)
 	if err != nil {
 		go done(nil, err)
 		return
 	}
 	only := func(int) (*wire.ReplicaCall, int) { return call, bytes }
 	r.replica.Start(ctx, time.Time{}, pace, 1, only, func(_ int, reply *wire.ReplicaReply, err error) {
-		done(reply, c.p.replyError(r, reply, err))
+		done(reply, p.replyError(r, reply, err))
 		r.release()
 	})
 }
 
 // StartAll is the callback form of DoAll, for the operations with the given indexes. They fail after the timeout, or
 // when ctx ends.
-func (c callbacks) StartAll(
+func (p fullPeers) StartAll(
 	ctx context.Context, timeout time.Duration, to ring.Ref, ops []node.Op, indexes []int,
 	answer func(i int, r node.Result, err error),
-) {
+) (started bool) {
 	now := time.Now()
 	until := now.Add(timeout)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(until) {
@@ -197,17 +186,17 @@ func (c callbacks) StartAll(
 	}
 	var r *remote
 	if len(indexes) > 0 && !slices.ContainsFunc(indexes, func(i int) bool { return wire.LargeProgram(&ops[i]) }) {
-		r, _ = c.p.acquire(to.Addr) // DoAll reports the error
+		r, _ = p.acquire(to.Addr) // DoAll reports the error
 	}
 	if r == nil {
-		c.doAll(ctx, until, to, ops, slices.Clone(indexes), answer)
-		return
+		p.doAllInBackground(ctx, until, to, ops, slices.Clone(indexes), answer)
+		return true
 	}
 	f := forwards.Get()
 	if f.onReply == nil {
 		f.onReply = f.replied
 	}
-	f.p, f.remote, f.ctx, f.until, f.answer = c.p, r, ctx, until, answer
+	f.p, f.remote, f.ctx, f.until, f.answer = p.Peers, r, ctx, until, answer
 	f.calls, f.indexes = wire.OpCallLists.Get(len(indexes)), append(f.indexes[:0], indexes...)
 	f.pending.Store(int32(len(indexes)))
 	millis := millisWithin(until.Sub(now))
@@ -216,10 +205,11 @@ func (c callbacks) StartAll(
 		call.Node, call.Timeout, call.Op, call.Direct = to.ID, millis, ops[indexes[n]], true
 		return call, opBytes(&call.Op)
 	}, f.onReply)
+	return true
 }
 
-// doAll is StartAll with a goroutine.
-func (c callbacks) doAll(ctx context.Context, until time.Time, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error)) {
+// doAllInBackground is StartAll with a goroutine.
+func (p fullPeers) doAllInBackground(ctx context.Context, until time.Time, to ring.Ref, ops []node.Op, indexes []int, answer func(int, node.Result, error)) {
 	own := make([]node.Op, len(indexes))
 	for n, i := range indexes {
 		own[n] = ops[i]
@@ -227,7 +217,7 @@ func (c callbacks) doAll(ctx context.Context, until time.Time, to ring.Ref, ops 
 	go func() {
 		ctx, cancel := context.WithDeadline(ctx, until)
 		defer cancel()
-		c.p.DoAll(ctx, to, own, func(n int, r node.Result, err error) { answer(indexes[n], r, err) })
+		p.DoAll(ctx, to, own, func(n int, r node.Result, err error) { answer(indexes[n], r, err) })
 	}()
 }
 

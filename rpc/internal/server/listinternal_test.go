@@ -35,7 +35,7 @@ func TestListSparse(t *testing.T) {
 		var from node.Cursor
 		records, requests := 0, 0
 		for more := true; more; requests++ {
-			m, err := listSelected(t.Context(), replica, ring.FullArc(), &chordv1.ListRequest{FromKey: from.Key, Limit: limit, Sparse: true})
+			m, err := listSelected(t.Context(), processOf(replica), ring.FullArc(), &chordv1.ListRequest{FromKey: from.Key, Limit: limit, Sparse: true})
 			if err != nil || len(m.Entries) > limit {
 				t.Fatalf("got %v, %v, want at most %d entries", m, err, limit)
 			}

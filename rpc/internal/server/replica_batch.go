@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"google.golang.org/grpc"
 
@@ -105,12 +106,11 @@ func (r *replicaStream) start(m *replicaMessage, calls []*wire.ReplicaCall, ente
 		checkBallots(r.ctx, calls)
 	}
 	p, _ := r.s.process() // each call reports the error
-	_, reuses := p.(*node.Process)
+	reuses := p != nil && p.own != nil
 	if !reuses {
 		m.retain() // never released, because the Processor may keep the lists of the calls
 	}
-	prompter, ok := p.(interface{ Prompt() bool }) // optional, because the released Processor interface cannot grow
-	b := &replicaBatch{replicaStream: r, message: m, entered: entered, reuses: reuses, prompt: ok && prompter.Prompt()}
+	b := &replicaBatch{replicaStream: r, message: m, entered: entered, reuses: reuses, prompt: p != nil && p.Prompt()}
 
 	applies := calls[:0]
 	var fetches []*wire.ReplicaCall
@@ -169,13 +169,7 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	if err != nil {
 		return nil, err
 	}
-	confirmer, ok := p.(interface {
-		Confirm(ctx context.Context, to node.Member, ranges []node.OwnedRange) (refused []bool, err error)
-	})
-	if !ok { // optional, because the released Processor interface cannot grow
-		return nil, wire.Invalid(errors.New("this server does not support the RPC that checks whether the caller still owns its key ranges"))
-	}
-	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
+	return p.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
 func (b *replicaBatch) answer(to *wire.ReplicaCall, reply wire.ReplicaReply, bytes int) replicaAnswer {
@@ -254,22 +248,22 @@ func (b *replicaBatch) store(ctx context.Context, items []*wire.ReplicaCall) []n
 	}
 	p, err := b.s.process()
 	to, replaces := items[0].Terms.To, items[0].Replaces // a call that replaces records is alone in items
-	if all, ok := p.(exchanger); ok && replaces == nil {
-		return all.Exchange(ctx, to, parts)
+	switch {
+	case err != nil:
+		return slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts))
+	case replaces != nil:
+		return applyEach(ctx, p, to, parts, replaces)
 	}
-	answers := make([]node.PartAnswer, len(parts))
-	for i, part := range parts {
-		answers[i].Err = err
-		if err == nil {
-			answers[i].Versions, answers[i].Err = p.Apply(ctx, to, part.By, part.Records, replaces)
-		}
-	}
-	return answers
+	return p.Exchange(ctx, to, parts)
 }
 
-// exchanger is a Processor that can store records of several ballots in one step.
-type exchanger interface {
-	Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer
+// applyEach stores the parts one after the other.
+func applyEach(ctx context.Context, p Processor, to node.Member, parts []node.Part, replaces []node.Version) []node.PartAnswer {
+	answers := make([]node.PartAnswer, len(parts))
+	for i, part := range parts {
+		answers[i].Versions, answers[i].Err = p.Apply(ctx, to, part.By, part.Records, replaces)
+	}
+	return answers
 }
 
 var _ exchanger = (*node.Process)(nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
@@ -39,7 +38,10 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	answer := self.HelloResponse(r.s.local, err == nil && p.Ready(), m.GetSelf() != nil && len(m.GetCluster()) == 0)
 	// Read the placement only after building the response. A server sets the placement of a new ring before it announces
 	// the bootstrap. If the response announces a bootstrap, this call therefore returns the new ring's placement.
-	rule := placementOf(p)
+	rule := ring.BySHA256
+	if err == nil {
+		rule = p.Placement()
+	}
 	if m.GetSelf() == nil && self.Waits(r.s.local) {
 		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement
 	}
@@ -48,8 +50,8 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		answer.EarlierJoiners = r.enqueue(m.GetSelf())
 	}
 	answer.Frames = r.s.framed != nil
-	if clock, ok := p.(interface{ RingTime() node.RingTime }); ok && err == nil { // optional, because the released Processor interface cannot grow
-		if t := clock.RingTime().Agreed; !t.IsZero() {
+	if err == nil {
+		if t := p.RingTime().Agreed; !t.IsZero() {
 			answer.RingTimeMs = uint64(t.UnixMilli())
 		}
 	}
@@ -130,7 +132,7 @@ func (r ringService) Route(_ context.Context, m *chordv1.RouteRequest) (*chordv1
 	if err != nil {
 		return nil, err
 	}
-	if err := wire.CheckLookup(m.GetNewest(), placementOf(p)); err != nil {
+	if err := wire.CheckLookup(m.GetNewest(), p.Placement()); err != nil {
 		return nil, err
 	}
 	step, err := p.Route(at, id, avoid)

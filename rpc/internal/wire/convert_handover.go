@@ -1,14 +1,14 @@
 package wire
 
 import (
-	"github.com/chordkv/chord/internal/handover"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
 // HandoverToProto encodes a request for a handover as a Grant request without a ballot and without key ranges. A server
-// of an earlier release responds to that without any effect, and its response decodes as handover.Declined.
-func HandoverToProto(to node.Member, req handover.Request) *chordv1.GrantRequest {
+// of an earlier release responds to that without any effect, and its response decodes as contract.HandoverDeclined.
+func HandoverToProto(to node.Member, req contract.HandoverRequest) *chordv1.GrantRequest {
 	m := GrantRequestToProto(to, node.Ballot{}, nil)
 	m.Candidate, m.Wanted = MemberToProto(req.Candidate), ArcToProto(req.Arc)
 	m.InSync, m.Replaces = ballotToProto(req.InSync), ballotToProto(req.Replaces)
@@ -16,7 +16,7 @@ func HandoverToProto(to node.Member, req handover.Request) *chordv1.GrantRequest
 }
 
 // HandoverFromProto decodes the fields that HandoverToProto has added to a Grant request.
-func HandoverFromProto(m *chordv1.GrantRequest) (req handover.Request, err error) {
+func HandoverFromProto(m *chordv1.GrantRequest) (req contract.HandoverRequest, err error) {
 	candidate, err := groupFromProto("candidate", []*chordv1.Member{m.GetCandidate()})
 	if err != nil {
 		return req, err

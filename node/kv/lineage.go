@@ -1,4 +1,4 @@
-package forced
+package kv
 
 // Lineage says which forced election an election result descends from. Both fields are epochs of ballots. The zero
 // Lineage is unknown, because a server of an older release has produced or stored the result.
@@ -29,16 +29,7 @@ type Side uint8
 
 // The values are those of GrantResponse.side.
 const (
-	Undecided Side = iota // the server is new, never gives up on replicas, or runs an older release
-	Majority              // it reaches most of the neighbors that it knew
-	Minority              // it does not
+	SideUndecided Side = iota // the server is new, never gives up on replicas, or runs an older release
+	SideMajority              // it reaches most of the neighbors that it knew
+	SideMinority              // it does not
 )
-
-// Field adds a value to a released struct that embeds it, without making that value public.
-type Field[T any] struct{ value T }
-
-func (f *Field[T]) field() *T { return &f.value }
-
-// Of returns the value of an embedded Field: the Lineage of a *kv.Promise, the Side of a *kv.Granted, or the
-// SetAsideService of an *rpc.AdminOptions.
-func Of[T any](outer interface{ field() *T }) *T { return outer.field() }

@@ -1,0 +1,19 @@
+package contract
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/ring"
+)
+
+// Client lies behind the accessor of rpc.Client.
+type Client interface {
+	// CountKeys returns the sizes of some databases within key ranges that do not overlap. It normally sends one request
+	// to each server that owns a part of the ranges, and retries until ctx ends. The result reflects all writes that were
+	// acknowledged before the call. If a server has no counts, the error is census.ErrUncounted.
+	CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error)
+	// DialSnapshot returns a server's part in a snapshot. It does not wait for the connection.
+	DialSnapshot(addr string) (cut.Remote, error)
+}

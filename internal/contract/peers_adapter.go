@@ -1,0 +1,117 @@
+package contract
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// PeersOf returns the complete form of a transport. The blocking RPCs of an application's transport run as tasks of rt.
+func PeersOf(p kv.Peers, rt kv.Runtime) Peers {
+	switch t := p.(type) {
+	case Peers:
+		return t
+	case interface{ Internal(InModule) RPCPeers }:
+		if builtin := t.Internal(InModule{}); builtin.Public() == p {
+			return builtin
+		}
+	}
+	a := &peersAdapter{Peers: p, rt: rt}
+	a.exchanger, _ = p.(kv.Exchanger)
+	a.confirmer, _ = p.(kv.Confirmer)
+	a.gatherer, _ = p.(kv.Gatherer)
+	return a
+}
+
+// RPCPeers lies behind the accessor of rpc.Peers.
+type RPCPeers interface {
+	Peers
+	// Public returns the value whose accessor has returned this one.
+	Public() kv.Peers
+}
+
+// peersAdapter completes an application's transport. That transport may wrap ours, and must then still see every RPC,
+// so the adapter calls only released methods.
+type peersAdapter struct {
+	kv.Peers
+	rt kv.Runtime
+
+	// Each of these may be nil.
+	exchanger kv.Exchanger
+	confirmer kv.Confirmer
+	gatherer  kv.Gatherer
+}
+
+func (a *peersAdapter) Probe(ctx context.Context, to kv.Member) (kv.Granted, error) {
+	return ProbeByGrant(ctx, a.Peers, to)
+}
+
+// Handover cannot carry the request, so the candidate copies the records during its election. It probes the server,
+// because the caller takes a response as a sign of life.
+func (a *peersAdapter) Handover(ctx context.Context, to kv.Member, _ HandoverRequest) (HandoverState, error) {
+	_, err := a.Probe(ctx, to)
+	return HandoverDeclined, err
+}
+
+func (a *peersAdapter) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) []kv.PartAnswer {
+	if len(parts) == 1 {
+		return []kv.PartAnswer{a.send(ctx, to, &parts[0])}
+	}
+	if a.exchanger != nil {
+		return a.exchanger.Exchange(ctx, to, parts)
+	}
+	answers := make([]kv.PartAnswer, len(parts))
+	a.rt.Gather(len(parts), func(i int) error {
+		answers[i] = a.send(ctx, to, &parts[i])
+		return nil
+	}, nil, func(int, error) (enough bool) { return false })
+	return answers
+}
+
+func (a *peersAdapter) send(ctx context.Context, to kv.Member, part *kv.Part) (answer kv.PartAnswer) {
+	if len(part.Wants) > 0 {
+		answer.Found, answer.Err = a.Fetch(ctx, to, part.By, part.Wants)
+	} else {
+		answer.Versions, answer.Err = a.Apply(ctx, to, part.By, part.Records, nil)
+	}
+	return answer
+}
+
+func (a *peersAdapter) StartExchange(ctx context.Context, to kv.Member, parts []kv.Part, _ bool, done func([]kv.PartAnswer)) {
+	a.rt.Go(func() { done(a.Exchange(ctx, to, parts)) })
+}
+
+// Flush has nothing to do, because StartExchange holds no message.
+func (a *peersAdapter) Flush(string) {}
+
+func (a *peersAdapter) StartFetch(ctx context.Context, to kv.Member, wants []kv.Want, done func([]kv.Found, error)) {
+	a.rt.Go(func() { done(a.Fetch(ctx, to, kv.Ballot{}, wants)) })
+}
+
+func (a *peersAdapter) Confirms() bool { return a.confirmer != nil }
+
+func (a *peersAdapter) StartConfirm(ctx context.Context, to kv.Member, ranges []kv.OwnedRange, done func([]bool, error)) {
+	a.rt.Go(func() { done(a.confirmer.Confirm(ctx, to, ranges)) })
+}
+
+func (a *peersAdapter) StartAll(
+	ctx context.Context, timeout time.Duration, to ring.Ref, ops []kv.Op, indexes []int, answer func(int, kv.Result, error),
+) (started bool) {
+	if a.gatherer == nil || len(ops) == 1 {
+		return false
+	}
+	indexes = slices.Clone(indexes)
+	own := make([]kv.Op, len(indexes))
+	for n, i := range indexes {
+		own[n] = ops[i]
+	}
+	a.rt.Go(func() {
+		ctx, cancel := a.rt.WithTimeout(ctx, timeout)
+		defer cancel()
+		a.gatherer.DoAll(ctx, to, own, func(n int, r kv.Result, err error) { answer(indexes[n], r, err) })
+	})
+	return true
+}

@@ -1,0 +1,91 @@
+package contract
+
+import (
+	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/readahead"
+	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// StoreOf returns the complete form of a store, which must not be nil.
+func StoreOf(s kv.Store) Store {
+	var builtin builtinStore
+	switch s := s.(type) {
+	case Store:
+		return s
+	case interface{ Internal(InModule) MemoryStore }:
+		builtin = s.Internal(InModule{})
+	case interface{ Internal(InModule) DiskStore }:
+		builtin = s.Internal(InModule{})
+	}
+	if builtin != nil && builtin.Public() == s {
+		return builtin
+	}
+	a := &storeAdapter{Store: s, embedded: builtin}
+	a.health, _ = s.(kv.Strainer)
+	a.prefetcher, _ = s.(prefetcher)
+	if p, ok := s.(kv.Prompter); ok {
+		a.prompt = p.Prompt()
+	}
+	return a
+}
+
+// storeAdapter completes an application's store. That store may wrap one of ours, and must then still see every read
+// and write. The adapter therefore uses the embedded store only for what kv.Store cannot express: the view of a
+// snapshot, and the hash tree.
+type storeAdapter struct {
+	kv.Store
+	prompt bool
+
+	// Each of these may be nil.
+	embedded   Store
+	health     kv.Strainer
+	prefetcher prefetcher
+}
+
+type prefetcher interface {
+	Prefetch(keys []kv.Cursor) (cached bool)
+}
+
+func (a *storeAdapter) Census() census.Store       { return uncounted{} }
+func (a *storeAdapter) ReadAhead() readahead.Store { return nil }
+func (a *storeAdapter) Health() kv.Strainer        { return a.health }
+func (a *storeAdapter) Prompt() bool               { return a.prompt }
+
+func (a *storeAdapter) ReadBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit) ([]kv.Record, error) {
+	return bulk.ReadByKey(a.Store, arc, from, limit)
+}
+
+func (a *storeAdapter) OpenView(arcs []ring.Arc) (bulk.View, error) {
+	if a.embedded == nil {
+		return nil, errlike.New(kv.ErrInvalid, "this server's store does not support snapshots")
+	}
+	return a.embedded.OpenView(arcs)
+}
+
+func (a *storeAdapter) TreeDiff() treediff.Store {
+	if a.embedded == nil {
+		return nil
+	}
+	return a.embedded.TreeDiff()
+}
+
+func (a *storeAdapter) Prefetch(keys []kv.Cursor) (cached bool) {
+	if a.prefetcher == nil {
+		return a.prompt
+	}
+	return a.prefetcher.Prefetch(keys)
+}
+
+// uncounted is the census of a store that keeps no counts.
+type uncounted struct{}
+
+func (uncounted) Count([]ring.Arc, census.Set, int64) (census.Sizes, bool, error) {
+	return census.Sizes{}, false, census.ErrUncounted
+}
+
+func (uncounted) Skip(arc ring.Arc, _ census.Set) (ring.Arc, bool) { return arc, true }
+func (uncounted) Journals(ring.Arc) ([]kv.Cursor, error)           { return nil, census.ErrUncounted }

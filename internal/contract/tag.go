@@ -1,0 +1,41 @@
+package contract
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// OwnerTag is the kv.Tag that the owner of a hash tag passes to its Runner. A Runner also gets plain tags, when the
+// server that has received a command runs it by compare-and-set.
+type OwnerTag interface {
+	kv.Tag
+	// Age returns the time since the first attempt of one of the programs that the Runner was given.
+	Age(program int) time.Duration
+	// Events returns the list for the keyspace events of the programs, or nil if nobody wants them.
+	Events() *feed.Events
+	// Yield lets the owner's other tags continue. The Runner calls it before it waits for anything but the tag.
+	Yield()
+	// ReadAhead announces n keys that the Runner will probably get. A key may be nil.
+	ReadAhead(n int, keyAt func(i int) []byte)
+	// SomePages is like Pages, but executes no further operation once it has read more than maxBytes from the local
+	// store. It answers at least one.
+	SomePages(ops []kv.Op, maxBytes int) []kv.Answer
+	// WriteJournaled waits until the stores have all keys of the previous batch. Get does not need that, but a listing
+	// does.
+	WriteJournaled() error
+	// CountOthers returns the number of keys in a single-shard database, apart from the given ones. The Runner calls it
+	// after WriteJournaled.
+	CountOthers(db int, keys [][]byte) (int64, error)
+	// MayOverdraw implements redis.Reserve.
+	MayOverdraw(key []byte) bool
+	// Reservation returns the error with which the Runner has asked the first program to wait for memory, or nil.
+	Reservation() error
+}
+
+// OwnerOf returns nil unless a tag comes directly from its owner.
+func OwnerOf(t kv.Tag) OwnerTag {
+	owner, _ := t.(OwnerTag)
+	return owner
+}
