@@ -27,7 +27,9 @@ type release struct {
 	typesMoved bool
 }
 
-var releases = []release{{"133ab21", true}, {"8c8b22b", true}, {"a0ab3395", true}, {"2c016d55", false}, {"ec927ce1", false}}
+var releases = []release{
+	{"133ab21", true}, {"8c8b22b", true}, {"a0ab3395", true}, {"2c016d55", false}, {"ec927ce1", false}, {"271a8bd2", false},
+}
 
 //go:embed known.txt
 var known string
