@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// The archives in testdata contain data directories or backups that a release wrote, and that release's export of the
-// same data (want.jsonl). Their servers listened on 127.0.0.1:28300, :28310 and :28320.
+// The archives in testdata contain data directories, backups or a snapshot that a release wrote, and that release's
+// export of the same data (want.jsonl). Their servers listened on 127.0.0.1:28300, :28310 and :28320.
 //
 //	format4*.tar.gz             commit 133ab21
 //	format6-ring.tar.gz         commit 8c8b22b
@@ -25,8 +25,9 @@ import (
 //	format7-backup.tar.gz       commit 2c016d55
 //	format8-ring.tar.gz         commit ec927ce1
 //	format8-backup.tar.gz       commit ec927ce1
+//	format9*.tar.gz             commit 271a8bd2
 //
-// Leave the file records/ballast out of an archive. It is large, and a server creates it again.
+// TestWriteArchives creates them. It omits the file records/ballast, which is large and which a server creates again.
 
 func unpack(t *testing.T, archive string) (dir string) {
 	t.Helper()
@@ -51,11 +52,15 @@ func checkReleased(t *testing.T, dir string, server *chordd) {
 		t.Fatal(err)
 	}
 	if got, want := sortedLines(got), sortedLines(want); !slices.Equal(got, want) { // another ring begins elsewhere
-		t.Errorf("got %d keys, want %d:\n%s", len(got), len(want), strings.Join(got, ""))
+		t.Errorf("got %d keys, want %d\nunexpected: %.200q\nmissing: %.200q", len(got), len(want), linesNotIn(got, want), linesNotIn(want, got))
 	}
 	if got := mustChord(t, "incr", "counter", "--server", server.listen); got != "3\n" {
 		t.Errorf("the counter goes on at %q, want 3", got)
 	}
+}
+
+func linesNotIn(lines, other []string) []string {
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(other, line) })
 }
 
 func sortedLines(text []byte) []string { return slices.Sorted(strings.Lines(string(text))) }
@@ -300,20 +305,28 @@ func TestBackupsWithCollections(t *testing.T) {
 		t.Run(archive, func(t *testing.T) {
 			t.Parallel()
 			dir := unpack(t, archive)
-			ring := make([]*chordd, 3)
-			for i := range ring {
-				ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
-				mustRestore(t, filepath.Join(dir, "bk", fmt.Sprintf("127.0.0.1_%d", 28300+10*i)), ring[i])
-			}
-			for i, d := range ring {
-				d.start("--join", ring[(i+1)%len(ring)].listen)
-			}
-			waitReady(t, ring...)
-			waitSettled(t, ring...)
+			ring := restoreArchivedRing(t, dir)
 			waitForFormat(t, ring, 9)
 			checkReleased(t, dir, ring[1])
 		})
 	}
+}
+
+// restoreArchivedRing starts three new servers from the backups in dir.
+func restoreArchivedRing(t *testing.T, dir string) []*chordd {
+	t.Helper()
+	ring := make([]*chordd, 3)
+	for i := range ring {
+		ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
+		ring[i].enableFrontends()
+		mustRestore(t, filepath.Join(dir, "bk", fmt.Sprintf("127.0.0.1_%d", 28300+10*i)), ring[i])
+	}
+	for i, d := range ring {
+		d.start("--join", ring[(i+1)%len(ring)].listen)
+	}
+	waitReady(t, ring...)
+	waitSettled(t, ring...)
+	return ring
 }
 
 var checksum = regexp.MustCompile(`"checksum": "[0-9a-f]*"`)
