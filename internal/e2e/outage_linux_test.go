@@ -190,11 +190,16 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 	forEachMarker(ring[2], "EXISTS kept%d", "1")
 }
 
-// The last release takes part in a drop as the other survivor and as the dead server. No deleted key comes back, even if
-// the owner is downgraded before the refill.
-func TestDropBesideLastRelease(t *testing.T) {
+func TestDropBesideLastRelease(t *testing.T) { testDropBeside(t, lastRelease) }
+
+// Commit ec927ce1 never drops a replica itself.
+func TestDropBesideFormat8(t *testing.T) { testDropBeside(t, "ec927ce1") }
+
+// testDropBeside lets a release take part in a drop as the other survivor and as the dead server. No deleted key comes
+// back, even if the owner is downgraded before the refill.
+func testDropBeside(t *testing.T, commit string) {
 	fullTier(t)
-	was := chorddOf(t, "ec927ce1")
+	was := chorddOf(t, commit)
 	for _, downgrade := range []bool{false, true} {
 		t.Run(fmt.Sprint("downgrade=", downgrade), func(t *testing.T) {
 			t.Parallel()

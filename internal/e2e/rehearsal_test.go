@@ -241,7 +241,7 @@ func TestRehearsalOfThreeJoins(t *testing.T) {
 	r.wantWithin(t, "fullest_records", fullest)
 }
 
-// TestRehearsalOfOldServers reads a ring of the last release, whose servers report neither settings nor key ranges.
+// TestRehearsalOfOldServers reads a ring of commit a0ab3395, whose servers report neither settings nor key ranges.
 func TestRehearsalOfOldServers(t *testing.T) {
 	fullTier(t)
 	old := chorddOf(t, "a0ab3395")

@@ -9,36 +9,42 @@ import (
 	"testing"
 )
 
-// TestUpgradeFromLastRelease upgrades a ring of commit ec927ce1 under load, one server at a time, and then downgrades
-// it. No write may be lost or applied twice, and every server of a mixed ring must list all keys. Large values exist
-// only while the ring refuses that release.
+// lastRelease is the commit of the most recent release.
+const lastRelease = "271a8bd2"
+
+// TestUpgradeFromLastRelease upgrades a ring of the last release under load, one server at a time, and then downgrades
+// it. Both builds use data format 9, so no directory is converted, and long keys and large values work throughout.
 func TestUpgradeFromLastRelease(t *testing.T) {
+	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
+	was := chorddOf(t, lastRelease)
+	ring := startRedisRing(t, func(_ int, d *chordd) { d.program = was })
+	waitForFormat(t, ring, 9)
+	key, size := strings.Repeat("k", 2000), 1_100_000
+	mustRedisIn(t, ring[0], "6", fmt.Sprintf("SETRANGE %s %d x", key, size-1))
+	replace, finish := startUpgradeLoad(t, ring)
+	for _, program := range []string{"", was} {
+		for _, replaced := range ring {
+			replace(replaced, program, func() {})
+			for _, d := range ring {
+				size++
+				if got, err := d.redis("SELECT 6", "APPEND "+key+" x"); err != nil || got != fmt.Sprint(":", size) {
+					t.Fatalf("after the restart of %s, APPEND at %s = %q, %v; want %d", replaced.name, d.name, got, err, size)
+				}
+			}
+		}
+		waitForFormat(t, ring, 9)
+	}
+	finish()
+}
+
+// TestUpgradeFromFormat8 upgrades a ring of commit ec927ce1 under load, one server at a time, and then downgrades it.
+// Large values exist only while the ring refuses that release.
+func TestUpgradeFromFormat8(t *testing.T) {
 	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
 	was := chorddOf(t, "ec927ce1")
 	ring := startRedisRing(t, func(_ int, d *chordd) { d.program = was })
 	waitForFormat(t, ring, 8)
-	const listed = 30
-	for i := range listed {
-		if _, err := ring[0].redis("SELECT 5", fmt.Sprintf("MSET {%[1]d}a 1 {%[1]d}b 2", i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	work := startWorkload(t, 1, ring, nil)
-	work.fill(t, 1000)
-	load := startTraffic(t, "upgrade", ring, 200)
-	load.waitServed(t, ring)
-	lists := startListClients(t, ring)
-
-	replace := func(replaced *chordd, program string, stopped func()) {
-		t.Helper()
-		replaceProgram(t, ring, replaced, program, load, stopped)
-		lists.waitForProgress(t)
-		for _, d := range ring {
-			if got, err := d.redis("SELECT 5", "DBSIZE"); err != nil || got != fmt.Sprint(":", 2*listed) {
-				t.Errorf("after the restart of %s, DBSIZE at %s = %q, %v; want %d", replaced.name, d.name, got, err, 2*listed)
-			}
-		}
-	}
+	replace, finish := startUpgradeLoad(t, ring)
 	checkLarge := func(allowed bool) {
 		t.Helper()
 		for _, command := range []string{"SETRANGE large 4000000 x", "SET " + strings.Repeat("k", 2000) + " x"} {
@@ -68,7 +74,39 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 		checkLarge(false)
 		replace(d, was, func() { downgrade(t, d, was, 8) })
 	}
-	lists.end(t)
-	load.stop()
-	work.end(t, true)
+	finish()
+}
+
+// startUpgradeLoad starts the clients of a rolling upgrade. replace restarts a server with another program, and checks
+// that every server lists all keys. finish stops the clients, and checks that no write was lost or applied twice.
+func startUpgradeLoad(t *testing.T, ring []*chordd) (replace func(d *chordd, program string, stopped func()), finish func()) {
+	t.Helper()
+	const listed = 30
+	for i := range listed {
+		if _, err := ring[0].redis("SELECT 5", fmt.Sprintf("MSET {%[1]d}a 1 {%[1]d}b 2", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	work := startWorkload(t, 1, ring, nil)
+	work.fill(t, 1000)
+	load := startTraffic(t, "upgrade", ring, 200)
+	load.waitServed(t, ring)
+	lists := startListClients(t, ring)
+
+	replace = func(replaced *chordd, program string, stopped func()) {
+		t.Helper()
+		replaceProgram(t, ring, replaced, program, load, stopped)
+		lists.waitForProgress(t)
+		for _, d := range ring {
+			if got, err := d.redis("SELECT 5", "DBSIZE"); err != nil || got != fmt.Sprint(":", 2*listed) {
+				t.Errorf("after the restart of %s, DBSIZE at %s = %q, %v; want %d", replaced.name, d.name, got, err, 2*listed)
+			}
+		}
+	}
+	return replace, func() {
+		t.Helper()
+		lists.end(t)
+		load.stop()
+		work.end(t, true)
+	}
 }

@@ -11,14 +11,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestRepairsWithLastRelease takes a ring from commit ec927ce1 to this build and back, under load. On the way, servers
-// of each build catch up and refill a server of the other build. Neither build may trust a hash tree or key counts that
-// the other has outdated, or take the other's data for corruption.
-func TestRepairsWithLastRelease(t *testing.T) {
+func TestRepairsWithLastRelease(t *testing.T) { testRepairsWith(t, lastRelease, 9) }
+
+func TestRepairsWithFormat8(t *testing.T) { testRepairsWith(t, "ec927ce1", 8) }
+
+// testRepairsWith takes a ring from a release with the given data format to this build and back, under load. On the
+// way, servers of each build catch up and refill a server of the other build. Neither build may trust a hash tree or
+// key counts that the other has outdated, or take the other's data for corruption.
+func testRepairsWith(t *testing.T, commit string, format int) {
 	fullTier(t)
-	was, current := chorddOf(t, "ec927ce1"), filepath.Join(binDir, "chordd")
+	was, current := chorddOf(t, commit), filepath.Join(binDir, "chordd")
 	ring := startRedisRing(t, func(_ int, d *chordd) { d.program = was })
-	waitForFormat(t, ring, 8)
+	waitForFormat(t, ring, format)
 	keys := &knownKeys{values: make(map[string]string)}
 	keys.change(t, ring[0], 6000)
 	work := startWorkload(t, 1, ring, nil)
@@ -52,7 +56,7 @@ func TestRepairsWithLastRelease(t *testing.T) {
 	restart(2, was, keepDisk)
 	restart(2, was, loseDisk)
 
-	// While the ring has data format 8, a server can also return without a conversion, even with ingested tables.
+	// While the ring keeps its format, a server can also return without a conversion, even with ingested tables.
 	restart(1, current, loseDisk)
 	ring[1].kill()
 	restart(1, was, keepDisk)
@@ -60,10 +64,14 @@ func TestRepairsWithLastRelease(t *testing.T) {
 
 	restart(2, current, keepDisk)
 	waitForFormat(t, ring, 9)
-	mustChord(t, ring[0].operate("data-format", "8")...)
+	commands := [][2]string{{was, "inspect"}}
+	if format < 9 {
+		mustChord(t, ring[0].operate("data-format", fmt.Sprint(format))...)
+		commands = [][2]string{{current, "downgrade"}, {was, "inspect"}}
+	}
 	for i := range ring {
 		restart(i, was, func(d *chordd) {
-			for _, command := range [][2]string{{current, "downgrade"}, {was, "inspect"}} {
+			for _, command := range commands {
 				if out, err := exec.Command(command[0], command[1], d.data).CombinedOutput(); err != nil {
 					t.Fatalf("%s %s: %v\n%s", command[1], d.name, err, out)
 				}

@@ -165,7 +165,7 @@ func (c outdatedWire) Relay(ctx context.Context, to string, q *chordv1.RelayRequ
 }
 
 // A server of release ec927ce1 may not recognize a repeated call, so it is sent each message only once.
-func TestNoRepetitionForLastRelease(t *testing.T) {
+func TestNoRepetitionForOutdatedServer(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		w, sent := newWorld(t, 1), new(ear)
 		old := channels.New(channels.Setup{Addr: "old", Process: place{w, "old"}, Peers: outdatedWire{wire{w, "old"}}})
