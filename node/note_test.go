@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -100,6 +101,7 @@ func TestNotes(t *testing.T) {
 			} else {
 				_, _ = step.at.Do(c.t.Context(), step.ops[0]) // the trace events show the outcome
 			}
+			synctest.Wait() // a replica that is still storing this step's write would send the next get to the owner
 			if got := b.take(t); !slices.Equal(got, step.want) {
 				t.Errorf("%s: got notes %q, want %q", step.name, got, step.want)
 			}
