@@ -67,3 +67,24 @@ func TestTurnsAreFairAndLimited(t *testing.T) {
 		}
 	}
 }
+
+// A transfer begins before the first window is full. One slow operation in a pause must not hide later delays.
+func TestSlowOperationInAnEarlyPause(t *testing.T) {
+	var l latencies
+	now := Stamp(1)
+	operate := func(took time.Duration) {
+		l.observe(now, now+Stamp(took))
+		now += Stamp(took)
+	}
+	for range windowSamples / 2 {
+		operate(2 * time.Millisecond)
+	}
+	l.beginBatch()
+	l.endBatch(now)
+	operate(6 * time.Millisecond)
+	l.beginBatch()
+	operate(12 * time.Millisecond)
+	if l.restFactor(now) == 0 {
+		t.Errorf("an operation of 12 ms causes no pause, because the usual latency is %v instead of 2 ms", l.usual)
+	}
+}

@@ -28,6 +28,8 @@ type latencies struct {
 
 const (
 	windowSamples = 64
+	// knownSamples is the number of operations after which the usual latency counts as known.
+	knownSamples = windowSamples / 4
 	// An operation is delayed if it takes more than delayFactor times the usual tail latency.
 	delayFactor = 2
 
@@ -77,7 +79,10 @@ func (l *latencies) learn(took time.Duration, inPause bool) {
 	l.samples++
 	switch {
 	case l.previous == 0:
-		l.usual = l.current
+		// An operation in a pause may have waited for one that the batch delayed.
+		if !inPause || l.samples <= knownSamples {
+			l.usual = l.current
+		}
 	case l.samples == windowSamples && inPause:
 		l.usual = min(l.usual, max(l.current, l.previous))
 	case l.samples == windowSamples:
