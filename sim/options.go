@@ -83,9 +83,10 @@ type Options struct {
 	// World.Fail, and do anything else that is allowed between two calls of World.Run.
 	AfterStep func(Step)
 
-	started func(h *Host) // if not nil, called when a server has been created
-	looking func(h *Host) // if not nil, called before a server reads its seeds
-	spare   *spare        // nil: the world makes what it needs, and leaves nothing
+	started    func(h *Host)      // if not nil, called when a server has been created
+	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
+	looking    func(h *Host)      // if not nil, called before a server reads its seeds
+	spare      *spare             // nil: the world makes what it needs, and leaves nothing
 }
 
 // defaultConfig returns chordd's settings with two changes. Each finger is the first node of its interval, as in the

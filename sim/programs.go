@@ -35,7 +35,7 @@ func (r *runner) installRunner(h *Host) {
 		})
 	}
 	sizes := smallSizes
-	logs := func() bool { return r.dataFormat(h) >= redo.Format }
+	logs := func() bool { return h.dataFormat() >= redo.Format }
 	redis := program.NewRunner(program.Config{
 		Sizes: &sizes, Scripts: r.commands.scripts, Logs: logs,
 		Cleanup: func(c *collection.Cleanup) { inBackground(c.Delay, c.Run) },
@@ -43,7 +43,6 @@ func (r *runner) installRunner(h *Host) {
 			inBackground(0, func(ring collection.Ring) { _ = collection.Free(key, replaced, ring) }) // a failure only wastes space
 		},
 	})
-	h.process.SetDataFormat(func() int { return r.dataFormat(h) })
 	h.process.SetRunner(r.commands.observed(h, redis.Run), nil)
 }
 
@@ -57,13 +56,9 @@ func (r *runner) downgrade(_ Fault, hosts []*Host, _ *Rand) func() {
 	}
 }
 
-// dataFormat returns the data format that a host writes now.
-func (r *runner) dataFormat(h *Host) int {
-	affects := func(d *slowness) bool { return len(d.hosts) == 0 || slices.Contains(d.hosts, h) }
-	if slices.ContainsFunc(r.faults.downgrades, affects) {
-		return redo.Format - 1
-	}
-	return redo.Format
+// downgraded reports whether a downgrade affects a host now.
+func (r *runner) downgraded(h *Host) bool {
+	return slices.ContainsFunc(r.faults.downgrades, func(d *slowness) bool { return len(d.hosts) == 0 || slices.Contains(d.hosts, h) })
 }
 
 func (s *Scenario) hasDowngrades() bool {

@@ -88,7 +88,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Latency, o.Loss, o.Duplicate, o.Bandwidth = latency, s.Network.Loss, s.Network.Duplicate, s.Network.Bandwidth
 	o.SyncInterval, o.SyncLatency, o.recordLatency = s.Disk.SyncInterval, s.Disk.SyncLatency, s.Disk.RecordLatency
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()
-	o.looking = r.renewSeeds
+	o.looking, o.downgraded = r.renewSeeds, r.downgraded
 	if s.Zones {
 		o.Zones = s.Groups
 	}

@@ -361,7 +361,11 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		if f.For != 0 {
 			v.bad(path+".for", "a scramble has no duration, because the servers have to repair the ring themselves")
 		}
-	case FaultStall, faultDowngrade:
+	case faultDowngrade:
+		if !s.hasData() {
+			v.bad(path, "a downgrade has no effect unless the servers store records")
+		}
+	case FaultStall:
 		if !s.hasCommands() {
 			v.bad(path, "a %s has no effect unless the workload has Redis commands, such as op: queue", f.Kind)
 		}

@@ -73,10 +73,10 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	return s
 }
 
-// downgrades draws the data format of a scenario with Redis commands. A quarter of the variants write format 7
+// downgrades draws the data format of a scenario that stores records. A quarter of the variants write format 7
 // throughout, and another quarter switch between the formats.
 func downgrades(s *Scenario) []Fault {
-	if !s.hasCommands() || s.hasDowngrades() || s.Checks.Serves > 0 {
+	if !s.hasData() || s.hasDowngrades() || s.Checks.Serves > 0 {
 		return nil
 	}
 	r, period := NewRand(s.Seed, "swarm-format", 0), max(s.Duration/20, time.Second)

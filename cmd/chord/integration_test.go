@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -140,32 +141,24 @@ func startProcess(t *testing.T, l net.Listener, id node.Identity, v variant) *li
 		opts.Access = v.guard(id)
 		secure = append(secure, rpc.WithPeerAccess(opts.Access.Certificates()))
 	}
-	peers, live, records := rpc.NewPeers(local, secure...), node.NewLive(), store.NewMemory()
-	core, err := node.New(cfg, id, p.addr, peers, live, records, node.Events{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.core = core
 	operate := rpc.AdminOptions{
 		Started: time.Now(), Store: "memory",
-		Leave:  func(ctx context.Context) error { p.note("leave"); return core.Leave(ctx) },
+		Leave:  func(ctx context.Context) error { p.note("leave"); return p.core.Leave(ctx) },
 		Backup: func(_ context.Context, dir string) error { p.note("backup " + dir); return nil },
 	}
 	if !v.older {
 		opts.Admin = &operate
 	}
-	server, admin := rpc.NewServer(local, core, opts), grpc.NewServer()
-	server.RegisterAdmin(admin, operate)
+	server, admin := doortest.NewServer(t, local, store.NewMemory(), opts, secure...), grpc.NewServer()
+	p.core = server.Core
+	server.RPC.RegisterAdmin(admin, operate)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(l) }) // its error is that it was stopped
+	serving.Go(func() { _ = server.RPC.Serve(l) }) // its error is that it was stopped
 	serving.Go(func() { _ = admin.Serve(adminListener) })
 	p.stop = sync.OnceFunc(func() {
-		server.Stop()
 		admin.Stop()
+		server.Stop()
 		serving.Wait()
-		core.Stop()
-		peers.Close()
-		live.Close()
 	})
 	t.Cleanup(p.stop)
 	return p
@@ -279,9 +272,9 @@ func TestRealRing(t *testing.T) {
 	runReal(t, cli.ExitUsage, one, "put", "k", "@missing")
 
 	out, _ := runReal(t, cli.ExitOK, one, "lookup", "hello", "--trace")
-	wantContains(t, out, "owns the key", "owner    ", "replica  ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
+	wantContains(t, out, "owns the key", "owner    ", "replica  ", "0d88b3c936e9a30e26e83b2ac5b9e29e1b161e5c")
 	out, _ = runReal(t, cli.ExitOK, one, "lookup", "hello", "--trace", "--style", "recursive")
-	wantContains(t, out, "owner    ", "replica  ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
+	wantContains(t, out, "owner    ", "replica  ", "0d88b3c936e9a30e26e83b2ac5b9e29e1b161e5c")
 	runReal(t, cli.ExitUsage, one, "lookup", "hello", "--style", "backward")
 	out, _ = runReal(t, cli.ExitOK, one, "ring", "--check")
 	wantContains(t, out, processes[0].addr, processes[3].addr, "ok")
@@ -348,7 +341,7 @@ func TestRealWatch(t *testing.T) {
 	processes := startRing(t, 5)
 	runReal(t, cli.ExitOK, processes[:1], "put", "watched", "0")
 	var owner *liveProcess
-	id := ring.Hash([]byte("watched"))
+	id := ring.BySlot.Of([]byte("watched"))
 	for _, p := range processes {
 		for _, n := range p.core.Status().Nodes {
 			if n.View.Arc().Contains(id) {
@@ -430,7 +423,7 @@ func TestRealOwnerIsNamed(t *testing.T) {
 	processes := startRing(t, 4)
 	for i := range testtier.Pick(10, 40) {
 		key := fmt.Appendf(nil, "key-%d", i)
-		found, err := processes[0].core.Lookup(t.Context(), ring.Hash(key))
+		found, err := processes[0].core.Lookup(t.Context(), ring.BySlot.Of(key))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,3 +1,3 @@
-// Package doortest provides a real in-memory ring for tests of the Redis and memcached frontends. It also checks that
-// docs/redis.md and docs/memcached.md list the commands that the frontends implement.
+// Package doortest provides real in-memory servers and rings, for the tests of the frontends and of the command line. It
+// also checks that docs/redis.md and docs/memcached.md list the commands that the frontends implement.
 package doortest

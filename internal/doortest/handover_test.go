@@ -22,7 +22,7 @@ func TestHandoverRPC(t *testing.T) {
 	promise := g.Holdings[0].Deed
 	owner, candidate := promise.Group[0], promise.Group[1]
 	foreignBallot := node.Ballot{Epoch: promise.Filled.Epoch, Owner: foreign.Through}
-	caller := servers[1].peers.Internal(contract.InModule{})
+	caller := servers[1].Peers.Internal(contract.InModule{})
 	for _, test := range []struct {
 		name string
 		req  contract.HandoverRequest

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/internal/testtier"
 )
 
@@ -21,7 +22,7 @@ func testLargeTransactionsCommit(t *testing.T) {
 	cfg.Resp, cfg.RespTimeout = "127.0.0.1:0", 2*time.Minute
 	p := runRing(t, []Config{cfg}, Options{})[0]
 	eventually(t, func() error {
-		if !p.upgrade.Logs() {
+		if p.upgrade.Format() < redo.Format {
 			return fmt.Errorf("the ring still uses data format %d", p.upgrade.Format())
 		}
 		return nil

@@ -70,9 +70,9 @@ func BenchmarkFrontend(b *testing.B) {
 			server.Process = p.Core
 			d := New(Config{
 				Keys: door.NewLocalKeys(p, server), MaxValue: 1 << 20, Metrics: door.NewMetrics("resp"),
-				Programs: func() bool { return true }, Ring: placed{core: p.Core},
+				Ring: placed{core: p.Core},
 			})
-			p.Core.SetRunner(d.Runner(nil), nil)
+			attach(d, p)
 			pipe, _ := net.Pipe()
 			d.Session(pipe).Serve(b.Context(), []byte("RPUSH l element\r\n"), new(door.Run))
 			clear(server.results)

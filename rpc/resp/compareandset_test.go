@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"reflect"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -159,12 +156,10 @@ func TestCompareAndSet(t *testing.T) {
 		TestWaitingAtOnce, TestWaitingInLine, TestExecThatAppliesNothingIsOneError,
 		TestExecWithSeveralTags, TestFailedWriteHasOneReply, TestDrainFullStore, TestPageLost, TestStoreAfterFailedRead,
 		TestRefusedForMemoryChangesNothing, TestWaitingReadKeepsItsOrder, TestPanic, TestProgramRights,
-		TestKeylessCommandsKeepTheirPlace,
+		TestKeylessCommandsKeepTheirPlace, TestOversizedKeysAreNotTracked,
 	}
 	if testtier.Pick(false, true) {
 		tests = append(tests, TestPagesShared, TestTransactionsAreAtomic, TestLargeReadsShareOneBudget, TestRemovalFreesSpace)
 	}
-	for _, test := range tests {
-		t.Run(path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())[1:], test)
-	}
+	runAgain(t, tests...)
 }

@@ -38,8 +38,11 @@ func TestCountWithTags(t *testing.T) {
 // An estimate includes a large tag wherever that is in the ring, and does not take the pages of a collection for keys.
 func TestCountWithLargeTags(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		d := New(Config{Keys: door.NewKeys(startRing(t, 2)[0]), MaxValue: 1 << 20})
-		d.collections.Small, d.collections.Page, d.collections.Most = 300, 128, 8192
+		var d *Door
+		for _, p := range startRing(t, 2) {
+			d = newDoor(t, p, Config{})
+			d.collections.Small, d.collections.Page, d.collections.Most = 300, 128, 8192
+		}
 		c, mset := d.talk(t), []string{"mset"}
 		for i := range 2000 {
 			mset = append(mset, fmt.Sprint("plain:", i), "v")

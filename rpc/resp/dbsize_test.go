@@ -59,7 +59,7 @@ func TestSizesWithoutCounts(t *testing.T) {
 func TestSizesDuringAFailover(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		servers := startRing(t, 4)
-		c, mset := New(Config{Keys: door.NewKeys(servers[0]), MaxValue: 1 << 20}).talk(t), []string{"mset"}
+		c, mset := firstDoor(t, servers, Config{}).talk(t), []string{"mset"}
 		for i := range 2 * maxSampled {
 			mset = append(mset, fmt.Sprint(i), "v")
 		}

@@ -54,8 +54,9 @@ func (m *metered) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // withKeys returns a client of a metered ring that holds n keys.
 func withKeys(t *testing.T, n int) (talk, *metered) {
-	m := &metered{Ring: doortest.New(t)}
-	c, mset := New(Config{Keys: door.NewKeys(m), MaxValue: 1 << 20, AllowFlush: true}).talk(t), []string{"mset"}
+	p := doortest.New(t)
+	m := &metered{Ring: p}
+	c, mset := newDoor(t, p, Config{Keys: door.NewKeys(m), AllowFlush: true}).talk(t), []string{"mset"}
 	for i := range n {
 		mset = append(mset, fmt.Sprint("k", i), "v")
 	}

@@ -110,7 +110,7 @@ func TestEventRights(t *testing.T) {
 func TestPubSubOnClusterPort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		servers := startRing(t, 2)
-		d := New(Config{Keys: localKeys(servers[0]), Channels: servers[0].Channels, MaxValue: 1 << 20, Ring: thirds()})
+		d := firstDoor(t, servers, Config{Channels: servers[0].Channels, Ring: thirds()})
 		cluster, plain := openPort(t, d.ClusterSession), openPort(t, d.Session)()
 		remote := open(t, servers[1], Config{Channels: servers[1].Channels})()
 		remote.say("subscribe c r", "*3 $9 subscribe $1 c :1 *3 $9 subscribe $1 r :2")

@@ -25,11 +25,18 @@ func (d internals) ReplicaSession(c net.Conn) door.Session {
 	return s
 }
 
-// ShareScripts connects the script cache to those of the other servers. Call it before the first connection.
-func (d internals) ShareScripts(p *node.Process, s *server.Server, others *peers.Peers) {
+// Attach makes a frontend part of a server. Its commands then run at the owners of their keys and in the ring's data
+// format, as far as upgrade allows, and it shares its scripts with the other servers. Attach overrides Config.Upgrade,
+// Config.Programs and Config.OldServers. Call it before the first session. For memory, see Door.Runner.
+func (d internals) Attach(core *node.Process, s *server.Server, others *peers.Peers, upgrade contract.Upgrade, memory *door.Memory) {
+	d.cfg.Upgrade, d.cfg.Programs, d.cfg.OldServers = upgrade, upgrade.Complete, upgrade.OldAddrs
+	d.collections.Upgrade = upgrade
+	d.format, d.portableKey = upgrade, upgrade.Limits().Format8.Key
+	core.SetRunner(d.Runner(memory), upgrade.Outdated)
+
 	call := func(ctx context.Context, addr string, request *chordv1.ScriptRequest) (*chordv1.ScriptResponse, error) {
 		return peers.Script(ctx, others, addr, request)
 	}
-	d.ringScripts = scriptsearch.New(p.Addr(), d.scripts, p, call)
-	server.RegisterScripts(s, d.ringScripts)
+	d.ringScripts = scriptsearch.New(core.Addr(), d.scripts, core, call)
+	s.Internal(contract.InModule{}).SetScripts(d.ringScripts)
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -85,7 +86,7 @@ func TestPagesShared(t *testing.T) {
 			}
 		}
 		c.want(":3", "del", "{k}l", "{k}h", "{k}z")
-		time.Sleep(time.Second) // pages are deleted in the background
+		time.Sleep(collection.ReaderGrace + time.Second) // the pages that a checkpoint has dropped stay for earlier readers
 		if left := pagesIn(t, doors[0].keys); left > 0 {
 			t.Errorf("%d pages are left", left)
 		}

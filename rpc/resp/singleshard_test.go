@@ -121,24 +121,18 @@ func TestSingleShardPopKeepsPriority(t *testing.T) {
 	})
 }
 
-func TestSingleShardTransactionLimit(t *testing.T) {
+// A transaction may be larger than any single record.
+func TestSingleShardLargeTransaction(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, value := start(t).single(t), strings.Repeat("v", 800_000)
-		refused := func(what, got string) {
-			t.Helper()
-			if !strings.Contains(got, "--max-value-bytes") || strings.Contains(got, "*") {
-				t.Errorf("%s: got %.300s", what, got)
-			}
-			c.want(":0", "exists", "a", "b", "c")
+		for _, request := range []string{
+			"multi\r\n" + bulks("set", "a", value) + bulks("set", "b", value) + bulks("set", "c", value) + "exec\r\n",
+			bulks("mset", "a", value, "b", value, "c", value),
+			bulks("eval", "for _, k in ipairs{'a', 'b', 'c'} do redis.call('set', k, ARGV[1]) end", "0", value),
+		} {
+			c.say(request)
+			c.steps([2]string{"strlen a\r\nstrlen b\r\nstrlen c\r\ndel a b c", ":800000 :800000 :800000 :3"})
 		}
-		sets := bulks("set", "a", value) + bulks("set", "b", value) + bulks("set", "c", value)
-		refused("EXEC", c.say("multi\r\n"+sets+"exec\r\n"))
-		refused("MSET", c.say(bulks("mset", "a", value, "b", value, "c", value)))
-		refused("EVAL", c.say(bulks("eval", "for _, k in ipairs{'a', 'b', 'c'} do redis.call('set', k, ARGV[1]) end", "0", value)))
-
-		// A pipeline is not a transaction, so it may exceed the limit.
-		c.ask("set", "a", value)
-		c.steps([2]string{"copy a b\r\ncopy b c\r\ncopy c d\r\ncopy d e\r\ndel b\r\nstrlen e", ":1 :1 :1 :1 :1 :800000"})
 	})
 }
 

@@ -191,7 +191,11 @@ func TestOversizedKeysAreNotTracked(t *testing.T) {
 		d.tracked.MaxBytes = 1000
 		c := openPort(t, d.Session)().tracking("")
 		c.say("get k", "_")
-		c.say(`eval_ro "return 1" 2 {t}k {t}`+strings.Repeat("k", 2000), ":1")
+		want := ":1" // a frontend that belongs to no server does not know the limit
+		if testsAtOwner(t) {
+			want = "-ERR the key has 2003 bytes, but the limit is 1024"
+		}
+		c.say(`eval_ro "return 1" 2 {t}k {t}`+strings.Repeat("k", 2000), want)
 		c.hearsNothing()
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/redo"
 )
@@ -18,16 +19,13 @@ const (
 	drainPause = time.Second
 )
 
-var _ dataformat.SizeSwitch = (*Tracker)(nil)
+var _ contract.Upgrade = (*Tracker)(nil)
 
 // Step implements dataformat.Switch.
 func (t *Tracker) Step() dataformat.Step { return dataformat.Step(t.step.Load()) }
 
 // Format returns the data format that this server may write. It never blocks.
 func (t *Tracker) Format() int { return t.Step().Format() }
-
-// Logs reports whether large collections may have logs. It never blocks.
-func (t *Tracker) Logs() bool { return t.Format() >= redo.Format }
 
 // Limits implements dataformat.SizeSwitch.
 func (t *Tracker) Limits() dataformat.Limits { return t.limits }

@@ -32,8 +32,8 @@ func stageAfter(t *testing.T, d time.Duration, tracker *Tracker, want dataformat
 	if got, gotLaggards := tracker.Step().Stage(), tracker.Laggards(); got != want || !slices.Equal(gotLaggards, laggards) {
 		t.Fatalf("got the stage %v, delayed by %v; want %v, delayed by %v", got, gotLaggards, want, laggards)
 	}
-	if got := tracker.Logs(); got != (tracker.Step().StageOf(8) == dataformat.Active) {
-		t.Fatalf("in the stage %v, Logs returns %v", want, got)
+	if got := tracker.Format(); (got >= 8) != (tracker.Step().StageOf(8) == dataformat.Active) {
+		t.Fatalf("in the stage %v, Format returns %d", want, got)
 	}
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/chordkv/chord/internal/connlimit"
 	"github.com/chordkv/chord/internal/contract"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
 // Internal is for Chord's own packages. Other modules cannot call it.
@@ -12,3 +13,9 @@ type internals struct{ s *Server }
 
 // ShareBudget makes the connections count toward b. Call it before the first connection.
 func (i internals) ShareBudget(b *connlimit.Budget) { i.s.gate.Share(b) }
+
+// EnableScripts enables ScriptService. Call it before Serve.
+func (i internals) EnableScripts() { chordv1.RegisterScriptServiceServer(i.s.grpc, &i.s.scripts) }
+
+// SetScripts gives ScriptService the server's script cache.
+func (i internals) SetScripts(cache chordv1.ScriptServiceServer) { i.s.scripts.cache.Store(&cache) }
