@@ -12,8 +12,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/host"
-	"github.com/chordkv/chord/internal/network"
 	"github.com/chordkv/chord/rpc/access"
 )
 

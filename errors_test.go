@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/freeport"
-	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/freeport"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

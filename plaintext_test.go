@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/freeport"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // A program opens no new ring to other machines in plaintext unless it asks for that. One that goes on with such a ring

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 // beMember in the environment makes the test binary a program that embeds the process it describes.

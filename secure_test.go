@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/rpc/access"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/shardtable"
+	"github.com/chordkv/chord/internal/dataformat/shardtable"
 )
 
 // A member's lease is a key with a TTL. The key is created before the member's ID appears in any other key, and a

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/chordkv/chord/internal/shardtable"
+	"github.com/chordkv/chord/internal/dataformat/shardtable"
 	"github.com/chordkv/chord/node"
 )
 

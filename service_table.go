@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/chordkv/chord/internal/shardtable"
+	"github.com/chordkv/chord/internal/dataformat/shardtable"
 )
 
 const (

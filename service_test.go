@@ -16,7 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // Update moves 30 from one account to another, and retries if either account changes in the meantime.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 )
 
 // ErrNotCaughtUp means that [Process.Backup] took its snapshot too early. The server was still catching up with the

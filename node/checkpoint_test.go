@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node"
 )
 

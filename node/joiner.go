@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/redo"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/dataformat/redo"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/ring"
 )

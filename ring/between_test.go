@@ -5,7 +5,7 @@ package ring_test
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/ring"
 )
 

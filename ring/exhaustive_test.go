@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // correct lists the properties that a working ring needs. The other properties only serve to prove these.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // fixFingers runs a pass of fix_fingers, answered by an oracle, and returns the number of lookups.

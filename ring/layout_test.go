@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // newServers returns n servers with provisional IDs and eight nodes each. The zones take turns.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )

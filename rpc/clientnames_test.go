@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/dnstest"
+	"github.com/chordkv/chord/internal/testutil/dnstest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

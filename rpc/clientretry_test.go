@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/retry/retrytest"
+	"github.com/chordkv/chord/internal/contract/retry/retrytest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )

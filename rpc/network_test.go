@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/cryptotest"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 

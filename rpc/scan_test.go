@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"

@@ -351,7 +351,7 @@ redis_addresses() {
     addresses "$1" 0 "$2"
     return
   fi
-  local owner tag=db16.151 # of the first single-shard database; see internal/keyspace
+  local owner tag=db16.151 # of the first single-shard database; see internal/dataformat/keyspace
   client "$1"
   owner=$("${chord[@]}" lookup "$tag" -o json --server "$(addresses "$1" 1)" | grep -oE '"owner":[^}]*' | grep -oE '[0-9]+"$')
   echo "${2}127.0.0.1:$((${owner%\"} - 1))"

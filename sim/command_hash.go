@@ -3,8 +3,8 @@ package sim
 import (
 	"fmt"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/program"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 

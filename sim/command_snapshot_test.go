@@ -3,7 +3,7 @@ package sim_test
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/program"
-	"github.com/chordkv/chord/internal/redo"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/defaults"
+	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

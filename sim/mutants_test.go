@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/reach"
-	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"

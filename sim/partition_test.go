@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/defaults"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/contract/defaults"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/internal/contract/treediff"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/defaults"
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/contract/defaults"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 	"github.com/chordkv/chord/node"
 )
 

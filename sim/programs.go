@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/program"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 

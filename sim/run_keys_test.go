@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"reflect"
 
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 // Problem is one error in a scenario.

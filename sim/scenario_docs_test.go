@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 // The scenario reference lists every protocol parameter with its actual default and its value in the preset

@@ -7,7 +7,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 // YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/plaintext"
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/plaintext"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 //go:embed scenarios

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/defaults"
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/contract/defaults"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

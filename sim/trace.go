@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 )
 
 // TraceEvent is one row of a trace: a server joins, leaves or crashes.

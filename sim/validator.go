@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 // maxDuration keeps all times within the 63 bits of nanoseconds, with much room.

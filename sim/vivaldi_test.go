@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/serf/coordinate"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )

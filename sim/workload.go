@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chordkv/chord/internal/retry"
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

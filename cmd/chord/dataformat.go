@@ -15,7 +15,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

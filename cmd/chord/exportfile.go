@@ -12,7 +12,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/shell"
+	"github.com/chordkv/chord/internal/input/shell"
 )
 
 // extensionWord matches the extensions in a lower-case file name, such as .rdb and .gz in dump.rdb-20261229.gz.

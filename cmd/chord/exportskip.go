@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/chordkv/chord/internal/forced"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"

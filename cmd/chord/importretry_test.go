@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/retry/retrytest"
+	"github.com/chordkv/chord/internal/contract/retry/retrytest"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
-	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/shell"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

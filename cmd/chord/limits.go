@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"

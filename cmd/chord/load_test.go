@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 )
 

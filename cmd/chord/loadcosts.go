@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/input/outfile"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/internal/observe/survey"
-	"github.com/chordkv/chord/internal/outfile"
-	"github.com/chordkv/chord/internal/shell"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/sim/rehearsal/costs"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/snapshot"
 	"github.com/chordkv/chord/internal/snapshot/take"
 	"github.com/chordkv/chord/node"

@@ -3,9 +3,9 @@ package main
 import (
 	"fmt"
 
+	"github.com/chordkv/chord/internal/contract/replication"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
-	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testutil/clitest"
 )
 
 // data are the commands whose output is that of users, and stays as it is.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testutil/clitest"
 )
 
 func TestUnfilledFlags(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/store"
 )
 

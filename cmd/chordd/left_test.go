@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

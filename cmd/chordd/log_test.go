@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 // fullPipe returns a pipe that takes nothing until somebody reads it.

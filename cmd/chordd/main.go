@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
+	"github.com/chordkv/chord/internal/base/hugepages"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
-	"github.com/chordkv/chord/internal/hugepages"
 )
 
 func main() {

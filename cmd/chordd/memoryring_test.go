@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/freeport"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestRingInMemoryGrows: the command that the log of an encrypted ring in memory names makes a token that lets another

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/shell"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/node/store"
 )
 

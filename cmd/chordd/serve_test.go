@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/host"
-	"github.com/chordkv/chord/internal/plaintext"
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/plaintext"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 // A source that makes no sense is refused before anything is opened.

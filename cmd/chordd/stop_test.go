@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // timeout(1) signals both its child and the process group. The duplicate must not cut the graceful stop short.

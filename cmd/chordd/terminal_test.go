@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testutil/clitest"
 )
 
 // TestTerminal: what chordd prints for people fits a terminal.

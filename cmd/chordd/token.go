@@ -11,7 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/rpc/access"
 )
 

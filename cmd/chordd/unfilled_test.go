@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/clitest"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/clitest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 func TestUnfilledFlags(t *testing.T) {

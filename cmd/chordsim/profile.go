@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 
-	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/input/outfile"
 )
 
 // profiles are what --cpuprofile and --memprofile write.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 	"github.com/chordkv/chord/sim/experiment"
 	"github.com/chordkv/chord/sim/rehearsal"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim/experiment"
 	"github.com/chordkv/chord/sim/rehearsal"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testutil/clitest"
 )
 
 // TestTerminal runs the command lines of TestGolden, and the help of all commands, on a terminal.

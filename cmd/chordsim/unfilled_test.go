@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testutil/clitest"
 )
 
 func TestUnfilledFlags(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 )
 
 // given is the value of a flag as people, scripts and templates give it, on the command line, in the environment or in

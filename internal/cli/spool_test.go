@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // stream takes what is written to it, only while it is open, and so many bytes before it refuses.

@@ -3,8 +3,8 @@ package contract
 import (
 	"context"
 
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/contract/cut"
 	"github.com/chordkv/chord/ring"
 )
 

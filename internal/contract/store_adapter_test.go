@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chordkv/chord/internal/bulk"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"

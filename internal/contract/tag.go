@@ -3,7 +3,7 @@ package contract
 import (
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -1,7 +1,7 @@
 package dataformat
 
 import (
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -3,7 +3,7 @@ package dataformat
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 var seedFlag = flag.Uint64("nemesis.seed", 0, "seed of the tests' random choices, to repeat a run; 0 draws a new one")

@@ -14,7 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/chordkv/chord/internal/dnstest"
+	"github.com/chordkv/chord/internal/testutil/dnstest"
 )
 
 // container is how a file in deploy starts a chordd.

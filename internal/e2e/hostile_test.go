@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 // TestGarbageAtThePort sends random bytes and the beginnings of real conversations to a process that is serving.

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 	"github.com/chordkv/chord/rpc/access"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 // TestEveryProtocolSurvivesAKill writes through gRPC, Redis and memcached at one server of three, and kills that

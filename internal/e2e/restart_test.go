@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestRestartOfOneOfFive has one of five processes restart, after SIGTERM and after SIGKILL, while a thousandth more is

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestRingKeepsData is the life of a small cluster: five processes, an import during which two of them are killed,

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // racy is chordd with the race detector.

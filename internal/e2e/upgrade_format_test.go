@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // operate returns the arguments of a chord command, followed by those that reach the server as an operator.

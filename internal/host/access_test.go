@@ -14,10 +14,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/freeport"
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/network"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"

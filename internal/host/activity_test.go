@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
-	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/door"

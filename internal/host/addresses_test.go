@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/dnstest"
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/dnstest"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/rpc"

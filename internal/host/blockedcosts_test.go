@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // A worker that blocks again and again keeps its watch. If its server does not own the key, a job takes 16 messages: 6

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // All processes tell clients of clusters the same, and leave a dead one out long before gossip knows that it is.

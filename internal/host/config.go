@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/defaults"
 	"github.com/chordkv/chord/internal/host/frontend"
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"

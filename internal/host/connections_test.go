@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // One port can use the whole budget. The other ports then keep only their reserves, and chord doctor reports the server.

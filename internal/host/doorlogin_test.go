@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/rpc/access"
 )
 

@@ -8,12 +8,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/activity"
-	"github.com/chordkv/chord/internal/connlimit"
+	"github.com/chordkv/chord/internal/base/connlimit"
+	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/host/evict"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
-	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )

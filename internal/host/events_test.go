@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // A client of Redis hears of keys that a client of memcached deletes at another process, and of one that expires: once

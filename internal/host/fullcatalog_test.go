@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // denyOOM lists those of our commands that have the flag denyoom in the COMMAND reply of Redis 8.8.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/defaults"
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/contract/defaults"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // A server with data and a silent client receives few RPCs, whatever the size of its ring.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/redo"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/dataformat/redo"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // Large transactions commit through the journal of a real server.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
 )
 
 // ListenError says that an address cannot be bound.

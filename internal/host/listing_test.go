@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/host/frontend"
-	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"

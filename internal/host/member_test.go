@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/host/frontend"
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/rpc/door"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/host/frontend"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
 	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // "A script that was loaded through one server runs through every other", even if it was missing there a moment ago.

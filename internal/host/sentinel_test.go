@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/freeport"
 	"github.com/chordkv/chord/internal/host/frontend"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 func TestSentinelSettings(t *testing.T) {

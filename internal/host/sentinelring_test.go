@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 func withSentinel(cfg *Config) {

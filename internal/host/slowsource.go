@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
 )
 
 var errSlowSource = errors.New("no answer from DNS in time")

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/plaintext"
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/plaintext"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
 )
 

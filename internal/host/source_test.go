@@ -15,8 +15,8 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/chordkv/chord/internal/dnstest"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/dnstest"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/rpc"
 )
 

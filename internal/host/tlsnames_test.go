@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/memnet"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // TestTLSNames checks that a client that verifies host names accepts exactly the configured ones.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // upgraded returns an error unless the server at addr knows that its ring is upgraded.

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
-// outsideKeyspace reports whether pkg must take the prefixes of stored keys from internal/keyspace.
-func outsideKeyspace(pkg string) bool { return pkg != "internal/keyspace" && pkg != "ring" }
+// outsideKeyspace reports whether pkg must take the prefixes of stored keys from internal/dataformat/keyspace.
+func outsideKeyspace(pkg string) bool { return pkg != "internal/dataformat/keyspace" && pkg != "ring" }
 
 // reservedPrefixes reports a literal that contains the reserved prefix, and an expression that extends the prefix. An
 // error message shows the prefix with its zero byte escaped, so it does not count.
@@ -26,7 +26,7 @@ func reservedPrefixes(p *pass) {
 			spelled = e.Op == token.ADD && p.stringValue(e.X) == keyspace.Reserved
 		}
 		if spelled {
-			p.report(n.Pos(), "a reserved key prefix is spelled in %s; define it in internal/keyspace", p.name)
+			p.report(n.Pos(), "a reserved key prefix is spelled in %s; define it in internal/dataformat/keyspace", p.name)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func frontendImports(p *pass) {
 		}
 		clear(seen)
 		if leadsToDoor(p.TypesInfo.PkgNameOf(spec).Imported()) {
-			p.report(spec.Pos(), "%s must not depend on rpc/door; use internal/keyspace", p.name)
+			p.report(spec.Pos(), "%s must not depend on rpc/door; use internal/dataformat/keyspace", p.name)
 		}
 	})
 }

@@ -5,8 +5,10 @@ import (
 	"go/types"
 )
 
-// outsideRetry reports whether pkg must leave the decision to resend a write to internal/retry.
-func outsideRetry(pkg string) bool { return pkg != "internal/retry" && pkg != "node/internal/serve" }
+// outsideRetry reports whether pkg must leave the decision to resend a write to internal/contract/retry.
+func outsideRetry(pkg string) bool {
+	return pkg != "internal/contract/retry" && pkg != "node/internal/serve"
+}
 
 // retryRule reports uses of Op.Again, which are the mark of another copy of the retry rule.
 func retryRule(p *pass) {
@@ -16,7 +18,7 @@ func retryRule(p *pass) {
 			return
 		}
 		if f, ok := p.TypesInfo.Uses[id].(*types.Func); ok && f.FullName() == "(*"+p.module+"/node/kv.Op).Again" {
-			p.report(id.Pos(), "Op.Again is banned in %s; use internal/retry", p.name)
+			p.report(id.Pos(), "Op.Again is banned in %s; use internal/contract/retry", p.name)
 		}
 	})
 }

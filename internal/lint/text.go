@@ -53,7 +53,7 @@ func checkText(dir string) ([]Finding, error) {
 			if mark := leftover.FindString(line); mark != "" {
 				findings = append(findings, Finding{rel, n, fmt.Sprintf("%s is banned; finish the work or file an issue", mark)})
 			}
-			if bare.MatchString(line) && !strings.HasPrefix(rel, "internal/raced/") {
+			if bare.MatchString(line) && !strings.HasPrefix(rel, "internal/testutil/raced/") {
 				findings = append(findings, Finding{rel, n, "do not call synctest.Test directly; use raced.Bubble"})
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // inNamespace is set in the environment once the test runs in its own network namespace.

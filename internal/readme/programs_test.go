@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestGoExamples runs the examples of docs/go.md and compares their output with the page. They become one program that

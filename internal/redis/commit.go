@@ -3,8 +3,8 @@ package redis
 import (
 	"fmt"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 

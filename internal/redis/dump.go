@@ -3,7 +3,7 @@ package redis
 import (
 	"errors"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/internal/redis/rdb"
 	"github.com/chordkv/chord/node"

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 )
 
 // notify records a keyspace event. As in Redis, del follows the event of a command that has emptied a collection.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node"
 )
 

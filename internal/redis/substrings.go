@@ -1,6 +1,6 @@
 package redis
 
-import "github.com/chordkv/chord/internal/feed"
+import "github.com/chordkv/chord/internal/contract/feed"
 
 const errOffset Error = "ERR offset is out of range"
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/snapshot/codec"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"

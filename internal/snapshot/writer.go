@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/internal/snapshot/codec"
 	"github.com/chordkv/chord/node"
 )

@@ -1,6 +1,6 @@
 package kv
 
-import "github.com/chordkv/chord/internal/keyspace"
+import "github.com/chordkv/chord/internal/dataformat/keyspace"
 
 // Receipts holds the replies to programs that were committed with a record and may still be retried. It is stored and
 // replicated as part of the record, and later writes of the key inherit it, as they inherit the History. Stores and

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/chordkv/chord/internal/prefetch"
+	"github.com/chordkv/chord/internal/base/prefetch"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

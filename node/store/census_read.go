@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/chordkv/chord/internal/treediff"
+	"github.com/chordkv/chord/internal/contract/treediff"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

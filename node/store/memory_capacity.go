@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 

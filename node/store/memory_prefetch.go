@@ -3,7 +3,7 @@ package store
 import (
 	"unsafe"
 
-	"github.com/chordkv/chord/internal/prefetch"
+	"github.com/chordkv/chord/internal/base/prefetch"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chordkv/chord/internal/bulk"
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // pause lets time pass as it does for a stopped process, in which no timer fires.

@@ -3,7 +3,7 @@ package store
 import (
 	"runtime"
 
-	"github.com/chordkv/chord/internal/hugepages"
+	"github.com/chordkv/chord/internal/base/hugepages"
 )
 
 // A yielder divides bulk work into slices of a fraction of a millisecond, between which other work may use the CPU.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 )
 
 // Context holds what a client needs to connect to an encrypted ring: a token and the addresses of the ring's servers.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 )
 
 // Contexts is the directory in which "chord login" saves its logins. A saved login is called a context (see [Context]),

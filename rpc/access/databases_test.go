@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 func TestDatabaseGrants(t *testing.T) {

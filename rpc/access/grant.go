@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 // Role is the kind of principal that holds a token or certificate.

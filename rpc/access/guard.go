@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/connlimit"
+	"github.com/chordkv/chord/internal/base/connlimit"
 )
 
 // Reasons for refusing a request.

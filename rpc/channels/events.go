@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/rpc/door"
 )
 

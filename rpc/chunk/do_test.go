@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/retry/retrytest"
+	"github.com/chordkv/chord/internal/contract/retry/retrytest"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )

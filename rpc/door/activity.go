@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 // NewActivity returns a tracker for the operations of all clients of one server.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/chordkv/chord/internal/deadline"
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/base/deadline"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/node"
 )
 

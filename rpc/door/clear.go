@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/feed"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

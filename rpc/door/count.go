@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )

@@ -1,7 +1,7 @@
 package door
 
 import (
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -3,8 +3,8 @@ package door
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/redis/quota"
-	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/histogram"
+	"github.com/chordkv/chord/internal/base/histogram"
 )
 
 // Metrics is a prometheus.Collector for the listeners of one protocol. A nil *Metrics records nothing.

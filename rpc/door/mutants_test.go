@@ -5,8 +5,8 @@ package door_test
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/retry"
+	"github.com/chordkv/chord/internal/contract/retry"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // The simulator catches the same mutants, so it runs the rules that the frontends run.

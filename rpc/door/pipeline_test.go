@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

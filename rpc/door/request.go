@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/chordkv/chord/internal/retry"
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/node"
 )
 

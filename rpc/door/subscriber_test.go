@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // countedWrites counts the system calls that write without waiting.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 

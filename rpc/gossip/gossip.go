@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/defaults"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 )

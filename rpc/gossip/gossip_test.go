@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/leaktest"
+	"github.com/chordkv/chord/internal/testutil/leaktest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

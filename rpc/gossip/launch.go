@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/chordkv/chord/internal/shell"
+	"github.com/chordkv/chord/internal/input/shell"
 )
 
 // Launch records how a server was started, so that other servers can tell an operator how to restart it.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
 )
 
 // Listener is a server's gossip endpoint, which uses one port for both UDP packets and TCP streams. It implements

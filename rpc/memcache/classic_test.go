@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 func TestClassicCommands(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the list of commands in docs/memcached.md")

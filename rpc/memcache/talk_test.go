@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/memcache"
 )

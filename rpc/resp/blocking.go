@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"

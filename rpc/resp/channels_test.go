@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

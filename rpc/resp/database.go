@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"

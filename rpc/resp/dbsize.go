@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/census"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"

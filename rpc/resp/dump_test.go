@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/dump"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
-	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

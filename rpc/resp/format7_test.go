@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // In data format 7, which has other journals and no collection logs, commands have the same effects and replies. See

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 )
 
 func TestInfoCounts(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/redis"
-	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // generator makes random commands on a few keys with one hash tag.

@@ -17,9 +17,9 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/rpc/door"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"

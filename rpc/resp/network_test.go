@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/rpc/internal/link"
 )
 

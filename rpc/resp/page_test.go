@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "make the list of commands in docs/redis.md anew")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

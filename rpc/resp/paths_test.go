@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // There are three ways to carry out a command: as a single operation of the ring, as a change of the value, and as one

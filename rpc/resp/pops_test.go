@@ -4,8 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // Elements come from the first key that has some.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 )
 
 // The recipes in docs/redis-clients.md work, one after the other.

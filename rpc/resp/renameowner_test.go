@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )

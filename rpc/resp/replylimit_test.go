@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/rpc/door"
 )
 

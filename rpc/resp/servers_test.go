@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // The tests in this file spread clients over several servers, in virtual time.

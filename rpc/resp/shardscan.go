@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"github.com/chordkv/chord/internal/census"
+	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/defaults"
+	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )

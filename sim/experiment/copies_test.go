@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // hourly is a trace of exponential times, of which those who are there take up three quarters.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 )
 
 // Param declares one parameter of an experiment.

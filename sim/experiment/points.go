@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/input/outfile"
 )
 
 // Points runs n independent simulations and returns their results by index. Each simulation, called a point, uses one

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/input/outfile"
 )
 
 // Write saves the report r in the directory. The report may be nil. Write creates report.html, params.json, and

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim/experiment"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 )
 
 // figureAxis returns the axis of the grid that figures are drawn against, with a number for each of its values: the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/yamlfile"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 var ringFormat = yamlfile.Format{

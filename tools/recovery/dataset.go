@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 // A dataset describes the contents of a database. Keys and values are computed from numbers, so that any record can be

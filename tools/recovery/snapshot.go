@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/snapshot"
 	"github.com/chordkv/chord/internal/snapshot/codec"
 )

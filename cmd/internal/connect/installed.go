@@ -12,7 +12,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/rpc/access"
 )
 

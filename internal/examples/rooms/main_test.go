@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
-	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
 func say(addr, room, line string) (string, error) {

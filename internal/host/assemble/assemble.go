@@ -3,10 +3,10 @@
 package assemble
 
 import (
-	"github.com/chordkv/chord/internal/connlimit"
+	"github.com/chordkv/chord/internal/base/connlimit"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/host/faults"
-	"github.com/chordkv/chord/internal/restoring"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"

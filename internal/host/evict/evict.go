@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node"
 )
 

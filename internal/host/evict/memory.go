@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 // An in-memory store has a limit of its own, --max-memory, which also counts tombstones, replicas and the other

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/rpc/door"
 )
 

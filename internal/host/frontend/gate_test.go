@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/rpc/door"
 )
 

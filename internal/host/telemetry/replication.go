@@ -3,7 +3,7 @@ package telemetry
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // replicationCollector exports the state of a server's replica sets.

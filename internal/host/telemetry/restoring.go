@@ -3,7 +3,7 @@ package telemetry
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/restoring"
+	"github.com/chordkv/chord/internal/contract/restoring"
 )
 
 // Restoring returns the metric of an unfinished restore.

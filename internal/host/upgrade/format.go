@@ -9,7 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 )
 
 const (

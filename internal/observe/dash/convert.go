@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/replication"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/observe/eventlog"
-	"github.com/chordkv/chord/internal/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )

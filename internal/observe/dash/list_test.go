@@ -3,8 +3,8 @@ package dash
 import (
 	"testing"
 
-	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/internal/memnet"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 func TestListSkipsOtherDatabases(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	"github.com/chordkv/chord/node"

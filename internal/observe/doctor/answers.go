@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chordkv/chord/internal/shell"
+	"github.com/chordkv/chord/internal/input/shell"
 )
 
 // did describes a wrong response, by the consistency rule that it broke.

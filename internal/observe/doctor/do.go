@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/chordkv/chord/internal/shell"
+	"github.com/chordkv/chord/internal/input/shell"
 )
 
 // reportBug is the remedy for findings that only the developers can fix.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // found returns a finding about p.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // Replaced servers share one finding, and are not blamed when another server fails.

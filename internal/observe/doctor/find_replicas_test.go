@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // replicas combines what the owners report about their replica sets. Shares are fractions of the ring.

@@ -3,7 +3,7 @@ package doctor
 import (
 	"time"
 
-	"github.com/chordkv/chord/internal/replication"
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // Time is a moment in milliseconds since 1970, 0 if it is not known. In JSON it is a number, which browsers can

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/observe/proof"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"

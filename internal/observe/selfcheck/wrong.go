@@ -11,8 +11,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/observe/proof"
-	"github.com/chordkv/chord/internal/outfile"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 

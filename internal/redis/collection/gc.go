@@ -1,7 +1,7 @@
 package collection
 
 import (
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node"
 )
 

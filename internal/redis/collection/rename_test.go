@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 

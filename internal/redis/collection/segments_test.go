@@ -6,8 +6,8 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 )
 

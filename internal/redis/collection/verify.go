@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node"
 )
 

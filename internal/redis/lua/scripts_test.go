@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // store is a Redis with ECHO, PING and a few replies of each sort, for scripts.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/keyindex"
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/keyindex"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"

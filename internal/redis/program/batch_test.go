@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 )
 

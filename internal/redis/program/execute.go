@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"

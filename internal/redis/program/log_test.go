@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis/collection"
-	"github.com/chordkv/chord/internal/redo"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 

@@ -1,6 +1,6 @@
 package program
 
-import "github.com/chordkv/chord/internal/readahead"
+import "github.com/chordkv/chord/internal/contract/readahead"
 
 // readAhead precedes each step of a program. At intervals, it announces the keys of the next steps to the tag.
 func (b *batch) readAhead() {

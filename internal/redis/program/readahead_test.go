@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 )
 
 type announced struct {

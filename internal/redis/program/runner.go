@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/quota"
-	"github.com/chordkv/chord/internal/redo"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // A borrower gives up its priority, and uses its credit without drawing on the pool. The next borrower waits until the

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 const size = 16 << 20

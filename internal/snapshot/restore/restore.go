@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/restoring"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/snapshot"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"

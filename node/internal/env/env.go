@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/ring/peertable"

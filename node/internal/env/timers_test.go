@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node/kv"
 )
 

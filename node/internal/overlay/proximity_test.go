@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

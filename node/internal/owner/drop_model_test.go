@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // This file models drop.go for three servers and one key, which has a value and is then deleted. Any server may run an

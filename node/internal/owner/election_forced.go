@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/forced"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"

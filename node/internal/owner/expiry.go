@@ -1,7 +1,7 @@
 package owner
 
 import (
-	changefeed "github.com/chordkv/chord/internal/feed"
+	changefeed "github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // This file checks the rules for learners (feed.go, repair_replica.go and replica.Replica.Fill) on a model of one key.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

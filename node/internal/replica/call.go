@@ -7,9 +7,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/treediff"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/treediff"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

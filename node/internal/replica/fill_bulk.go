@@ -3,7 +3,7 @@ package replica
 import (
 	"errors"
 
-	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/chordkv/chord/internal/readahead"
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/readahead"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"github.com/chordkv/chord/internal/prefetch"
+	"github.com/chordkv/chord/internal/base/prefetch"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/kv"
 )
 

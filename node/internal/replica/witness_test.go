@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/kv"

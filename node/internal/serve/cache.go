@@ -3,7 +3,7 @@ package serve
 import (
 	"errors"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/kv"
 )
 

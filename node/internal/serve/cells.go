@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chordkv/chord/internal/keyindex"
+	"github.com/chordkv/chord/internal/base/keyindex"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"

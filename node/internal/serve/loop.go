@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/live"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chordkv/chord/internal/raced"
-	"github.com/chordkv/chord/internal/testtier"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // The workloads of the model. Each operation starts when the previous one has committed its journal, or has ended.

@@ -1,7 +1,7 @@
 package serve
 
 import (
-	"github.com/chordkv/chord/internal/readahead"
+	"github.com/chordkv/chord/internal/contract/readahead"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -1,7 +1,7 @@
 package serve
 
 import (
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/node/kv"
 )
 

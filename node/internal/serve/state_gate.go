@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/internal/contract/cut"
 	"github.com/chordkv/chord/node/internal/replica"
 )
 

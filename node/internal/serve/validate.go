@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )

@@ -59,7 +59,7 @@ func (*CheckRestoreRequest) Descriptor() ([]byte, []int) {
 
 type CheckRestoreResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // STEP/SNAPSHOT; see the Go package internal/restoring
+	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // STEP/SNAPSHOT; see the Go package internal/contract/restoring
 	HasRecords    bool                   `protobuf:"varint,2,opt,name=has_records,json=hasRecords,proto3" json:"has_records,omitempty"` // never set while a snapshot is being loaded
 	DataFormat    uint32                 `protobuf:"varint,3,opt,name=data_format,json=dataFormat,proto3" json:"data_format,omitempty"` // the format that the server writes
 	MaxKeyBytes   uint32                 `protobuf:"varint,4,opt,name=max_key_bytes,json=maxKeyBytes,proto3" json:"max_key_bytes,omitempty"`

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"

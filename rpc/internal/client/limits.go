@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/network"
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/wire"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/ring"
 )
 

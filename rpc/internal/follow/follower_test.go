@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"

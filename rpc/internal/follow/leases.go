@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/feed"
+	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/ring"
 )
 

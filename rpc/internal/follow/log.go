@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/feed"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/rpc/internal/frames"
 )
 

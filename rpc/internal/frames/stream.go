@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"github.com/chordkv/chord/internal/connlimit"
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/base/connlimit"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/link"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )

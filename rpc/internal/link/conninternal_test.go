@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // All addresses of a host are tried within the connection timeout. The next attempt starts immediately after a refusal,

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/stats"
 
-	"github.com/chordkv/chord/internal/histogram"
+	"github.com/chordkv/chord/internal/base/histogram"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/link"

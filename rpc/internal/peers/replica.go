@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/chordkv/chord/internal/bulk"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"

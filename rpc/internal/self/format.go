@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/errlike"
-	"github.com/chordkv/chord/internal/redo"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/gate"

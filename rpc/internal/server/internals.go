@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/chordkv/chord/internal/connlimit"
+	"github.com/chordkv/chord/internal/base/connlimit"
 	"github.com/chordkv/chord/internal/contract"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )

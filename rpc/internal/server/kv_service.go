@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chordkv/chord/internal/recycle"
+	"github.com/chordkv/chord/internal/contract/recycle"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/internal/census"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/rpc/internal/follow"
 )
 

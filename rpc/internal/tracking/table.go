@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chordkv/chord/internal/feed"
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/follow"
 )

@@ -3,7 +3,7 @@ package wire
 import (
 	"bytes"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -3,7 +3,7 @@ package wire
 import (
 	"fmt"
 
-	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"

@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/chordkv/chord/internal/recycle"
+import "github.com/chordkv/chord/internal/contract/recycle"
 
 // OpCallLists is a pool of lists of calls that are being sent.
 var OpCallLists recycle.Slices[OpCall]

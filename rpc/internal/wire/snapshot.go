@@ -3,8 +3,8 @@ package wire
 import (
 	"time"
 
-	"github.com/chordkv/chord/internal/bulk"
-	"github.com/chordkv/chord/internal/cut"
+	"github.com/chordkv/chord/internal/contract/bulk"
+	"github.com/chordkv/chord/internal/contract/cut"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/input/plaintext"
 )
 
 // headBytes of a file show what it is.

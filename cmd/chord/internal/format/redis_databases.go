@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/chordkv/chord/internal/keyspace"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
 
 // StoredKey returns the key under which the ring stores a key of a Redis database.

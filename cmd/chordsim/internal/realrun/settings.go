@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/internal/defaults"
+	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
 )

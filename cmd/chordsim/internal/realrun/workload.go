@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/retry"
+	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"

@@ -8,5 +8,5 @@ type Op struct{}
 func (*Op) Again() {}
 
 func resend(op *Op) {
-	op.Again() // want "Op.Again is banned in node/kv; use internal/retry"
+	op.Again() // want "Op.Again is banned in node/kv; use internal/contract/retry"
 }
