@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -187,4 +188,27 @@ func TestLeftJournalIsReported(t *testing.T) {
 			}
 		}
 	}})
+}
+
+// Servers write the current data format even if they run no Redis commands.
+func TestCurrentFormatWithoutCommands(t *testing.T) {
+	var flags []uint64
+	o := sim.DefaultOptions()
+	o.Placement = ring.BySlot
+	o.Heeded = func(_ *sim.Host, _ node.Ballot, records []node.Record, _ []node.Want, _ error) {
+		for _, r := range records {
+			if node.IsJournal(r.Key) && !r.Tombstone {
+				flags = slices.Compact(append(flags, r.Flags))
+			}
+		}
+	}
+	w := newRing(t, 3, o)
+	txn, err := node.Txn([]node.Op{{Kind: node.OpPut, Key: []byte("{t}a")}, {Kind: node.OpPut, Key: []byte("{t}b")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	on(t, w.Host(0), w, func(p *node.Process) { _, err = p.Do(context.Background(), txn) })
+	if want := []uint64{redo.JournalFlags}; err != nil || !slices.Equal(flags, want) {
+		t.Errorf("got journals with the flags %v and the error %v, want %v", flags, err, want)
+	}
 }
