@@ -50,15 +50,18 @@ var rules = []rule{
 // core reports whether pkg runs in virtual time. That is true of ring and node, but not of the stores.
 func core(pkg string) bool { return within(pkg, "ring") || nodeCore(pkg) }
 
-// nodeCore reports whether pkg is node or one of its subpackages, excluding the stores.
-func nodeCore(pkg string) bool { return within(pkg, "node") && !within(pkg, "node/store") }
+// nodeCore reports whether pkg is node or one of its subpackages, excluding the stores. Package contract counts too,
+// because it declares the interfaces that node calls, and its adapters run inside node.
+func nodeCore(pkg string) bool {
+	return within(pkg, "node") && !within(pkg, "node/store") || pkg == "internal/contract"
+}
 
 // deterministic reports whether pkg must behave identically for the same seed.
 func deterministic(pkg string) bool { return core(pkg) || within(pkg, "sim") }
 
 // library reports whether pkg is library code that other programs embed.
 func library(pkg string) bool {
-	if within(pkg, "node/internal") {
+	if within(pkg, "node/internal") || within(pkg, "internal") {
 		return false
 	}
 	return pkg == "" || core(pkg) || within(pkg, "node") || within(pkg, "rpc") || within(pkg, "sim")

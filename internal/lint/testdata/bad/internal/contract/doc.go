@@ -1,0 +1,4 @@
+// Package contract declares RPCs that the released interface lacks.
+package contract
+
+type Peers interface{ Probe() }
