@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/tools/internal/accessor"
+
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
@@ -115,6 +117,7 @@ func load(dir string) (*apidiff.Module, error) {
 	}
 	module := &apidiff.Module{Path: pkgs[0].Module.Path}
 	for _, pkg := range pkgs {
+		accessor.Hide(pkg.Types)
 		module.Packages = append(module.Packages, pkg.Types)
 	}
 	return module, nil

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/tools/internal/accessor"
+
 	gofumpt "mvdan.cc/gofumpt/format"
 )
 
@@ -150,7 +152,7 @@ func (f *file) typeName(name string, o *types.TypeName) {
 	}
 	for m := range pointers.Methods() {
 		method := m.Obj().(*types.Func)
-		if !method.Exported() {
+		if !method.Exported() || accessor.Is(method) {
 			continue
 		}
 		receiver, expr := o.Type(), name+"."+method.Name()
