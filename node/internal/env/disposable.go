@@ -2,7 +2,7 @@ package env
 
 import "github.com/chordkv/chord/internal/contract"
 
-// Disposer returns the server's cache, or nil if it has none or an application's.
+// Disposer returns the server's cache, or nil if it has none, or if the cache is an application's.
 func (e *Env) Disposer() contract.Cache {
 	d, _ := e.Events.Cache.(contract.Cache)
 	return d

@@ -3,7 +3,7 @@ package overlay
 import "github.com/chordkv/chord/ring"
 
 // Scramble overwrites the neighbors of every local node, so that tests can check that the ring converges from any
-// state; see package internal/contract/scramble. The nodes react as they would if failures had led to the same state.
+// state. The nodes react as they would if failures had led to the same state.
 func (o *Overlay) Scramble(neighbors func(self ring.Ref) ring.View) {
 	for _, n := range o.Nodes {
 		v := neighbors(n.Self)

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// The tombstones of a cache (env.Disposer) can be purged before the grace period has passed. The grace period protects
+// The tombstones of a cache (contract.Cache) can be purged before the grace period has passed. That period protects
 // against two kinds of late message, so each needs another defense:
 //
 //   - A client's retry of an earlier write. The owner rejects it if a purged tombstone may have held its evidence; see
