@@ -3,6 +3,7 @@ package door
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -27,7 +28,7 @@ const LargeValue = 16 << 10
 // program. Scans and watches go through the Ring r instead of the local server. If the server has the method RingTime
 // of node.Process, each write gets the deadline of its own context, instead of the latest deadline in its batch.
 func NewLocalKeys(r Ring, server Local) *Keys {
-	_, reusesOps := server.(interface{ ReleasesOps() })
+	_, reusesOps := server.(contract.OpReleaser)
 	k := NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach, reusesOps: reusesOps}})
 	k.clock.source, _ = server.(timeSource)
 	return k

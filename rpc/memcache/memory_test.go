@@ -17,7 +17,7 @@ import (
 func TestLargeReadsUseTheBudget(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		p := doortest.New(t)
-		d := New(Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: 1 << 20})
+		d := New(Config{Keys: door.NewLocalKeys(p, p.Local()), MaxValue: 1 << 20})
 		send := func(pool *quota.Pool, request string) string {
 			conn, _ := net.Pipe()
 			s, account := d.Session(conn), pool.NewAccount()

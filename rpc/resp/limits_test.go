@@ -145,7 +145,7 @@ func TestEveryCommandStaysWithinLimits(t *testing.T) {
 
 func checkLimits(t *testing.T, s sample) {
 	p, memory := doortest.New(t), door.NewMemoryWithReads(4<<20, limitedBudget)
-	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: limitedValue, AllowFlush: true})
+	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Local()), MaxValue: limitedValue, AllowFlush: true})
 	p.Core.SetRunner(d.Runner(memory), nil)
 	exchange := serveOnce(t, door.Config{Open: d.Session, Timeout: limitedTimeout, Memory: memory, ErrorPrefix: "-ERR "})
 	c := d.talk(t)

@@ -56,7 +56,7 @@ func numbered(format string) (all string) {
 // withLargeData returns a frontend that charges what it reads, with the keys for largeReads.
 func withLargeData(t *testing.T, ownerMemory *door.Memory) *Door {
 	p := doortest.New(t)
-	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core)})
+	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Local())})
 	c := d.talk(t)
 	c.ask("set", "big", strings.Repeat("v", largeItems*itemSize))
 	for i := range largeItems {

@@ -36,7 +36,7 @@ func TestPipelineOutgrowsItsRun(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				p, memory := doortest.New(t), door.NewMemoryWithReads(1<<20, int64(test.budget))
-				d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: test.size + 2000})
+				d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Local()), MaxValue: test.size + 2000})
 				p.Core.SetRunner(d.Runner(memory), nil)
 				filler, value := d.talk(t), strings.Repeat("v", test.size)
 				filler.say(test.mode + "\r\n")

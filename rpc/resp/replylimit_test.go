@@ -15,7 +15,7 @@ import (
 // sharingOwner returns a frontend whose clients and programs share one pool of testBudget bytes, as on a real server.
 func sharingOwner(t *testing.T) (*Door, *quota.Pool) {
 	p, memory := doortest.New(t), door.NewMemoryWithReads(1<<20, testBudget)
-	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: testBudget / 16})
+	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Local()), MaxValue: testBudget / 16})
 	p.Core.SetRunner(d.Runner(memory), nil)
 	return d, memory.Reads()
 }

@@ -54,3 +54,14 @@ func (s *Server) Stop() {
 	s.Peers.Close()
 	s.live.Close()
 }
+
+// Local is the door.Local of a test's server. As in chordd, the frontends may reuse the operations that they pass to it.
+type Local struct{ *node.Process }
+
+var _ contract.OpReleaser = Local{}
+
+// ReleasesOps implements contract.OpReleaser.
+func (Local) ReleasesOps() {}
+
+// Local returns the second argument of door.NewLocalKeys.
+func (s *Server) Local() Local { return Local{s.Core} }
