@@ -37,6 +37,10 @@ type wrapped struct {
 	rt      *node.Live
 }
 
+var _ contract.Peers = wrapped{}
+
+func (wrapped) HandsOver() bool { return true }
+
 func (w wrapped) Handover(ctx context.Context, to node.Member, req contract.HandoverRequest) (contract.HandoverState, error) {
 	return w.wrapper.Handover(ctx, to, req)
 }
@@ -56,7 +60,8 @@ type callbacks struct{ *wire }
 
 var _ contract.Peers = callbacks{}
 
-func (callbacks) Confirms() bool { return true }
+func (callbacks) HandsOver() bool { return true }
+func (callbacks) Confirms() bool  { return true }
 
 func (w callbacks) Probe(ctx context.Context, to node.Member) (node.Granted, error) {
 	return contract.ProbeByGrant(ctx, w, to)

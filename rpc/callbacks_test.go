@@ -14,9 +14,10 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-func TestCallbacksDoNotBypassAWrapper(t *testing.T) {
+func TestDeprecatedCallbacks(t *testing.T) {
 	peers := newPeers(t)
 	wrapper := struct{ *rpc.Peers }{peers}
+	//lint:ignore SA1019 the method is released
 	if wrapper.Callbacks(wrapper) != nil || peers.Callbacks(peers) == nil {
 		t.Error("only a Peers that is not wrapped may offer callbacks")
 	}

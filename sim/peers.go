@@ -137,6 +137,9 @@ func (p hostPeers) Confirm(ctx context.Context, to node.Member, ranges []node.Ow
 // Confirms implements contract.Peers.
 func (hostPeers) Confirms() bool { return true }
 
+// HandsOver implements contract.Peers.
+func (hostPeers) HandsOver() bool { return true }
+
 // Digest implements node.Peers.
 func (p hostPeers) Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]node.Summary, error) {
 	a, err := p.data(ctx, MethodDigest, to, dataRequest{arcs: slices.Clone(arcs)})

@@ -8,7 +8,8 @@
 // # Adding a feature
 //
 //   - An RPC of the protocol is a method of [Peers], and its handler is a method of [Server]. Both rpc/internal/peers
-//     and sim implement the former. Both rpc/internal/server and sim call the latter.
+//     and sim implement the former. Both rpc/internal/server and sim call the latter. The messages go in
+//     proto/chord/v1, and their conversions in rpc/internal/wire. (Probe needs neither; see [ProbeByGrant].)
 //   - A store method belongs to [Store]. Package node/store implements it twice, and sim implements it for its disk.
 //   - Either also needs a default for applications, in peers_adapter.go or store_adapter.go.
 //   - Data that travels in a released struct is a plain field, so that applications' transports and stores can keep it.
@@ -16,6 +17,6 @@
 //
 // Each subpackage holds the types and rules of one feature that spans several layers.
 //
-// Three hints travel in contexts instead: bulk.Mark, treediff.WithShortPages and census.WithFilter. They pass through
-// released signatures that have no parameter for them. A layer that ignores such a hint is slower, but still correct.
+// Three options travel in contexts instead: bulk.Mark, treediff.WithShortPages and census.WithFilter. They pass through
+// released signatures that have no parameter for them. Every layer must therefore pass its context on.
 package contract

@@ -20,6 +20,9 @@ type Peers interface {
 	// Confirms reports whether StartConfirm may be called. It is false for an application's transport that is not a
 	// kv.Confirmer, because no other RPC can take that one's place.
 	Confirms() bool
+	// HandsOver reports whether Handover may be called. It is false for every transport of an application. A candidate
+	// then copies the records during its election.
+	HandsOver() bool
 }
 
 // Callbacks has the forms of the most frequent RPCs that need no task.

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -49,11 +50,10 @@ func (a *peersAdapter) Probe(ctx context.Context, to kv.Member) (kv.Granted, err
 	return ProbeByGrant(ctx, a.Peers, to)
 }
 
-// Handover cannot carry the request, so the candidate copies the records during its election. It probes the server,
-// because the caller takes a response as a sign of life.
-func (a *peersAdapter) Handover(ctx context.Context, to kv.Member, _ HandoverRequest) (HandoverState, error) {
-	_, err := a.Probe(ctx, to)
-	return HandoverDeclined, err
+func (a *peersAdapter) HandsOver() bool { return false }
+
+func (a *peersAdapter) Handover(context.Context, kv.Member, HandoverRequest) (HandoverState, error) {
+	return HandoverDeclined, errors.ErrUnsupported
 }
 
 func (a *peersAdapter) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) []kv.PartAnswer {

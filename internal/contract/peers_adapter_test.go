@@ -55,8 +55,8 @@ func TestWrapperSeesEveryRPC(t *testing.T) {
 	defer rt.Close()
 	wrapper := intercepting{new(rpc.Peers)}
 	for transport, want := range map[kv.Peers]string{
-		wrapper:                     "[grant grant apply exchange exchange fetch confirm 1: do b]",
-		struct{ kv.Peers }{wrapper}: "[grant grant apply apply fetch fetch]",
+		wrapper:                     "[grant apply exchange exchange fetch confirm 1: do b]",
+		struct{ kv.Peers }{wrapper}: "[grant apply apply fetch fetch]",
 	} {
 		if got := fmt.Sprint(callAll(t.Context(), contract.PeersOf(transport, rt))); got != want {
 			t.Errorf("%T: got %s, want %s", transport, got, want)
@@ -71,8 +71,10 @@ func callAll(ctx context.Context, p contract.Peers) (errs []error) {
 	ended := make(chan error)
 	_, err := p.Probe(ctx, to)
 	errs = append(errs, err)
-	_, err = p.Handover(ctx, to, contract.HandoverRequest{})
-	errs = append(errs, err)
+	if p.HandsOver() {
+		_, err = p.Handover(ctx, to, contract.HandoverRequest{})
+		errs = append(errs, err)
+	}
 	p.StartExchange(ctx, to, []kv.Part{write}, true, func(a []kv.PartAnswer) { ended <- a[0].Err })
 	errs = append(errs, <-ended)
 	for _, a := range p.Exchange(ctx, to, []kv.Part{write, read}) {

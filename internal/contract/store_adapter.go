@@ -27,9 +27,7 @@ func StoreOf(s kv.Store) Store {
 	a := &storeAdapter{Store: s, embedded: builtin}
 	a.health, _ = s.(kv.Strainer)
 	a.prefetcher, _ = s.(prefetcher)
-	if p, ok := s.(kv.Prompter); ok {
-		a.prompt = p.Prompt()
-	}
+	a.prompter, _ = s.(kv.Prompter)
 	return a
 }
 
@@ -38,11 +36,11 @@ func StoreOf(s kv.Store) Store {
 // snapshot, and the hash tree.
 type storeAdapter struct {
 	kv.Store
-	prompt bool
 
 	// Each of these may be nil.
 	embedded   Store
 	health     kv.Strainer
+	prompter   kv.Prompter
 	prefetcher prefetcher
 }
 
@@ -53,7 +51,7 @@ type prefetcher interface {
 func (a *storeAdapter) Census() census.Store       { return uncounted{} }
 func (a *storeAdapter) ReadAhead() readahead.Store { return nil }
 func (a *storeAdapter) Health() kv.Strainer        { return a.health }
-func (a *storeAdapter) Prompt() bool               { return a.prompt }
+func (a *storeAdapter) Prompt() bool               { return a.prompter != nil && a.prompter.Prompt() }
 
 func (a *storeAdapter) ReadBatch(arc ring.Arc, from kv.Cursor, limit bulk.Limit) ([]kv.Record, error) {
 	return bulk.ReadByKey(a.Store, arc, from, limit)
@@ -75,7 +73,7 @@ func (a *storeAdapter) TreeDiff() treediff.Store {
 
 func (a *storeAdapter) Prefetch(keys []kv.Cursor) (cached bool) {
 	if a.prefetcher == nil {
-		return a.prompt
+		return a.Prompt()
 	}
 	return a.prefetcher.Prefetch(keys)
 }

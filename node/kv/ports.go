@@ -15,6 +15,8 @@ import (
 // other error means that the node is alive.
 //
 // An implementation must support RPCs to the server's own address.
+//
+// This interface does not grow. Chord's own transports implement its extension in internal/contract.
 type Peers interface {
 	// Neighbors atomically reads a node's predecessor and successor list.
 	Neighbors(ctx context.Context, to ring.Ref) (ring.View, error)
@@ -169,6 +171,8 @@ type Yielder interface {
 // detected the corruption.
 //
 // The caller supplies each key's ring position. If the position is zero, the store uses the SHA-256 hash of the key.
+//
+// This interface does not grow. Chord's own stores implement its extension in internal/contract.
 type Store interface {
 	// GetAt returns the record for a key, given the key and its ring position. The record is a value or a tombstone. If
 	// the key has no record, ok is false.

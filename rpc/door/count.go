@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chordkv/chord/rpc/internal/client"
+
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/ring"
@@ -28,17 +30,10 @@ func (l *localRing) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64,
 	return nil, errors.ErrUnsupported
 }
 
-// Internal is for Chord's own packages. Other modules cannot call it.
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (k *Keys) Internal(contract.InModule) keysInternals { return keysInternals{k} }
 
 type keysInternals struct{ k *Keys }
-
-// clientRing is an rpc.Client, or a Ring that embeds one.
-type clientRing interface {
-	Internal(contract.InModule) contract.Client
-}
-
-var _ clientRing = (*rpc.Client)(nil)
 
 // CountKeys is contract.Client.CountKeys. For an application's own Ring, the error is census.ErrUncounted.
 func (i keysInternals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error) {
@@ -46,9 +41,9 @@ func (i keysInternals) CountKeys(ctx context.Context, arcs []ring.Arc, databases
 	if local, ok := r.(*localRing); ok {
 		r = local.Ring
 	}
-	client, ok := r.(clientRing)
+	embedder, ok := r.(client.Embedder)
 	if !ok {
 		return census.Sizes{}, census.ErrUncounted
 	}
-	return client.Internal(contract.InModule{}).CountKeys(ctx, arcs, databases)
+	return client.Within(embedder).CountKeys(ctx, arcs, databases)
 }

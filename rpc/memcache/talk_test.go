@@ -29,7 +29,7 @@ type client struct {
 func connect(t testing.TB, n int) []*client {
 	t.Helper()
 	ring := doortest.New(t)
-	d := memcache.New(memcache.Config{Keys: door.NewKeys(ring), MaxValue: maxValue, AllowFlush: true, Status: ring.Core.Status})
+	d := memcache.New(memcache.Config{Keys: door.NewLocalKeys(ring, ring.Local()), MaxValue: maxValue, AllowFlush: true, Status: ring.Core.Status})
 	clients := make([]*client, n)
 	for i := range clients {
 		conn, _ := net.Pipe() // which a session only asks for its addresses

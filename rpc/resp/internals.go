@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/server"
 )
 
-// Internal is for Chord's own packages. Other modules cannot call it.
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (d *Door) Internal(contract.InModule) internals { return internals{d} }
 
 type internals struct{ *Door }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -28,6 +29,11 @@ func (s *MeteredStore) List(arc ring.Arc, from node.Cursor, limit int) ([]node.E
 	entries, err := s.Store.List(arc, from, limit)
 	s.Listed.Add(int64(len(entries)))
 	return entries, err
+}
+
+// ReadBatch implements contract.Store. It goes through List, so that bulk copies count too.
+func (s *MeteredStore) ReadBatch(arc ring.Arc, from node.Cursor, limit bulk.Limit) ([]node.Record, error) {
+	return bulk.ReadByKey(s, arc, from, limit)
 }
 
 // Fill gives a database n keys, starting at "key:0". That is much faster than writing them through a server.

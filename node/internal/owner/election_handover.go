@@ -126,6 +126,9 @@ func (e *Election) mayRespond(m kv.Member) bool {
 // callHandover sends a request to replica m. A server that does not respond counts as not serving.
 func (e *Election) callHandover(ctx context.Context, m kv.Member, req contract.HandoverRequest) (state contract.HandoverState) {
 	o := e.Node.owner
+	if !o.Peers.HandsOver() {
+		return contract.HandoverDeclined
+	}
 	if !e.mayRespond(m) {
 		return contract.HandoverNotServing
 	}

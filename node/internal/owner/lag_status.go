@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Replication implements replication.Of.
+// Replication implements contract.Server.Replication.
 func (o *Owner) Replication() *replication.Status {
 	s, now := &replication.Status{Nodes: make([]replication.Node, len(o.Nodes))}, o.Steady()
 	serving := make([][]*Range, len(o.Nodes))
@@ -47,7 +47,7 @@ func (o *Owner) Replication() *replication.Status {
 	return s
 }
 
-// InSyncReplicas implements replication.InSync.
+// InSyncReplicas implements contract.Server.InSyncReplicas.
 func (o *Owner) InSyncReplicas() int {
 	var counts []int
 	now := o.Steady()
@@ -87,7 +87,7 @@ func (o *Owner) assignedReplicasUp() int {
 	return lowest
 }
 
-// ReplicaAddrs implements replication.Replicas.
+// ReplicaAddrs implements contract.Server.ReplicaAddrs.
 func (o *Owner) ReplicaAddrs() []string {
 	var members []kv.Member
 	now := o.Steady()

@@ -13,7 +13,7 @@ type formatLimits struct {
 	ring dataformat.SizeSwitch // nil if only the Config applies
 }
 
-// EnforceLimits implements dataformat.Enforce.
+// EnforceLimits makes the server apply dataformat.Limits.CheckWrite to the records that it creates.
 func (s *Server) EnforceLimits(ring dataformat.SizeSwitch) {
 	s.formatLimits = formatLimits{ring.Limits(), ring}
 }

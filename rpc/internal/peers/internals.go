@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Internal is for Chord's own packages. Other modules cannot call it.
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (p *Peers) Internal(contract.InModule) contract.RPCPeers { return fullPeers{p} }
 
 // Callbacks returns nil unless its argument is p itself. The result's methods are not part of the API.
@@ -27,6 +27,7 @@ type fullPeers struct{ *Peers }
 
 func (p fullPeers) Public() node.Peers { return p.Peers }
 func (p fullPeers) Confirms() bool     { return true }
+func (p fullPeers) HandsOver() bool    { return true }
 
 // Probe implements contract.Peers.
 func (p fullPeers) Probe(ctx context.Context, to node.Member) (node.Granted, error) {

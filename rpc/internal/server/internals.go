@@ -6,7 +6,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// Internal is for Chord's own packages. Other modules cannot call it.
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (s *Server) Internal(contract.InModule) internals { return internals{s} }
 
 type internals struct{ s *Server }
