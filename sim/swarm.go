@@ -15,7 +15,7 @@ import (
 // the finger table's base and the number of candidates for each finger. A variant has three or more servers, with 1, 2
 // or 8 virtual nodes each, and some variants have the successor lists, routing table and gossip of chordd. If the
 // scenario has repeated partitions, a variant may also get the partial network faults that the scenario lacks. If it
-// has Redis commands, a variant may write the previous data format. The result is an ordinary scenario, so its YAML
+// stores records, a variant may write an older data format. The result is an ordinary scenario, so its YAML
 // shows which values were chosen.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
@@ -34,12 +34,17 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	for i := range s.Churn {
 		c := &s.Churn[i]
 		c.Joins, c.Leaves, c.Crashes = c.Joins*factor(r, 3), c.Leaves*factor(r, 3), c.Crashes*factor(r, 3)
-		c.Floor = min(max(c.Floor, least), s.Nodes)
+		if c.Kind == ChurnPoisson || c.Kind == ChurnGroups { // the other kinds have no floor
+			c.Floor = min(max(c.Floor, least), s.Nodes)
+		}
 	}
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		lasted := f.For
 		f.Every, f.For = stretched(r, f.Every), stretched(r, f.For)
+		if s.Checks.Replies {
+			f.For = min(f.For, lasted) // longer faults could overlap, and take away the quorum that this check presumes
+		}
 		if lasted > 0 {
 			f.CrashAfter = time.Duration(float64(f.CrashAfter) / float64(lasted) * float64(f.For)).Truncate(time.Millisecond)
 		}

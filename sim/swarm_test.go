@@ -2,7 +2,9 @@ package sim_test
 
 import (
 	"reflect"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/sim"
 )
@@ -66,5 +68,37 @@ func TestSwarm(t *testing.T) {
 	}
 	if got := string(base.YAML()); got != text {
 		t.Errorf("the scenario that was drawn from has changed:\n%s", got)
+	}
+}
+
+// Variants of a scenario with sessions are valid. Some write an older format, although they have no Redis commands.
+func TestSwarmOfSessions(t *testing.T) {
+	base, downgraded := shippedScenario(t, "churn-data"), false
+	for seed := range uint64(20) {
+		s := sim.Swarm(base, seed)
+		if err := s.Validate(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		downgraded = downgraded || slices.ContainsFunc(s.Faults, func(f sim.Fault) bool { return f.Kind == "downgrade" })
+	}
+	if !downgraded {
+		t.Error("no variant has a downgrade")
+	}
+}
+
+// A scenario that expects every reply crashes one server at a time, and so must its variants.
+func TestSwarmKeepsCrashesApart(t *testing.T) {
+	base := shippedScenario(t, "failover")
+	for seed := range uint64(50) {
+		var ended time.Duration
+		for _, f := range sim.Swarm(base, seed).Faults {
+			if f.Kind != sim.FaultCrash {
+				continue
+			}
+			if f.At < ended {
+				t.Fatalf("seed %d: a server crashes at %v, but the previous one is down until %v", seed, f.At, ended)
+			}
+			ended = f.At + f.For
+		}
 	}
 }
