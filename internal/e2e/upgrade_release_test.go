@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // lastRelease is the commit of the most recent release.
@@ -24,7 +25,9 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	replace, finish := startUpgradeLoad(t, ring)
 	for _, program := range []string{"", was} {
 		for _, replaced := range ring {
-			replace(replaced, program, func() {})
+			// Servers of that release may briefly refuse a peer that returns within about 100 ms of its last call. They
+			// have not yet seen it stop calling, so they take it for one behind a firewall; see reach.Table.called.
+			replace(replaced, program, func() { time.Sleep(time.Second) })
 			for _, d := range ring {
 				size++
 				if got, err := d.redis("SELECT 6", "APPEND "+key+" x"); err != nil || got != fmt.Sprint(":", size) {
