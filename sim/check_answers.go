@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -20,6 +21,8 @@ type answers struct {
 	order []string               // in which they were first used
 	heard bool                   // there was an answer
 	found *Violation
+
+	recovered []ring.Arc // key ranges whose writes an operator has given up
 }
 
 // linearizable reports whether every answer by quorum has to fit the others. It does not if quorums are no majorities,
@@ -45,6 +48,9 @@ func (a *answers) next() uint64 {
 
 func (a *answers) add(n node.Note) {
 	if a.found != nil || a.w == nil {
+		return
+	}
+	if len(a.recovered) > 0 && arcset.Contains(a.recovered, a.w.options.Placement.Of(n.Key)) {
 		return
 	}
 	book, ok := a.books[string(n.Key)]

@@ -173,7 +173,7 @@ func (c *Checker) copiesLost(disks int) {
 // checkHandOver: a process that has left a stable ring leaves nothing to repair. Records that were written a moment ago
 // may still be on their way.
 func (c *Checker) checkHandOver(host int) {
-	if !c.checks.Data || !c.durable() {
+	if !c.checks.Data || !c.durable() || c.w.damagedHost() != nil {
 		return
 	}
 	need := min(c.cfg.Replicas, c.w.running)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -329,7 +330,7 @@ func (c *Checker) spread(k *keyHistory, v node.Version) (n int) {
 		if c.durable() {
 			have = c.synced(i, k.key)
 		}
-		if !v.Newer(have) {
+		if !v.Newer(have) || arcset.Contains(c.w.Host(i).lostArcs(), k.id) { // a damaged replica votes for no older version
 			n++
 		}
 	}

@@ -48,7 +48,7 @@ func (s *replicatedCheck) coverage() Coverage { return Coverage{coverReplicated,
 // suspended reports whether something other than the speed of repair may keep a key from its replicas.
 func (s *replicatedCheck) suspended() bool {
 	r := s.r
-	if len(r.faults.ends) > 0 || r.w.net.loss > 0 {
+	if len(r.faults.ends) > 0 || r.w.net.loss > 0 || r.w.damagedHost() != nil {
 		return true
 	}
 	for i := range r.hosts {

@@ -19,6 +19,8 @@ type faultState struct {
 	late       []*override
 	ends       []*func() // of all that is under way
 	unbearable int       // faults under way that suspend Checks.Serves
+
+	corruptions []func() // inject the corrupt blocks that wait for a recovery
 }
 
 // override is a probability for all messages that holds instead of the network's.
@@ -72,6 +74,10 @@ func (r *runner) inject(f Fault, rng *Rand) {
 		return
 	}
 	hosts := r.victims(f, rng)
+	if f.Kind == faultCorrupt {
+		r.corruptDisks(hosts, rng)
+		return
+	}
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,

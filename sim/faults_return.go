@@ -132,10 +132,12 @@ type diskSnapshot struct {
 	mem   *store.Memory
 	known []string
 	clock time.Time
+
+	corruption corruption
 }
 
 func (h *Host) snapshot() *diskSnapshot {
-	s := &diskSnapshot{of: memberOf(h), mem: newMemory(), known: h.trait().known, clock: h.noted()}
+	s := &diskSnapshot{of: memberOf(h), mem: newMemory(), known: h.trait().known, clock: h.noted(), corruption: h.trait().corruption.clone()}
 	promises, _ := h.Store().Deeds() // a store in memory never fails
 	_ = s.mem.SetBirth(s.of.Birth)
 	_ = s.mem.SetDeeds(nil, promises)
@@ -168,6 +170,7 @@ func (r *runner) rollBack(f Fault, hosts []*Host, _ *Rand) func() {
 			r.crash(h, true)
 			t := h.trait()
 			h.mem, t.known, t.named, t.clock, t.tail = s.mem, s.known, nil, s.clock, nil
+			t.corruption = s.corruption
 			r.checker.rolledBack(h)
 			r.event("disk-rolled-back", h.Number(), "")
 			r.join(h, "restart")

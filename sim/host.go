@@ -53,6 +53,8 @@ type traits struct {
 	lineFree  time.Duration // when everything sent so far has left the host
 	syncWaits []*syncWait   // the tasks that wait for the disk, oldest first
 
+	corruption corruption
+
 	held    []event   // while the process is paused
 	visits  []*visit  // of the harness
 	seeds   []string  // addresses given to the last Join

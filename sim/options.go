@@ -85,8 +85,11 @@ type Options struct {
 
 	started    func(h *Host)      // if not nil, called when a server has been created
 	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
-	looking    func(h *Host)      // if not nil, called before a server reads its seeds
-	spare      *spare             // nil: the world makes what it needs, and leaves nothing
+
+	// corrupted receives the records of a corrupt block that a server has found. It is nil unless disks can be corrupt.
+	corrupted func(h *Host, lost []node.Entry)
+	looking   func(h *Host) // if not nil, called before a server reads its seeds
+	spare     *spare        // nil: the world makes what it needs, and leaves nothing
 }
 
 // defaultConfig returns chordd's settings with two changes. Each finger is the first node of its interval, as in the

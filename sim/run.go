@@ -62,6 +62,7 @@ type runner struct {
 	ring        RingState  // at the same time
 	ackedWrites ackedWrites
 	keys        KeyState // at the end of the run
+	recovered   bool     // an operator has given up corrupt records, so the totals of the commands need not add up
 	revived     int      // see Result.Revived
 
 	meter meter
@@ -89,6 +90,9 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.SyncInterval, o.SyncLatency, o.recordLatency = s.Disk.SyncInterval, s.Disk.SyncLatency, s.Disk.RecordLatency
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()
 	o.looking, o.downgraded = r.renewSeeds, r.downgraded
+	if s.hasFault(faultCorrupt) {
+		o.corrupted = r.corruptionFound
+	}
 	if s.Zones {
 		o.Zones = s.Groups
 	}
@@ -158,7 +162,7 @@ func (r *runner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.heal(ctx); err != nil || r.commands == nil {
+	if err := r.heal(ctx); err != nil || r.commands == nil || r.recovered {
 		return err
 	}
 	r.commands.audit()
@@ -278,9 +282,12 @@ func (r *runner) heal(ctx context.Context) error {
 	r.w.Net().SetDuplicate(0)
 	done := false
 	r.w.Go(func() {
+		if r.s.hasFault(faultCorrupt) {
+			r.repairCorruption()
+		}
 		r.checker.Heal(r.s.Heal)
 		r.checkAvailable()
-		if r.commands != nil && r.checker.found == nil {
+		if r.commands != nil && r.checker.found == nil && !r.recovered {
 			r.commands.readBack()
 		}
 		done = true
@@ -342,6 +349,10 @@ func (r *runner) event(kind string, number int, note string) {
 	}
 	if r.observer.Event != nil {
 		r.observer.Event(Event{r.w.Now(), kind, number, note})
+	}
+	switch kind {
+	case "crash", "stop", "join", "restart", "disk-lost":
+		r.recoveryBegins()
 	}
 }
 

@@ -52,6 +52,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"peer-to-peer":      func(s *sim.Scenario) { s.Nodes, s.Duration = 12, 3*time.Minute },
 	"commands":          func(*sim.Scenario) {},
 	"partial-faults":    func(*sim.Scenario) {},
+	"corruption":        func(*sim.Scenario) {},
 	"catching-up":       func(*sim.Scenario) {},
 	"failover":          func(*sim.Scenario) {},
 	"reads":             func(s *sim.Scenario) { s.Duration = 20 * time.Second },

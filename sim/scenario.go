@@ -292,6 +292,7 @@ const (
 	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
 	FaultLate      = "late"  // client operations are delivered up to two minutes late
 
+	faultCorrupt   = "corrupt"   // a block of records becomes unreadable, which the server notices when it reads the block
 	faultDowngrade = "downgrade" // servers write data format 7, as in a ring that is being upgraded or downgraded
 
 	FaultRolling  = "rolling"  // servers restart in turn, each when the previous one reports that its replicas are in sync

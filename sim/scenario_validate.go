@@ -304,11 +304,12 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultCrash:     append(who, "return"),
 		FaultRolling:   append(who, "return"),
 		FaultRollback:  who,
+		faultCorrupt:   who,
 		FaultClock:     append(who, "offset", "drift"),
 	}
 	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
 		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble,
-		FaultRolling, FaultRollback, faultDowngrade) {
+		FaultRolling, FaultRollback, faultDowngrade, faultCorrupt) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -322,7 +323,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	if f.Every > 0 && f.Every < time.Millisecond {
 		v.bad(path+".every", "the value must be at least 1ms, but is %v", f.Every)
 	}
-	if f.Every > 0 && f.For == 0 && f.Kind != FaultScramble {
+	if f.Every > 0 && f.For == 0 && f.Kind != FaultScramble && f.Kind != faultCorrupt {
 		v.bad(path+".for", "this field is required, because a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
@@ -355,6 +356,10 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	case FaultCut:
 		if len(f.Nodes) == 1 || f.Count == 1 || !f.selects() && f.Probability == 0 {
 			v.bad(path, `select at least two servers, as in "count: 2", or set the field "probability" to cut that share of all links`)
+		}
+	case faultCorrupt:
+		if f.For != 0 {
+			v.bad(path+".for", "corruption has no duration, because the servers have to repair it themselves")
 		}
 	case FaultScramble:
 		v.oneOf(path+".shape", f.Shape, append(Shapes(), "")...)
@@ -393,7 +398,7 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 	if ways > 1 {
 		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
-	needsServers := []string{FaultCrash, FaultRollback, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf}
+	needsServers := []string{FaultCrash, FaultRollback, faultCorrupt, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf}
 	if ways == 0 && slices.Contains(needsServers, f.Kind) || f.CrashAfter > 0 && !f.selects() {
 		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}

@@ -15,8 +15,8 @@ import (
 // the finger table's base and the number of candidates for each finger. A variant has three or more servers, with 1, 2
 // or 8 virtual nodes each, and some variants have the successor lists, routing table and gossip of chordd. If the
 // scenario has repeated partitions, a variant may also get the partial network faults that the scenario lacks. If it
-// stores records, a variant may write an older data format. The result is an ordinary scenario, so its YAML
-// shows which values were chosen.
+// stores records, a variant may write an older data format, and may have corrupt disks. The result is an ordinary
+// scenario, so its YAML shows which values were chosen.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
@@ -75,6 +75,7 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	}
 	s.Faults = append(s.Faults, returnFaults(&s)...)
 	s.Faults = append(s.Faults, downgrades(&s)...)
+	s.Faults = append(s.Faults, corruptions(&s)...)
 	return s
 }
 

@@ -27,3 +27,14 @@ func returnFaults(s *Scenario) (added []Fault) {
 	}
 	return added
 }
+
+// corruptions gives corrupt disks to half of the variants of a scenario that checks its data after it has healed. Keys
+// may be unavailable until then, so a scenario that demands replies does not get them.
+func corruptions(s *Scenario) []Fault {
+	r := NewRand(s.Seed, "swarm-corrupt", 0)
+	bears := s.Checks.Data && s.Heal > 0 && s.Checks.Serves == 0 && !s.Checks.Replies && s.linearizable()
+	if !bears || s.hasFault(faultCorrupt) || r.chance(0.5) {
+		return nil
+	}
+	return []Fault{{Kind: faultCorrupt, Every: max(stretched(r, s.Duration/10), time.Second), Count: 1}}
+}
