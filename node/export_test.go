@@ -35,11 +35,6 @@ func (p *Process) CopyFrom(ctx context.Context, m kv.Member, arc ring.Arc, fille
 // Give records in the request table that a request was assigned a version.
 func (p *Process) Give(r kv.RequestID, v kv.Version) { p.replica.Requests().Add(r, v) }
 
-// RefillAnew restores the lost records of a key range for which a newer ballot has been promised.
-func (p *Process) RefillAnew(ctx context.Context, d kv.Promise) error {
-	return p.owner.RefillAnew(ctx, d)
-}
-
 // Level synchronizes a key range with a peer in both directions. Both servers must be in sync under the given ballot.
 func (p *Process) Level(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (sent, received int, err error) {
 	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.Level, Hurry: true}

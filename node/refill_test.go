@@ -213,23 +213,3 @@ func TestRefillAfterMissedElection(t *testing.T) {
 		}
 	})
 }
-
-// A store is not restored from a deposed owner whose ballot is older than that of the lost records, because that owner
-// may lack some of them.
-func TestRefillFromAnOldOwner(t *testing.T) {
-	inCluster(t, 115, node.DefaultConfig(), func(c *cluster) {
-		procs := c.bootstrap(3, 1)
-		c.converge(time.Minute)
-		own := procs[1].Nodes()[0].ID
-		_, here := c.holdings(procs[1], ring.Arc{After: own.Prev(), Through: own})
-		lost := here[0].Deed
-		lost.Promised = later(2)
-		if err := procs[2].RefillAnew(c.t.Context(), lost); err != nil {
-			c.t.Errorf("from the owner: %v", err)
-		}
-		lost.Filled = later(1)
-		if err := procs[2].RefillAnew(c.t.Context(), lost); !errors.Is(err, node.ErrConsistency) {
-			c.t.Errorf("from an older one: %v, want %v", err, node.ErrConsistency)
-		}
-	})
-}

@@ -25,7 +25,8 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 // it is stored only on the abandoned replicas. If the abandoned replicas are still running behind a partition, the
 // writes that they acknowledge are lost too.
 //
-// A part of the range that has no surviving replica starts empty.
+// A part of the range that has no surviving replica starts empty. A part that has too few intact replicas (see
+// ClosedError.Damaged) continues with the newest readable record of each key.
 //
 // Recover returns ErrInvalid if no keys in the given range are unavailable. It can also return ErrNotReady.
 func (p *Process) Recover(ctx context.Context, within ring.Arc) error {

@@ -143,6 +143,24 @@ func (d corruptibleDisk) Digest(arcs []ring.Arc) ([]node.Summary, error) {
 // Lost implements node.Store.
 func (d disk) Lost() []ring.Arc { return d.h.lostArcs() }
 
+// BeginRefill implements contract.Store.
+func (d disk) BeginRefill(arc ring.Arc) (contract.RefillMark, error) {
+	d.h.discover(func(b *corruptBlock) bool { return len(b.arc.Overlap(arc)) > 0 })
+	c := &d.h.trait().corruption
+	if d.h.w.now < c.salvaged {
+		return 0, fmt.Errorf("%w: key range %v still contains unreadable data", node.ErrCorrupt, arc)
+	}
+	return contract.RefillMark(len(c.found)), d.Writable() // the removal of a block needs space
+}
+
+// EndRefill implements contract.Store.
+func (d disk) EndRefill(part ring.Arc, since contract.RefillMark) error {
+	if arcset.Overlaps(d.h.trait().corruption.found[since:], part) {
+		return fmt.Errorf("%w: key range %v has lost more records since the refill began", node.ErrCorrupt, part)
+	}
+	return d.Refilled(part)
+}
+
 // Refilled implements node.Store.
 func (d disk) Refilled(arc ring.Arc) error {
 	c := &d.h.trait().corruption

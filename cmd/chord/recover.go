@@ -41,6 +41,9 @@ during the partition are lost too.
 A missing server that returns later sets its records of those keys aside. "chord export --set-aside"
 exports them, and --discard-set-aside deletes them.
 
+Disk corruption can also leave some keys with too few intact replicas. Those keys continue with the best
+surviving copy. If there is none, the command gives up the unreadable records, and says so.
+
 A large Redis collection (a hash, list, set, sorted set or stream) is stored in pieces, called pages. The
 surviving server may lack some pages if it had fallen behind and was still catching up when the
 other servers were lost. The server rolls each incomplete collection back to the version from before
@@ -120,20 +123,28 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 			return err
 		}
 	}
-	empty, err := a.recoverOn(ctx, servers, within, wait)
+	empty, salvaged, err := a.recoverOn(ctx, servers, within, wait)
 	if err != nil {
 		return err
 	}
 	share := shareWithin(closed, within)
 	if a.JSON() {
-		return a.PrintJSON(map[string]any{"addr": entry.status.GetAddr(), "state": "recovered", "share": share, "empty_share": empty})
+		return a.PrintJSON(map[string]any{"addr": entry.status.GetAddr(), "state": "recovered", "share": share, "empty_share": empty, "salvaged_share": salvaged})
 	}
 	a.Printf("Recovered %s; %s started empty\n", shareOfKeys(share), shareOfKeys(empty))
+	switch damaged := strings.Join(damagedIn(closed), ", "); {
+	case salvaged > 0:
+		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Keys there may be missing or have older values.\n",
+			damaged, shareOfKeys(salvaged))
+	case damaged != "":
+		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
+	}
 	return nil
 }
 
-// recoverOn recovers the keys of each server, even if another one fails. It returns the share that has started empty.
-func (a *app) recoverOn(ctx context.Context, servers []adminConn, within ring.Arc, wait time.Duration) (empty float64, failed error) {
+// recoverOn recovers the keys of each server, even if another one fails. It returns the shares that have started
+// empty, and that had no intact copy.
+func (a *app) recoverOn(ctx context.Context, servers []adminConn, within ring.Arc, wait time.Duration) (empty, salvaged float64, failed error) {
 	request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
 	var done []string
 	for _, c := range servers {
@@ -143,13 +154,14 @@ func (a *app) recoverOn(ctx context.Context, servers []adminConn, within ring.Ar
 			continue
 		}
 		done, empty = append(done, c.status.GetAddr()), empty+response.GetEmptyShare()
+		salvaged += response.GetSalvagedShare()
 		a.warnOfKeys(response.GetRolledBack(), "These collections were incomplete, and were rolled back to an earlier state:")
 		a.warnOfKeys(response.GetCorrupt(), "These collections are corrupt. Delete them, then re-create or import them:")
 	}
 	if failed != nil && len(done) > 0 {
 		a.Note("Recovered the keys of %s; %s started empty. Run the command again for the rest.", strings.Join(done, ", "), shareOfKeys(empty))
 	}
-	return empty, failed
+	return empty, salvaged, failed
 }
 
 // examineRing asks all servers for their state. The result is empty if they cannot be reached from here, for example
@@ -208,15 +220,33 @@ func missedIn(closed []*chordv1.ClosedArc) (addrs []string) {
 	return slices.Compact(addrs)
 }
 
+// damagedIn is like missedIn, for the replicas that have lost records to corruption.
+func damagedIn(closed []*chordv1.ClosedArc) (addrs []string) {
+	for _, c := range closed {
+		addrs = append(addrs, c.GetDamaged()...)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
 // confirmRecovery shows what a recovery gives up, and asks whether to proceed.
 func (a *app) confirmRecovery(closed []*chordv1.ClosedArc, within ring.Arc) error {
 	lost := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetMissed()) < len(c.GetKeep()) })
-	a.Note("Unavailable: %s. Missing servers: %s.\nData that exists only on the missing servers will be lost, and %s will start empty.",
-		shareOfKeys(shareWithin(closed, within)), cmp.Or(strings.Join(missedIn(closed), ", "), "unknown"), shareOfKeys(shareWithin(lost, within)))
+	damaged := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetDamaged()) == 0 })
+	if len(damaged) > 0 {
+		a.Note("Corrupt blocks on %s affect %s. Writes that no running replica can read will be lost.",
+			strings.Join(damagedIn(damaged), ", "), shareOfKeys(shareWithin(damaged, within)))
+	}
+	question := "Continue? [y/N] "
+	if len(damaged) < len(closed) || len(missedIn(closed)) > 0 {
+		a.Note("Unavailable: %s. Missing servers: %s.\nData that exists only on the missing servers will be lost, and %s will start empty.",
+			shareOfKeys(shareWithin(closed, within)), cmp.Or(strings.Join(missedIn(closed), ", "), "unknown"), shareOfKeys(shareWithin(lost, within)))
+		question = "The ring will continue without the missing servers, even if they are still running.\n" + question
+	}
 	if !a.stdinTTY {
 		return unconfirmable()
 	}
-	fmt.Fprint(a.ErrPage(), "The ring will continue without the missing servers, even if they are still running.\nContinue? [y/N] ")
+	fmt.Fprint(a.ErrPage(), question)
 	return a.readConfirmation()
 }
 

@@ -1,6 +1,8 @@
 package contract
 
 import (
+	"errors"
+
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/internal/contract/census"
@@ -33,7 +35,7 @@ func StoreOf(s kv.Store) Store {
 
 // storeAdapter completes an application's store. That store may wrap one of ours, and must then still see every read
 // and write. The adapter therefore uses the embedded store only for what kv.Store cannot express: the view of a
-// snapshot, and the hash tree.
+// snapshot, the hash tree, and the refill of a part of a lost range.
 type storeAdapter struct {
 	kv.Store
 
@@ -42,6 +44,8 @@ type storeAdapter struct {
 	health     kv.Strainer
 	prompter   kv.Prompter
 	prefetcher prefetcher
+
+	refilled refilledParts
 }
 
 type prefetcher interface {
@@ -76,6 +80,34 @@ func (a *storeAdapter) Prefetch(keys []kv.Cursor) (cached bool) {
 		return a.Prompt()
 	}
 	return a.prefetcher.Prefetch(keys)
+}
+
+func (a *storeAdapter) Lost() []ring.Arc {
+	lost := a.Store.Lost()
+	if len(lost) == 0 {
+		return nil
+	}
+	return a.refilled.remaining(lost)
+}
+
+func (a *storeAdapter) BeginRefill(arc ring.Arc) (RefillMark, error) {
+	if a.embedded == nil {
+		return 0, nil
+	}
+	return a.embedded.BeginRefill(arc)
+}
+
+func (a *storeAdapter) EndRefill(part ring.Arc, since RefillMark) (err error) {
+	if a.embedded != nil {
+		if err := a.embedded.EndRefill(part, since); err != nil {
+			return err
+		}
+	}
+	for _, whole := range a.refilled.add(a.Store.Lost(), part) {
+		err = errors.Join(err, a.Refilled(whole))
+		a.refilled.forget(whole)
+	}
+	return err
 }
 
 // uncounted is the census of a store that keeps no counts.

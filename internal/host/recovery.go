@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -26,10 +27,16 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 	response := new(chordv1.RecoverResponse)
 	p.fallbacks.with(func(snapshots []*store.Snapshot) {
 		emptied := p.forced.emptiedShare()
+		p.forced.takeSalvaged()
+		if arcset.Overlaps(p.data.records.Lost(), within) {
+			p.recoveries.Add(1)
+			defer p.recoveries.Add(-1)
+		}
 		if err = p.core.Recover(ctx, within); errors.Is(err, node.ErrInvalid) {
 			return
 		}
 		response.EmptyShare = p.forced.emptiedShare() - emptied
+		response.SalvagedShare = p.forced.takeSalvaged()
 		// Some key ranges may have been recovered in spite of an error.
 		if failed := p.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
 			err = fmt.Errorf(`the keys are available again, but some large Redis collections could not be checked for corruption (run "chord doctor --collections" to check them): %w`, failed)

@@ -20,6 +20,9 @@ type ClosedError struct {
 	// Missed lists the replicas that did not take part in the election of the range's owner. All of them also appear in
 	// the Keep field.
 	Missed []Member
+	// Damaged lists the replicas that responded, but do not count because they have lost records in the range to
+	// corruption. All of them also appear in the Keep field.
+	Damaged []Member
 	// Err explains why the replicas in the Missed field did not take part in the election.
 	Err error
 
@@ -32,6 +35,9 @@ type ClosedError struct {
 func (e *ClosedError) Error() string {
 	if len(e.Keep) == 0 {
 		return fmt.Sprintf("no quorum: none of the servers that responded knows the replica set of key range %v", e.Arc)
+	}
+	if len(e.Damaged) > 0 {
+		return fmt.Sprintf("no quorum: too few intact replicas of these keys are available, because %s affected by disk corruption", anyOf(e.Damaged, len(e.Damaged)))
 	}
 	var b strings.Builder
 	b.WriteString("no quorum")

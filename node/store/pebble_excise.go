@@ -26,7 +26,7 @@ const maxCutKeys = 4_000_000
 // errOnlyCopy keeps one flipped bit from erasing a store. Without its index, a table hides its own intact blocks and all
 // older records within its bounds, and the bounds of a recently flushed table contain nearly all keys.
 var errOnlyCopy = errors.New("the table's index or metadata is corrupt, and removing it would discard intact records " +
-	"that have no other replica; start any servers that are down, or restore a backup")
+	`that have no other replica; start any servers that are down, restore a backup, or give the records up with "chord recover"`)
 
 // keySpan is a range of disk keys. It includes start and excludes end.
 type keySpan struct{ start, end []byte }

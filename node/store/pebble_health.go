@@ -27,11 +27,16 @@ const (
 var _ kv.Strainer = (*Pebble)(nil)
 
 // Strained is the store's health check, and implements kv.Strainer. It returns an error if the store cannot accept
-// writes or its disk is slow. Slow disk syncs count as a problem only in the mode SyncAlways, because that is the only
-// mode in which writes wait for syncs.
+// writes, cannot remove a corrupt block, or its disk is slow. Slow disk syncs count as a problem only in the mode
+// SyncAlways, because that is the only mode in which writes wait for syncs.
 func (p *Pebble) Strained() error {
 	if err := p.Writable(); err != nil {
 		return err
+	}
+	// An owner cannot serve a key range that its own store cannot restore. The first attempts often fail only because
+	// they find further corrupt blocks.
+	if failures := (fullPebble{p}).SalvageFailures(); failures.Count >= 5 {
+		return fmt.Errorf("%w: cannot remove a corrupt block in %s: %v", kv.ErrStore, p.dir, failures.Err)
 	}
 	if took := p.syncs.slow(); took > 0 && p.opts.Sync == SyncAlways {
 		return fmt.Errorf("%w: slow disk: recent syncs in %s take %v", kv.ErrStore, p.dir, took.Round(10*time.Millisecond))

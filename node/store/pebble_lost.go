@@ -15,7 +15,7 @@ import (
 )
 
 // The store keeps a durable list of the spans in which it has found corruption. It adds a span to the list before it
-// omits the span's unreadable records from any result, and removes the span only when Refilled is called. A key in such
+// omits the span's unreadable records from any result, and removes the span only after a refill. A key in such
 // a span that has no record may have been lost, so a read of the key fails with kv.ErrCorrupt. Otherwise the replica
 // would report the key as absent, and a quorum read could miss an acknowledged write.
 //
@@ -30,8 +30,9 @@ type lost struct {
 
 	// A refill that began before salvage had removed a block and updated the hash tree may have missed the block's
 	// records, so it must not end the span. mu protects these fields.
-	cutting bool          // salvage is removing a block
-	wasCut  map[span]bool // the spans in which salvage has removed a block since their last refill
+	cutting  bool          // salvage is removing a block
+	wasCut   map[span]bool // the spans in which salvage has removed a block since their last refill
+	findings findings
 }
 
 func (l *lost) beginCut() {
@@ -48,6 +49,7 @@ func (l *lost) endCut(cut span) {
 		overlaps := !s.last.Less(cut.first) && !cut.last.Less(s.first)
 		wasCut[s] = overlaps || l.wasCut[s]
 	}
+	l.findings.add(cut)
 	l.cutting, l.wasCut = false, wasCut
 }
 
@@ -105,6 +107,7 @@ func (p *Pebble) openLost() error {
 func (p *Pebble) recordLost(s span) error {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
+	p.lost.findings.add(s)
 	spans := slices.Clone(p.lost.all())
 	b := p.db.NewBatch()
 	if len(spans) >= maxLost { // the list is too long: replace it with one span that covers everything in it
@@ -142,7 +145,14 @@ const maxLost = 64
 func (p *Pebble) recordDamage(d damage) {
 	p.lost.met.Add(1)
 	s, ok := keySpan{[]byte(d.from), []byte(d.after)}.span()
-	if !ok || p.lost.covers(s) {
+	if !ok {
+		return
+	}
+	p.lost.mu.Lock() // EndRefill either sees this finding, or has already shortened the list
+	p.lost.findings.add(s)
+	listed := p.lost.covers(s)
+	p.lost.mu.Unlock()
+	if listed {
 		return
 	}
 	if err := p.recordLost(s); err != nil {
@@ -154,56 +164,9 @@ func (p *Pebble) recordDamage(d damage) {
 func (p *Pebble) Lost() []ring.Arc {
 	var arcs []ring.Arc
 	for _, s := range p.lost.all() {
-		arcs = append(arcs, ring.Arc{After: s.first.Prev(), Through: s.last})
+		arcs = append(arcs, s.arc())
 	}
 	return arcs
-}
-
-// Refilled tells the store that the missing records of a key range have been restored, so that [Pebble.Lost] no longer
-// returns the range. It implements kv.Store. It fails while any record in the range is still unreadable. It also
-// fails if the refill may have missed a loss. The caller must then refill the range again.
-func (p *Pebble) Refilled(arc ring.Arc) error {
-	s := span{arc.After.Next(), arc.Through}
-	if !slices.Contains(p.lost.all(), s) {
-		return p.usable()
-	}
-	// A refill compares hash trees, so it misses the lost records that the tree still counts, as it does after a crash
-	// during a salvage.
-	corrected, err := p.recountSpan(s)
-	met := p.lost.met.Load()
-	sound := true
-	if err == nil {
-		err = p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, head) bool { return true }, func(damage) { sound = false })
-	}
-	if err != nil {
-		return storeError(fmt.Sprintf("verify key range %v", arc), err)
-	}
-	p.lost.mu.Lock()
-	defer p.lost.mu.Unlock()
-	outdated := corrected || p.lost.cutting || p.lost.wasCut[s]
-	delete(p.lost.wasCut, s)
-	if !sound || met != p.lost.met.Load() {
-		return fmt.Errorf("%w: key range %v still contains unreadable data", kv.ErrCorrupt, arc)
-	}
-	if outdated {
-		return fmt.Errorf("%w: key range %v may have lost more records since the refill began", kv.ErrCorrupt, arc)
-	}
-	spans := slices.Clone(p.lost.all())
-	i := slices.Index(spans, s)
-	if i < 0 {
-		return nil
-	}
-	err = p.discardCensus()
-	if err == nil {
-		err = p.db.Delete(appendLostKey(nil, s), pebble.Sync)
-	}
-	if err != nil {
-		return storeError(fmt.Sprintf("mark key range %v as restored", arc), err)
-	}
-	spans = slices.Delete(spans, i, i+1)
-	p.lost.spans.Store(&spans)
-	wake(p.census.due)
-	return nil
 }
 
 // absent returns the error for a key without a record at the position id: kv.ErrCorrupt if the record may have been

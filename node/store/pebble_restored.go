@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -14,7 +15,7 @@ import (
 // kv.Ballot, which identifies the election that chose the owner. If the store is not a copy, Followed returns nothing.
 //
 // During a restore, other servers may discard their own records in favor of this store's records in the returned
-// ranges. Followed therefore verifies every record, and omits any range that contains a corrupt record.
+// ranges. Followed therefore verifies every record, and omits the parts in which records are corrupt.
 func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
 	if p.Birth() != 0 {
 		return nil, nil
@@ -25,10 +26,13 @@ func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
 			return nil, err
 		}
 	}
-	lost := p.Lost()
-	return slices.DeleteFunc(ranges, func(r kv.OwnedRange) bool {
-		return slices.ContainsFunc(lost, func(a ring.Arc) bool { return len(a.Overlap(r.Arc)) > 0 })
-	}), nil
+	var intact []kv.OwnedRange
+	for _, r := range ranges {
+		for _, arc := range arcset.Without([]ring.Arc{r.Arc}, p.Lost()...) {
+			intact = append(intact, kv.OwnedRange{By: r.By, Arc: arc})
+		}
+	}
+	return intact, nil
 }
 
 // ConfirmBackup marks the backup at path as confirmed; see [Pebble.Confirmed]. Call it only if the server owned its key

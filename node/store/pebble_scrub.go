@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // ScrubReport is the result of a Scrub.
@@ -51,7 +53,30 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 	if err := p.recountIndex(ctx); err != nil {
 		return r, storeError("count the tombstones and expiring records", err)
 	}
+	if err := p.scrubFiles(ctx, take > 0); err != nil {
+		return r, storeError("check the files for corruption", err)
+	}
 	return r, nil
+}
+
+// scrubFiles reads the tables past the block cache. The blocks of a small store never leave that cache, so their
+// corruption would otherwise stay hidden until a restart. A larger store has just displaced them.
+func (p *Pebble) scrubFiles(ctx context.Context, paced bool) error {
+	if p.db.Metrics().Total().TablesSize > 4*p.opts.blockCacheBytes() {
+		return nil
+	}
+	return p.eachTable(ctx, func(*pebble.SSTableInfo) bool { return true }, func(t *tableFile) error {
+		began := time.Now()
+		gaps, err := t.scan(t.bounds, func([]byte) error { return ctx.Err() })
+		if len(gaps) > 0 {
+			p.corrupt.Add(1)
+			p.suspects.add(t.name)
+		}
+		if err != nil || !paced {
+			return err
+		}
+		return sleep(ctx, 10*time.Since(began))
+	})
 }
 
 // scrubAlways scrubs continuously, with one pass per interval. After a failure, it waits for a delay that doubles from

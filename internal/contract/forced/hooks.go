@@ -11,6 +11,11 @@ type Election struct {
 	Continued []ring.Arc // the key ranges that continue with the records of a surviving replica
 	Reopened  []ring.Arc // the key ranges that start empty
 	Missed    []string   // the addresses of the replicas that were given up, as far as they are known
+
+	// Salvaged lists the parts of Continued in which every newest replica had lost records to corruption. They continue
+	// with the newest readable record of each key.
+	Salvaged []ring.Arc
+	Damaged  []string // the addresses of the replicas that did not count because of corruption
 }
 
 // Hooks connects a server to the program that hosts it. Any field may be nil.
@@ -27,7 +32,7 @@ type Hooks struct {
 // Share returns the fraction of the ring that disjoint key ranges cover.
 func Share(arcs []ring.Arc) (share float64) {
 	for _, arc := range arcs {
-		share += arc.Share()
+		share += max(arc.Share(), 0x1p-160) // a damaged range within a hash tag is tiny, but must not count as nothing
 	}
 	return share
 }

@@ -87,7 +87,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 		arc := arcFromProto(c.GetArc())
 		p.Closed = append(p.Closed, doctor.Closed{
 			After: arc.After.String(), Through: arc.Through.String(), Share: arc.Share(), Keep: append([]string{}, c.GetKeep()...),
-			Missed: append([]string{}, c.GetMissed()...), Records: c.GetRecords(), Error: c.GetError(),
+			Missed: append([]string{}, c.GetMissed()...), Records: c.GetRecords(), Error: c.GetError(), Damaged: c.GetDamaged(),
 		})
 	}
 	r := s.GetRepair()

@@ -31,7 +31,7 @@ func lost(x *exam) []Finding {
 			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
 		}
 		return p.found("has lost records that no other replica has restored yet", why,
-			Step{Text: "start any servers that are down; if there is no other replica, restore a backup"}), p.Counts.LostStretches > 0
+			Step{Text: "start any servers that are down; the records are then restored, unless another finding reports a lost quorum"}), p.Counts.LostStretches > 0
 	})
 }
 

@@ -38,6 +38,13 @@ func closed(x *exam) []Finding {
 	if len(missed) > 0 {
 		f.Why = "reads and writes need a majority of a key's replicas, and there is no response from " + list(missed)
 	}
+	damaged := damagedIn(ranges)
+	switch why := "corrupt disk blocks on " + list(damaged) + " have left too few intact replicas"; {
+	case len(damaged) > 0 && len(missed) > 0:
+		f.Why += "; " + why
+	case len(damaged) > 0:
+		f.Why = why
+	}
 	unreached = distinct(unreached)
 	responding := slices.DeleteFunc(slices.Clone(missed), func(addr string) bool { return !x.net.running[addr] || slices.Contains(unreached, addr) })
 	if len(responding) > 0 {
@@ -62,6 +69,8 @@ func closed(x *exam) []Finding {
 	}
 	switch {
 	case len(unreached) > 0: // the network comes first, and may show that nothing is lost
+	case len(recoverable) > 0 && !doubtful && len(damaged) > 0 && len(missed) == 0:
+		f.Do = append(f.Do, recoverable[0].chord("continue with the best surviving copy. This loses the writes that no replica can read", "recover"))
 	case len(recoverable) > 0 && !doubtful: // the command covers the whole ring
 		f.Do = append(f.Do, recoverable[0].chord("only if the missing servers are permanently lost, continue without them. This loses writes that reached only "+
 			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover"))
@@ -110,7 +119,7 @@ func (x *exam) mayRecover(p *Process) bool {
 			missed = append(missed, other.Addr)
 		}
 	}
-	if len(missed) == 0 || len(x.net.groups) > 1 || len(x.unreached(p, missed)) > 0 {
+	if len(missed)+len(damagedIn(p.Closed)) == 0 || len(x.net.groups) > 1 || len(x.unreached(p, missed)) > 0 {
 		return false
 	}
 	return !slices.ContainsFunc(missed, func(addr string) bool {
@@ -162,6 +171,14 @@ func (x *exam) unreached(p *Process, addrs []string) []string {
 func missedIn(ranges []Closed) (addrs []string) {
 	for _, c := range ranges {
 		addrs = append(addrs, c.Missed...)
+	}
+	return distinct(addrs)
+}
+
+// damagedIn returns the addresses of the replicas that have lost records of the ranges to corruption.
+func damagedIn(ranges []Closed) (addrs []string) {
+	for _, c := range ranges {
+		addrs = append(addrs, c.Damaged...)
 	}
 	return distinct(addrs)
 }

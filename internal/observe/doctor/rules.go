@@ -102,7 +102,7 @@ func Rules() []Rule {
 			ID: "lost", Severity: Now, find: lost,
 			Sentence: "Some keys cannot be read.",
 			Means:    "A server discarded corrupt records, and no other replica has restored them.",
-			Do:       "Start any servers that are down. With `--replicas 1`, restore a backup.",
+			Do:       "Start any servers that are down. If keys stay unavailable, `chord doctor` shows how to recover them.",
 			Section:  "operations.md#damaged-disk",
 			Alerts: []Alert{{
 				Name: "ChordLostRecords", Expr: "chord_store_lost_stretches > 0", For: "5m",

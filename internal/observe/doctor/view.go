@@ -163,10 +163,11 @@ type WrongAnswer struct {
 type Closed struct {
 	After   string   `json:"after"`
 	Through string   `json:"through"`
-	Share   float64  `json:"share"`          // of the ring
-	Keep    []string `json:"keep"`           // addresses of those who keep the keys; none: nobody who was asked knows
-	Missed  []string `json:"missed"`         // of these
-	Records int64    `json:"records,string"` // that the process has there
+	Share   float64  `json:"share"`             // of the ring
+	Keep    []string `json:"keep"`              // addresses of those who keep the keys; none: nobody who was asked knows
+	Missed  []string `json:"missed"`            // of these
+	Damaged []string `json:"damaged,omitempty"` // the replicas that respond, but have lost records to corruption
+	Records int64    `json:"records,string"`    // that the process has there
 	Error   string   `json:"error"`
 }
 

@@ -43,3 +43,15 @@ func (p *Placer) Of(rule ring.Placement, key []byte) ring.ID {
 	}
 	return place
 }
+
+// SameTag reports whether ring.BySlot derives two positions from the same hash tag.
+func SameTag(a, b ring.ID) bool { return [TagBytes]byte(a[:]) == [TagBytes]byte(b[:]) }
+
+// TagRange returns the key range of the hash tag at a position.
+func TagRange(at ring.ID) ring.Arc {
+	arc := ring.Arc{After: at, Through: at}
+	for i := TagBytes; i < len(at); i++ {
+		arc.After[i], arc.Through[i] = 0, 0xff
+	}
+	return arc
+}

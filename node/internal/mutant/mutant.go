@@ -319,4 +319,42 @@ const (
 	JournalUnlisted
 	// ListedOnce: a replica's listing lacks the keys of a journal that is completed while the replica reads the page.
 	ListedOnce
+	// DamagedOwnerReads: an owner trusts a record in a key range in which its store has lost records.
+	DamagedOwnerReads
+	// DamagedReplicaReads: a replica's record in such a range counts toward the quorum of the owner's read.
+	DamagedReplicaReads
+	// DamagedNearReads: a replica votes for such a record in a near read.
+	DamagedNearReads
+	// DamagedVotes: an election counts on the records of a damaged voter.
+	DamagedVotes
+	// DamagedMerged: an election does not notice that a voter has found corruption during the merge.
+	DamagedMerged
+	// DamagedCertifies: a copy from a damaged store makes its recipient count as in sync.
+	DamagedCertifies
+	// DamagedOverwrites: a copy from a damaged store replaces its recipient's records with older ones.
+	DamagedOverwrites
+	// DamagedRefills: a refill ends although its source has found corruption meanwhile.
+	DamagedRefills
+	// DamagedFilled: a replica counts as in sync although it has found corruption while it was filled.
+	DamagedFilled
+	// DamagedListed: a damaged replica's listing counts toward a scan.
+	DamagedListed
+	// DamagedCounted: an owner counts the keys of a damaged range.
+	DamagedCounted
+	// DamagedSnapshot: a snapshot includes a damaged range.
+	DamagedSnapshot
+	// DamagedBackup: the backup of a damaged store counts as up to date.
+	DamagedBackup
+	// DamagedSettled: a server reports that the replicas are in sync although one is damaged.
+	DamagedSettled
+	// DamageSpreads: a voter reports its whole key range as damaged.
+	DamageSpreads
+	// DamagedDiscarded: a forced election ignores the intact records of damaged replicas.
+	DamagedDiscarded
+	// DividedUnjournaled: an owner serves keys although it does not own the position of their journal.
+	DividedUnjournaled
+	// DividedUnconfirmed: a turn reads keys in another range without confirming that range.
+	DividedUnconfirmed
+	// DroppedUnnoticed: an owner takes a write for a first attempt although it may have forgotten its retry.
+	DroppedUnnoticed
 )

@@ -46,6 +46,10 @@ var names = []string{
 	"turns-overlap", "unstored-kept", "overlap-reads-store", "overlap-forgets", "journal-bypassed", "staged-uncommitted",
 	"log-shown", "purge-unfenced", "reply-before-created", "reply-before-announced", "near-behind-journal",
 	"journal-unlisted", "listed-once",
+	"damaged-owner-reads", "damaged-replica-reads", "damaged-near-reads", "damaged-votes", "damaged-merged",
+	"damaged-certifies", "damaged-overwrites", "damaged-refills", "damaged-filled", "damaged-listed",
+	"damaged-counted", "damaged-snapshot", "damaged-backup", "damaged-settled", "damage-spreads",
+	"damaged-discarded", "divided-unjournaled", "divided-unconfirmed", "dropped-unnoticed",
 }
 
 // activeMutant is the enabled Mutant, or 0 if there is none.

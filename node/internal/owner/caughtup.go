@@ -18,6 +18,9 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 	if !o.Ready() {
 		return nil, kv.ErrNotReady
 	}
+	if o.replica.Damaged(ring.FullArc()) && !mutant.DamagedBackup.On() {
+		return nil, errDamaged
+	}
 	if err := o.checkRefilled(ctx); err != nil {
 		return nil, err
 	}

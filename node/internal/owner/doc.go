@@ -63,7 +63,8 @@
 // majority has stored. Package serve explains how it ensures that.
 //
 // The argument covers writes that a quorum has synced to disk. It does not cover a forced election (recover.go), which
-// gives up the missing replicas on purpose. The file outdated.go extends it to a replica whose disk was rolled back.
+// gives up the missing replicas on purpose. The file outdated.go extends it to a replica whose disk was rolled back,
+// and election_damage.go to one that has lost records to corruption.
 //
 // # Why an election is short
 //
@@ -90,6 +91,7 @@
 //	election_handover.go waiting until another server has filled the candidate
 //	handover.go          filling a candidate, and serving as the interim owner
 //	election_merge.go    adopting the newest records
+//	election_damage.go   voters that have lost records to corruption
 //	election_install.go  storing the records and the result on the replicas
 //	reconfigure.go       choosing and changing the replica set
 //	bootstrap.go         the first owners of a new ring
@@ -109,6 +111,7 @@
 //	feed.go              forwarding new writes to a server that is being filled
 //	grace.go             how long to wait for a replica that is down
 //	corruption.go        restoring records that the local store has lost
+//	divided.go           keeping a hash tag together around a damaged key range
 //	sweep.go             dropping records that belong on other servers
 //	tombstones.go        purging tombstones
 //	tombstones_early.go  purging the tombstones of a cache before the grace period has passed

@@ -52,7 +52,7 @@ func (e *Election) survives(span *Span, response func(*Voter) []kv.Holding) bool
 }
 
 // lost reports whether the survey has found no replica of the span. A replica that responds but cannot vote, for
-// example because some of its records are corrupt, is not lost.
+// example because it is still starting, is not lost.
 func (e *Election) lost(span *Span) bool {
 	return !e.survives(span, surveyed) && !slices.ContainsFunc(e.Voters, func(v *Voter) bool {
 		return span.isReplica(v.Member) && errors.Is(v.err, kv.ErrNotReady)
@@ -119,6 +119,10 @@ func (e *Election) reportForced() {
 		default:
 			event.Continued = append(event.Continued, span.Arc)
 		}
+		if span.salvaged {
+			event.Salvaged = append(event.Salvaged, span.Arc)
+		}
+		event.Damaged = slices.Compact(slices.Sorted(slices.Values(append(event.Damaged, span.damaged...))))
 		for _, m := range slices.Concat(span.newest.Group, span.newest.Before) {
 			if !kv.Has(span.group, m) && !slices.Contains(event.Missed, m.Addr) {
 				event.Missed = append(event.Missed, m.Addr)

@@ -28,16 +28,18 @@ func (e *Election) awaitHandovers(ctx context.Context) error {
 	if mutant.HandoverNever.On() {
 		return nil
 	}
-	var kept []*Span
+	var kept, waiting []*Span
 	var errs []error
 	for _, span := range e.Spans {
 		if err := e.requestHandover(ctx, span); err != nil {
-			errs = append(errs, err)
+			errs, waiting = append(errs, err), append(waiting, span)
 		} else {
 			kept = append(kept, span)
 		}
 	}
-	e.limitTo(kept)
+	e.limitTo(slices.DeleteFunc(kept, func(span *Span) bool {
+		return e.divided && span.handedOver && slices.ContainsFunc(waiting, func(other *Span) bool { return shareTag(span.Arc, other.Arc) })
+	}))
 	return errors.Join(errs...)
 }
 

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/chordkv/chord/internal/base/errlike"
@@ -92,7 +93,7 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 
 // seenSource is source for the responses to the survey.
 func (span *Span) seenSource(voters []*Voter) *Voter {
-	return source(voters, func(v *Voter) *kv.Holding { return span.usable(v.Seen) })
+	return source(voters, func(v *Voter) *kv.Holding { return span.intact(v.Seen) })
 }
 
 // merge makes the local store hold the newest records among the voters that have promised the ballot. It uses only the
@@ -107,22 +108,22 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 	if e.reopens(span) {
 		return e.startEmpty(ctx, span)
 	}
-	has := func(v *Voter) *kv.Holding { return span.usable(v.granted) }
+	if damaged := e.damagedReplicas(span, promised); len(damaged) > 0 && !e.majority(span, promised) {
+		return e.salvage(ctx, span, damaged)
+	}
+	has := func(v *Voter) *kv.Holding { return span.intact(v.granted) }
 	from := source(e.Voters, has)
 	if from == nil {
 		return errlike.New(kv.ErrConsistency, "no replica has the data of key range %v", span.Arc)
 	}
 	newest := has(from)
-	take := func(v *Voter, how reconcile.Direction) error {
-		r := reconcile.Comparison{Replica: e.Node.owner.replica, Peer: v.Member, By: e.Ballot, Direction: how, Hurry: true}
-		if err := e.pull(ctx, &r, span.Arc); err != nil {
-			return err
-		}
-		return e.checkVoter(ctx, v, span.Arc)
-	}
 	// If the local records belong to an older ballot, replace them all. This also deletes keys that only they contain.
 	if from != e.Voters[0] {
-		if err := take(from, reconcile.TakeAll); err != nil {
+		how := reconcile.TakeAll
+		if e.damaged(span, e.Voters[0], promised) { // A write that the source has missed may be intact only here.
+			how = reconcile.TakeNewer
+		}
+		if err := e.take(ctx, span, from, how); err != nil {
 			return err
 		}
 	}
@@ -137,22 +138,32 @@ func (e *Election) merge(ctx context.Context, span *Span) error {
 		if h.Deed.Arc == newest.Deed.Arc && h.Summary == newest.Summary {
 			continue
 		}
-		if err := take(v, reconcile.TakeNewer); err != nil {
+		if err := e.take(ctx, span, v, reconcile.TakeNewer); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// take copies the records of a span from a voter that has promised the ballot.
+func (e *Election) take(ctx context.Context, span *Span, v *Voter, how reconcile.Direction) error {
+	r := reconcile.Comparison{Replica: e.Node.owner.replica, Peer: v.Member, By: e.Ballot, Direction: how, Hurry: true}
+	if err := e.pull(ctx, &r, span.Arc); err != nil {
+		return err
+	}
+	return e.checkVoter(ctx, v, span)
+}
+
 // checkVoter verifies that a voter still has the store with which it promised. A comparison reads hashes from whichever
 // server is at the voter's address. If that server has restarted with an empty or older disk, the comparison finds
 // nothing to copy, and the merge would miss the voter's writes (mutant VoterUnchecked). A newer promise fails the check
-// too, because the voter may have made it after such a restart.
-func (e *Election) checkVoter(ctx context.Context, v *Voter, arc ring.Arc) error {
+// too, because the voter may have made it after such a restart. So does corruption that the comparison has met
+// (mutant DamagedMerged).
+func (e *Election) checkVoter(ctx context.Context, v *Voter, span *Span) error {
 	if mutant.VoterUnchecked.On() {
 		return nil
 	}
-	now, err := e.Node.owner.replica.CallGrant(ctx, v.Member, kv.Ballot{}, []ring.Arc{arc})
+	now, err := e.Node.owner.replica.CallGrant(ctx, v.Member, kv.Ballot{}, []ring.Arc{span.Arc})
 	if err != nil {
 		return err
 	}
@@ -162,7 +173,9 @@ func (e *Election) checkVoter(ctx context.Context, v *Voter, arc ring.Arc) error
 			e.Node.owner.replica.Promises.Observe(h.Deed.Promised.Epoch)
 			return kv.Superseded(h.Deed.Promised)
 		case h.Deed.Promised != e.Ballot:
-			return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, arc)
+			return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, span.Arc)
+		case h.Damaged && !e.reportsDamage(span, v.Member) && !mutant.DamagedMerged.On():
+			return fmt.Errorf("%s: %w", v.Addr, errDamaged)
 		}
 	}
 	return nil

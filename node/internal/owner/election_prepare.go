@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -83,13 +82,12 @@ func (e *Election) relocateVoters(ctx context.Context) (found bool) {
 func (e *Election) gatherPromises(ctx context.Context) error {
 	own := e.Voters[0]
 	granted, err := e.Node.owner.replica.Grant(ctx, own.Member, e.Ballot, e.arcs)
-	// If the local store has lost records, its vote does not count, but the other replicas may still form a quorum.
-	if err != nil && !errors.Is(err, replica.ErrIncomplete) {
+	if err != nil {
 		return err
 	}
 	own.granted = granted.Holdings
 	own.asked = true
-	own.err = err
+	own.err = nil
 	e.computeSpans()
 	e.askOwners(ctx)
 	for range e.Node.owner.Config.MaxAttempts {

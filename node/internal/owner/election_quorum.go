@@ -23,7 +23,7 @@ func (e *Election) quorum(span *Span, response func(*Voter) []kv.Holding) bool {
 }
 
 // majority reports whether a majority of the span's newest replica set has responded. Enough of its members must have
-// disks that were not rolled back (see halfUpToDate).
+// disks that are neither rolled back nor damaged (see halfUpToDate).
 //
 // While a change of the replica set is unfinished, a quorum also needs a majority of the previous set. The election
 // that began the change may have failed before the previous set learned of it. That set may then have elected another
@@ -38,7 +38,8 @@ func (e *Election) majority(span *Span, response func(*Voter) []kv.Holding) bool
 	if replica.LineageOf(promise).Forced != 0 && !e.survives(span, response) {
 		return false
 	}
-	most := func(group []kv.Member) bool { return kv.Most(group, is) && e.halfUpToDate(span, group, f) }
+	vouches := func(v *Voter) bool { return f(v) && !e.damaged(span, v, response) }
+	most := func(group []kv.Member) bool { return kv.Most(group, is) && e.halfUpToDate(span, group, vouches) }
 	return most(promise.Group) && (len(promise.Before) == 0 || most(promise.Before) || mutant.OneMajority.On())
 }
 
@@ -65,11 +66,20 @@ func (e *Election) noQuorumError(span *Span) error {
 			return span.holdingFrom(v.granted) != nil || (surveyOnly && span.holdingFrom(v.Seen) != nil)
 		})
 	}
-	if len(span.newest.Before) > 0 && kv.Most(span.newest.Group, there) {
+	response := promised
+	if e.Ballot.IsZero() {
+		response = surveyed
+	}
+	damaged := func(m kv.Member) bool { return there(m) && e.damaged(span, e.voter(m), response) }
+	if len(span.newest.Before) > 0 && kv.Most(span.newest.Group, func(m kv.Member) bool { return there(m) && !damaged(m) }) {
 		noQuorum.Keep = span.newest.Before
 	}
 	var errs []error
 	for _, m := range noQuorum.Keep {
+		if damaged(m) {
+			noQuorum.Damaged = append(noQuorum.Damaged, m)
+			errs = append(errs, fmt.Errorf("%s: %w", m.Addr, errDamaged))
+		}
 		if there(m) {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
@@ -35,8 +36,7 @@ const (
 // Handover handles a candidate's request. It starts the necessary tasks, and does not block.
 func (o *Owner) Handover(req contract.HandoverRequest) contract.HandoverState {
 	state, rest := o.handovers.poll(req.Candidate, req.Arc)
-	lostRecords := slices.ContainsFunc(o.replica.Store.Lost(), func(lost ring.Arc) bool { return len(lost.Overlap(req.Arc)) > 0 })
-	if state == contract.HandoverDeclined || lostRecords || req.Candidate.Addr == o.Address {
+	if state == contract.HandoverDeclined || o.replica.Damaged(req.Arc) || req.Candidate.Addr == o.Address {
 		return contract.HandoverDeclined
 	}
 	// An owner has no range while it is re-elected. If it said so, the candidate would run its own election, however far
@@ -52,7 +52,7 @@ func (o *Owner) Handover(req contract.HandoverRequest) contract.HandoverState {
 	for _, arc := range rest {
 		unowned := []ring.Arc{arc}
 		for _, rng := range o.rangesIn(arc) {
-			unowned = outside(unowned, rng.Arc)
+			unowned = arcset.Without(unowned, rng.Arc)
 			if req.InSync != rng.Ballot || rng.behind(req.Candidate) {
 				o.startTask(req.Candidate, rng.Arc, func(t *handoverTask) error { return rng.fillCandidate(o.Context, t) })
 				state = min(state, contract.HandoverFilling)
@@ -238,7 +238,7 @@ func (rng *Range) stillOwned() bool {
 	rest := []ring.Arc{rng.Arc}
 	for _, now := range rng.Node.owner.Ranges.of(rng.Node, rng.Arc) {
 		if now.Ballot == rng.Ballot {
-			rest = outside(rest, now.Arc)
+			rest = arcset.Without(rest, now.Arc)
 		}
 	}
 	return len(rest) == 0

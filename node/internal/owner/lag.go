@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -46,7 +47,7 @@ func (e *Election) resetLags(won []*Range) {
 			unknown := []ring.Arc{rng.Arc}
 			for _, old := range e.had {
 				if old.Node == rng.Node && old.Acquired == rng.Acquired && kv.Has(old.Group, m) {
-					unknown = outside(unknown, old.Arc)
+					unknown = arcset.Without(unknown, old.Arc)
 				}
 			}
 			for _, arc := range unknown {
@@ -181,7 +182,7 @@ func covers(parts []ring.Arc, arc ring.Arc) bool {
 	}
 	left := []ring.Arc{arc}
 	for _, part := range parts {
-		left = outside(left, part)
+		left = arcset.Without(left, part)
 	}
 	return len(left) == 0
 }

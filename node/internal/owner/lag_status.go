@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/contract/replication"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -254,7 +255,7 @@ func (n *Node) reportHandovers(s *replication.Status, serving []*Range, now time
 	incoming := []ring.Arc{snap.Arc}
 	for _, rng := range serving {
 		s.Outgoing += shareOf(remainder(rng.Arc, snap.Arc))
-		incoming = outside(incoming, rng.Arc)
+		incoming = arcset.Without(incoming, rng.Arc)
 	}
 	if len(incoming) == 0 {
 		return
@@ -268,7 +269,7 @@ func (n *Node) reportHandovers(s *replication.Status, serving []*Range, now time
 		})
 	}
 	for _, arc := range s.Owned { // Another virtual node of this server may be the owner.
-		incoming = outside(incoming, arc)
+		incoming = arcset.Without(incoming, arc)
 	}
 	s.Ownerless += shareOf(n.ownerless(incoming, now))
 }
@@ -284,7 +285,7 @@ func (n *Node) ownerless(unowned []ring.Arc, now time.Time) []ring.Arc {
 		since = current.since
 		for _, promise := range current.owners {
 			if !n.owner.Suspected(kv.RefOf(promise.Group[0])) {
-				unowned = outside(unowned, promise.Arc)
+				unowned = arcset.Without(unowned, promise.Arc)
 			}
 		}
 	}
@@ -295,7 +296,7 @@ func (n *Node) ownerless(unowned []ring.Arc, now time.Time) []ring.Arc {
 		return nil
 	}
 	for _, closed := range n.ClosedArcs() {
-		unowned = outside(unowned, closed.Arc)
+		unowned = arcset.Without(unowned, closed.Arc)
 	}
 	return unowned
 }

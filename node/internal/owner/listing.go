@@ -2,8 +2,8 @@ package owner
 
 import (
 	"context"
-	"slices"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -23,6 +23,7 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	if l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
 		l.Deed.Arc.Through = arc.Through
 	}
+	reads := o.replica.GuardReads()
 	if l.Entries, err = o.replica.List(ctx, arc, from, limit); err != nil {
 		return kv.Listing{}, err
 	}
@@ -32,8 +33,8 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 			entry.Tombstone = false // A scan must not skip a key that this server expired prematurely.
 		}
 	}
-	overlaps := func(lost ring.Arc) bool { return len(lost.Overlap(l.Deed.Arc)) > 0 }
-	if l.Deed.Promised != l.Deed.Filled || slices.ContainsFunc(o.replica.Store.Lost(), overlaps) {
+	damaged := !reads.Intact(l.Deed.Arc) && !mutant.DamagedListed.On()
+	if l.Deed.Promised != l.Deed.Filled || damaged {
 		l.Deed.Filled = kv.Ballot{}
 	}
 	return l, nil

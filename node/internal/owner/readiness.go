@@ -219,6 +219,9 @@ func (c *census) check() error {
 			if !inScope || c.superseded(promise) {
 				continue
 			}
+			if resp.Holdings[i].Damaged && !mutant.DamagedSettled.On() {
+				return fmt.Errorf("key range %v: %s: %w", promise.Arc, addr, errDamaged)
+			}
 			if err := c.checkSet(promise); err != nil {
 				return fmt.Errorf("key range %v: %w", promise.Arc, err)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -43,6 +44,7 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 // forceElection makes the node the owner of arcs with the votes of only the remaining replicas, and drops the other
 // replicas.
 func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
+	n.owner.awaitRefillable(ctx, arcs)
 	// Bound: the running election ends, and the node pauses before its next one.
 	for !n.electing.CompareAndSwap(false, true) {
 		if err := n.owner.Runtime.Sleep(ctx, firstPause); err != nil {
@@ -56,6 +58,7 @@ func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	e := &Election{Node: n, arcs: unowned, force: ordered, mayReopen: unowned}
 	err := e.run(ctx)
 	n.electing.Store(false)
+	n.uniteTags(ctx)
 	n.electAfter(0)
 	return err
 }
@@ -125,7 +128,7 @@ func continued(earlier, found []outage) (all []outage) {
 			}
 			for _, arc := range out.arc.Overlap(was.arc) {
 				all = append(all, outage{arc: arc, lost: out.lost, since: was.since})
-				fresh = outside(fresh, arc)
+				fresh = arcset.Without(fresh, arc)
 			}
 		}
 		for _, arc := range fresh {

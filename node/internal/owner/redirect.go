@@ -113,13 +113,13 @@ func (o *Owner) ownerByPromise(id ring.ID) ring.Ref {
 }
 
 // incumbents returns the newest promise of each span that another server owns. It omits owners whose last RPC has
-// failed.
+// failed, or whose records are damaged.
 func (e *Election) incumbents() (owners []kv.Promise) {
 	for _, span := range e.Spans {
 		promise := span.newest
 		failed := func(v *Voter) bool { return v.err != nil && v.Is(promise.Group[0]) }
 		ownedElsewhere := len(promise.Group) > 0 && !promise.Group[0].Is(e.Node.owner.replica.Self())
-		if ownedElsewhere && !slices.ContainsFunc(e.Voters, failed) {
+		if ownedElsewhere && !slices.ContainsFunc(e.Voters, failed) && !e.reportsDamage(span, promise.Group[0]) {
 			promise.Arc = span.Arc
 			owners = append(owners, promise)
 		}

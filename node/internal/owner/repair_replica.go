@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -40,11 +42,15 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		}
 	}
 	if !filled {
+		reads := o.replica.GuardReads()
 		f, err := n.fillLearner(ctx, rng, m, progress, report)
 		if err != nil {
 			return err
 		}
 		defer o.feeds.close(f)
+		if !reads.Intact(rng.Arc) && !mutant.DamagedCertifies.On() {
+			return replica.ErrDamaged
+		}
 	}
 	if !filled || !told {
 		promises, err := rng.promises()
@@ -68,6 +74,12 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		return err
 	}
 	o.missed.subtract(rng, m, missed)
+	if filled && contract.IsDamaged(granted) { // The replica refills itself. Until then, no other replica may leave.
+		return fmt.Errorf("%s: %w", m.Addr, replica.ErrDamaged)
+	}
+	if o.replica.Damaged(rng.Arc) {
+		return replica.ErrDamaged
+	}
 	if rng.behind(m) {
 		return fmt.Errorf("%s: %w", m.Addr, errBehind)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -13,8 +14,8 @@ import (
 // itself. It does not if the server has promised a newer ballot, or has lost records to corruption.
 func (rng *Range) Intact() bool {
 	r := rng.Node.owner.replica
-	lost := func(arc ring.Arc) bool { return len(arc.Overlap(rng.Arc)) > 0 }
-	return !rng.lacksQuorum && !slices.ContainsFunc(r.Promises.Within(rng.Arc), rng.rejectedBy) && !slices.ContainsFunc(r.Store.Lost(), lost)
+	damaged := r.Damaged(rng.Arc) && !mutant.DamagedSnapshot.On()
+	return !rng.lacksQuorum && !slices.ContainsFunc(r.Promises.Within(rng.Arc), rng.rejectedBy) && !damaged
 }
 
 // rejectedBy reports whether a replica with the given promise rejects the writes of the range.
@@ -42,13 +43,13 @@ func (rng *Range) CommitAll(ctx context.Context) bool {
 		}
 		return 2*holders > len(rng.Group)
 	})
-	return 2*holders > len(rng.Group)
+	return 2*holders > len(rng.Group) && rng.Intact() // The comparisons may have met corruption.
 }
 
-// checkInSync returns an error unless a replica accepts the writes of the range.
+// checkInSync returns an error unless a replica accepts the writes of the range, and is intact.
 func (rng *Range) checkInSync(ctx context.Context, m kv.Member) error {
 	granted, err := rng.Node.owner.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
-	if err == nil && slices.ContainsFunc(granted.Holdings, func(h kv.Holding) bool { return rng.rejectedBy(h.Deed) }) {
+	if err == nil && slices.ContainsFunc(granted.Holdings, func(h kv.Holding) bool { return h.Damaged || rng.rejectedBy(h.Deed) }) {
 		return kv.ErrNotFilled
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -32,7 +33,7 @@ func (s *handovers) poll(candidate kv.Member, arc ring.Arc) (state contract.Hand
 	state, rest = contract.HandoverReady, []ring.Arc{arc}
 	for _, t := range s.tasks {
 		if t.concerns(candidate, arc) {
-			state, rest = min(state, t.state), outside(rest, t.arc)
+			state, rest = min(state, t.state), arcset.Without(rest, t.arc)
 		}
 	}
 	s.tasks = slices.DeleteFunc(s.tasks, func(t *handoverTask) bool {

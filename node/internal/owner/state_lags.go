@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -72,10 +73,10 @@ func (s *lags) compared(before lag, arc ring.Arc, member bool) {
 	l := s.entry(before.Member)
 	switch {
 	case !member:
-		l.prepared = append(outside(l.prepared, arc), arc)
+		l.prepared = append(arcset.Without(l.prepared, arc), arc)
 	case l.setbacks == before.setbacks:
-		l.verified = append(outside(l.verified, arc), arc)
-		l.excused = outside(l.excused, arc)
+		l.verified = append(arcset.Without(l.verified, arc), arc)
+		l.excused = arcset.Without(l.excused, arc)
 	}
 }
 
@@ -89,9 +90,9 @@ func (s *lags) miss(m kv.Member, arc ring.Arc, excusedUntil time.Time) {
 	case excusedUntil.IsZero():
 		l.excused = nil
 	case covers(l.verified, arc):
-		l.excused, l.excusedUntil = append(outside(l.excused, arc), arc), excusedUntil
+		l.excused, l.excusedUntil = append(arcset.Without(l.excused, arc), arc), excusedUntil
 	}
-	l.verified = outside(l.verified, arc)
+	l.verified = arcset.Without(l.verified, arc)
 	l.setbacks++
 }
 
@@ -100,7 +101,7 @@ func (s *lags) setFilled(m kv.Member, arc ring.Arc, filled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.entry(m)
-	l.unfilled = outside(l.unfilled, arc)
+	l.unfilled = arcset.Without(l.unfilled, arc)
 	if !filled {
 		l.unfilled = append(l.unfilled, arc)
 	}
@@ -113,7 +114,7 @@ func (s *lags) reset(addr string, arc ring.Arc) (known bool) {
 	defer s.mu.Unlock()
 	for i := range s.all {
 		if l := &s.all[i]; l.Addr == addr {
-			l.verified, l.excused, l.prepared = outside(l.verified, arc), outside(l.excused, arc), outside(l.prepared, arc)
+			l.verified, l.excused, l.prepared = arcset.Without(l.verified, arc), arcset.Without(l.excused, arc), arcset.Without(l.prepared, arc)
 			l.setbacks++
 			known = true
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
@@ -204,27 +205,14 @@ func without(list []*Range, arc ring.Arc) (left []*Range) {
 }
 
 // remainder returns the parts of the first key range that lie outside the second.
-func remainder(of, arc ring.Arc) []ring.Arc {
-	if arc.IsFull() {
-		return nil
-	}
-	return of.Overlap(ring.Arc{After: arc.Through, Through: arc.After})
-}
-
-// outside returns what is left of parts when arc is removed from them.
-func outside(parts []ring.Arc, arc ring.Arc) (left []ring.Arc) {
-	for _, part := range parts {
-		left = append(left, remainder(part, arc)...)
-	}
-	return left
-}
+func remainder(of, arc ring.Arc) []ring.Arc { return arcset.Without([]ring.Arc{of}, arc) }
 
 // Unowned returns the parts of arc that a virtual node does not own, or owns without a quorum.
 func (s *Ranges) Unowned(n *Node, arc ring.Arc) []ring.Arc {
 	parts := []ring.Arc{arc}
 	for _, rng := range s.All() {
 		if rng.Node == n && !rng.lacksQuorum {
-			parts = outside(parts, rng.Arc)
+			parts = arcset.Without(parts, rng.Arc)
 		}
 	}
 	return parts

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -96,7 +97,7 @@ func (n *Node) servedBy(owners []kv.Promise) {
 	for _, noQuorum := range closedIn(last.err) {
 		left := []ring.Arc{noQuorum.Arc}
 		for _, promise := range owners {
-			left = outside(left, promise.Arc)
+			left = arcset.Without(left, promise.Arc)
 		}
 		for _, arc := range left {
 			part := *noQuorum

@@ -6,6 +6,8 @@
 //   - A comparison keeps no state on the peer and none on disk, so it can be interrupted and restarted at any time.
 //   - A comparison is not a snapshot. The two stores are equal afterward only if nothing else has written to them,
 //     which an election ensures through its promises.
+//   - A comparison skips the records that either store has lost to corruption, and may still succeed. A caller that
+//     relies on the result checks the source afterward; see replica.DamageGuard.
 //   - Only hashes decide that records are equal. Recent writes merely suggest which keys account for a difference.
 //   - Records are written through package replica, which checks the ballot Comparison.By. An owner therefore cannot
 //     change a replica that has promised a newer ballot. The only exception is a restore, which runs before any ballot

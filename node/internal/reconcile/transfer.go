@@ -8,6 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -80,6 +81,9 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 		if err != nil {
 			return err
 		}
+		if r.mayOverwriteIntact(d.place) {
+			return replica.ErrDamaged
+		}
 		if mutant.ExpiryLost.On() {
 			rec.Expires = 0
 		}
@@ -106,6 +110,11 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 		}
 	}
 	return nil
+}
+
+// mayOverwriteIntact reports whether sending a local record could replace the last intact copy of a newer one.
+func (r *Comparison) mayOverwriteIntact(at ring.ID) bool {
+	return r.Direction == GiveAll && r.Replica.DamagedAt(at) && !mutant.DamagedOverwrites.On()
 }
 
 // apply sends one batch to the peer, and verifies the versions that the peer reports afterward.

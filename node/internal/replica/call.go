@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/treediff"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node/internal/env"
@@ -36,7 +37,7 @@ func (r *Replica) CallGrant(ctx context.Context, to kv.Member, ballot kv.Ballot,
 		return kv.Granted{}, r.NotAsked(kv.RefOf(to))
 	}
 	return env.Ask(ctx, r.Env, kv.RefOf(to), func(ctx context.Context) (kv.Granted, error) {
-		return r.Peers.Grant(ctx, to, ballot, arcs)
+		return contract.AcceptDamage(r.Peers.Grant(ctx, to, ballot, arcs))
 	})
 }
 

@@ -28,7 +28,8 @@
 //  3. Grant responds only after the promise is on disk, and after every write that passed the ballot check earlier has
 //     been stored (GateOpen).
 //  4. Only the candidate whose ballot is currently promised can replace the records of a range (FillUnpromised).
-//  5. A server that may have lost records or promises is a different replica from then on (SameAfterLoss).
+//  5. A server that may have lost promises is a different replica from then on (SameAfterLoss). A key range in which it
+//     has lost records proves nothing until it has been refilled; see damage.go.
 //  6. A record counts toward the quorum of a read only when it is as durable as an acknowledged write (ReadUnsynced).
 //  7. A server remembers the request ID of every record that it receives, or else admits that it may have missed or
 //     forgotten the request (RequestsLeft, NewcomersWitness). Owners rely on this to recognize retries.
@@ -54,6 +55,7 @@
 // The store:
 //
 //	watches.go         the calls that write to the store, and the watches that they wake
+//	damage.go          key ranges that have lost records to corruption, with state_refills.go
 //	durable.go         whether a visible record has been synced, with state_unsynced.go
 //	state_underway.go  which keys have a write in flight at the owner
 //	prefetch.go        preparing a batch of reads, and whether it would wait for a disk

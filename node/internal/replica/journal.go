@@ -23,6 +23,7 @@ func (r *Replica) hasJournal(journal kv.Cursor) bool {
 	if journal.Key == nil {
 		return false
 	}
+	reads := r.GuardReads()
 	found, _, err := r.Store.GetAt(journal.Place, journal.Key)
-	return err != nil || found.Exists()
+	return err != nil || found.Exists() || !reads.IntactAt(journal.Place)
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -25,10 +27,11 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (promise *kv.Prom
 	if len(promise.Group) < 2 || !mayVote(promise) { // the only replica is the owner, which reads the record itself
 		return promise, false
 	}
-	guard := r.guardRead(key)
+	guard, reads := r.guardRead(at, key), r.GuardReads()
 	var err error
 	*rec, _, err = r.Store.GetAt(at, key)
-	return promise, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(guard)
+	intact := reads.IntactAt(at) || mutant.DamagedNearReads.On()
+	return promise, err == nil && intact && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(guard)
 }
 
 // mayVote reports whether a replica with the given promise may vote in a near read. It may not in two cases:
@@ -56,9 +59,22 @@ type txnGuard struct {
 }
 
 // guardRead must be called before a record is read for a vote. The caller passes the result to midTxn afterward.
-func (r *Replica) guardRead(key []byte) txnGuard {
+func (r *Replica) guardRead(at ring.ID, key []byte) txnGuard {
 	journal := r.journalOf(key)
+	if journal.Key != nil && !r.inSyncAlike(at, journal.Place) && !mutant.DividedUnjournaled.On() {
+		return txnGuard{journal, true} // Corruption has divided the tag, and this replica may have missed its journal.
+	}
 	return txnGuard{journal, !mutant.NearBehindJournal.On() && r.hasJournal(journal)}
+}
+
+// inSyncAlike reports whether this replica may vote at a second position under the same ballot as at the first.
+func (r *Replica) inSyncAlike(first, second ring.ID) bool {
+	promise := r.Promises.At(first)
+	if promise.Arc.Contains(second) {
+		return true
+	}
+	other := r.Promises.At(second)
+	return mayVote(other) && other.Filled == promise.Filled && slices.Equal(other.Group, promise.Group)
 }
 
 // midTxn reports whether a record may be part of an unfinished transaction, which a near read must not expose (mutant

@@ -159,7 +159,11 @@ func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error
 	if err := accepts(r.Promises.At(at), by); err != nil {
 		return kv.Record{}, err
 	}
+	// Only an election ends an owner's damage, and it waits for this read.
 	rec, _, err := r.Stored(at, key)
+	if r.DamagedAt(at) && !mutant.DamagedOwnerReads.On() {
+		return kv.Record{}, ErrDamaged
+	}
 	return rec, err
 }
 

@@ -16,7 +16,8 @@ import (
 // joins, and it also causes retries for keys that the server already stores. If a join reset the time for all keys, the
 // server could not be a witness for those retries.
 type memorySpan struct {
-	interrupted atomic.Bool // the time of at least one key is later than the server's start
+	interrupted atomic.Bool  // the time of at least one key is later than the server's start
+	forgotten   atomic.Int64 // the time.Duration before which the request table has dropped entries
 
 	mu         sync.Mutex
 	everywhere time.Duration // applies to all keys
@@ -56,6 +57,7 @@ func (m *memorySpan) dropped(before time.Duration) {
 		m.interrupted.Store(true)
 		m.everywhere = before
 	}
+	m.forgotten.Store(max(m.forgotten.Load(), int64(before)))
 }
 
 // since returns the time from which the server knows all requests for the key at a ring position.

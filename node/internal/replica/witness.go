@@ -40,6 +40,12 @@ func (r *Replica) SoleWitness(at ring.ID, acquired time.Duration, issued int64, 
 	return ok && remembered-r.Config.MaxClockAhead >= now.Sub(first)
 }
 
+// DroppedWithin reports whether the request table has dropped an entry that was younger than the given age.
+func (r *Replica) DroppedWithin(age time.Duration) bool {
+	forgotten := time.Duration(r.memory.forgotten.Load())
+	return forgotten > 0 && r.Steady().Sub(r.Began)-age < forgotten
+}
+
 // Continuous reports whether this server has neither joined a replica set nor dropped requests since it started.
 func (r *Replica) Continuous() bool { return !r.memory.interrupted.Load() }
 

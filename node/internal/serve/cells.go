@@ -7,7 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/keyindex"
 	"github.com/chordkv/chord/node/internal/mutant"
-	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -121,8 +121,8 @@ func (t *turn) keep(c *cell) {
 // load fills a cell with the newest record of a key. That is the record in the local store, unless the journal of the
 // previous turn has a newer one. If the local record is corrupt, load first restores it from the other replicas.
 func (t *turn) load(c *cell, place ring.ID, key []byte) error {
-	if !t.keyRange.Arc.Contains(place) {
-		return owner.ErrElecting // the keys of the tag are in two ranges
+	if err := t.reach(place); err != nil {
+		return err
 	}
 	if t.previous != nil && t.previous.changed(key) && !mutant.OverlapReadsStore.On() {
 		return t.loadJournaled(c, t.previous.find(key).next)
@@ -168,11 +168,20 @@ func (t *turn) commitCell(c *cell, level kv.Level) error {
 		return nil
 	}
 	t.yield()
-	read, err := t.server.gatherOne(t.keyRange, level, c.Place, c.Key)
+	var q quorumRead
+	read, err := t.server.gatherOne(&q, t.keyRange, level, c.Place, c.Key)
 	if err != nil {
 		return err
 	}
-	if err := t.loadStored(c, c.Place, c.Key); err != nil {
+	place, key := c.Place, c.Key
+	switch err := t.loadStored(c, place, key); {
+	case err == replica.ErrDamaged && q.damaged:
+		c.Record = q.newest
+		c.Place, c.Key = place, key
+	case err == replica.ErrDamaged: // The read has relied on the local store.
+		c.Place, c.Key = place, key
+		return t.commitCell(c, level)
+	case err != nil:
 		return err
 	}
 	c.committed = true

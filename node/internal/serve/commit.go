@@ -224,7 +224,7 @@ func (c *commit) resign() {
 		return // another commit has resigned, and the election is over
 	}
 	// The error can be ignored, because a store that cannot record a promise cannot serve operations either.
-	_ = s.replica.Promise(s.owner.NewBallot(keyRange.Node), []ring.Arc{keyRange.Arc})
+	_ = s.replica.Promise(s.owner.NewBallot(keyRange.Node), append([]ring.Arc{keyRange.Arc}, c.turn.siblings...))
 }
 
 // rollBack removes records that only the local store has accepted, and restores the previous ones. The usual cause is

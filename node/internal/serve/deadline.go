@@ -18,6 +18,8 @@ import (
 // stuckAfter is the time in flight after which the owner assumes that a write's sender has sent it again.
 const stuckAfter = time.Second
 
+const forgetAfter = 10 * time.Millisecond // see checkArrival
+
 // stampMissing gives the deadline of ctx to a write whose sender has set none. It leaves Op.Issued unchanged, because
 // only the sender knows how long a write has been in flight.
 func (s *Server) stampMissing(ctx context.Context, op *kv.Op) {
@@ -69,7 +71,10 @@ func (j *job) checkArrival(now time.Time) error {
 		return nil
 	}
 	age := now.Sub(time.UnixMilli(j.Issued))
-	if age < j.Age+stuckAfter {
+	// After a short delay, the request table shows a retry that has overtaken the write, unless the table has dropped
+	// it already. The table holds far more writes than arrive in forgetAfter, which saves most writes this test.
+	mayBeForgotten := !j.Retry && age >= forgetAfter && s.replica.DroppedWithin(age) && !mutant.DroppedUnnoticed.On()
+	if age < j.Age+stuckAfter && !mayBeForgotten {
 		return nil
 	}
 	retried := *j.Op // the caller owns the original

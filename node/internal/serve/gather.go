@@ -8,6 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -77,13 +78,12 @@ func (s *Server) finishGathered(reads []quorumRead, need int) {
 }
 
 // gatherOne runs a gathered read of a key for a turn, and waits for its result, which has no value. Afterward, the
-// local store has the record that the read has found.
-func (s *Server) gatherOne(keyRange *owner.Range, level kv.Level, place ring.ID, key []byte) (kv.Result, error) {
+// record that the read has found is in q.newest and in the local store.
+func (s *Server) gatherOne(q *quorumRead, keyRange *owner.Range, level kv.Level, place ring.ID, key []byte) (kv.Result, error) {
 	get := &job{Op: &kv.Op{Kind: kv.OpGet, Key: key, Level: level, Bare: true}, server: s, place: place, keyRange: keyRange}
 	need := s.readNeed(get)
-	var q quorumRead
 	q.begin(get)
-	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{&q}, need, wake) }); err != nil {
+	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{q}, need, wake) }); err != nil {
 		return kv.Result{}, kv.ErrNotReady
 	}
 	return q.finish(need)
@@ -98,6 +98,7 @@ type quorumRead struct {
 	failures []error
 	unsynced kv.Version // the local store's version, if it was not durable when it was read
 	corrupt  bool       // the record in the local store is unreadable
+	damaged  bool       // the local store has lost records around the key
 	// expiryClock is the time that decides whether newest has expired, or 0 if no record seen so far has an expiry. The
 	// replicas advance their clocks to this time, so that no later read can find an expired value again.
 	expiryClock uint64
@@ -122,6 +123,11 @@ func (q *quorumRead) begin(o *job) {
 	if err != nil {
 		q.corrupt = errors.Is(err, kv.ErrCorrupt)
 		q.fail(o.keyRange.Group[0], err)
+		if q.damaged = err == replica.ErrDamaged; q.damaged {
+			// A record that is left does not count as a response. But it may be a write that no other replica has, and
+			// that the next election would adopt.
+			q.newest, _, _ = o.server.replica.Stored(o.place, o.Key)
+		}
 		return
 	}
 	q.expiryClock = 0
@@ -142,7 +148,7 @@ func (q *quorumRead) begin(o *job) {
 
 // complete reports whether the read can finish without waiting: it has enough durable responses, and all of them agree.
 func (q *quorumRead) complete(need int) bool {
-	return len(q.answers) >= need && q.unsynced.IsZero() &&
+	return len(q.answers) >= need && !q.damaged && q.unsynced.IsZero() &&
 		!slices.ContainsFunc(q.answers, func(a answer) bool { return a.version != q.newest.Version })
 }
 
@@ -152,6 +158,10 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 	s := q.server
 	// Bound: the loop repeats only if the local store has received a newer record, or to set the missing expiryClock.
 	for again := true; again; {
+		if q.damaged && need > 1 {
+			// Only all other replicas together know every record that this owner has sent, which a turn relies on.
+			need = max(need, len(q.keyRange.Group)-1)
+		}
 		if !q.unsynced.IsZero() {
 			if err := s.replica.AwaitDurable(s.Context, q.place, q.Key, q.unsynced); err != nil {
 				return kv.Result{}, err
@@ -211,13 +221,14 @@ func (q *quorumRead) fail(from kv.Member, err error) {
 }
 
 // enough returns an error if too few replicas have responded. If a replica has promised a newer ballot, or does not
-// have this ballot's records yet, the error is ErrElecting, which causes the operation to be retried.
+// have this ballot's records yet, the error is ErrElecting, which causes the operation to be retried. The same
+// holds if the local store is damaged, because an election then either repairs it or reports the missing quorum.
 func (q *quorumRead) enough(need int) error {
 	if len(q.answers) >= need {
 		return nil
 	}
 	failed := errors.Join(q.failures...)
-	if errors.Is(failed, kv.ErrSuperseded) || errors.Is(failed, kv.ErrNotFilled) {
+	if errors.Is(failed, kv.ErrSuperseded) || errors.Is(failed, kv.ErrNotFilled) || q.damaged {
 		return owner.ErrElecting
 	}
 	return fmt.Errorf("%w: the read got %d of the %d required responses: %w", kv.ErrConsistency, len(q.answers), need, failed)
@@ -364,7 +375,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 	}
 	var unasked []kv.Member
 	for _, m := range q.keyRange.Group {
-		if !q.answered(m) {
+		if !q.answered(m) && !q.damaged {
 			unasked = append(unasked, m)
 		}
 	}
@@ -385,7 +396,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		holders--
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
-	if v, err := s.replica.Store.VersionAt(q.place, q.Key); err != nil || v != q.newest.Version {
+	if v, err := s.replica.Store.VersionAt(q.place, q.Key); err != nil || (v != q.newest.Version && !q.corrupt) {
 		q.newest = kv.Record{}
 		q.begin(q.job)
 		return err == nil, err

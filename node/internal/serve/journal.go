@@ -78,7 +78,7 @@ func (t *turn) loadJournal() error {
 	switch {
 	case t.keyRange == nil:
 		return owner.ErrElecting
-	case !t.keyRange.Arc.Contains(q.place):
+	case !t.keyRange.Arc.Contains(q.place) && !divided(t.keyRange, q.place):
 		// A virtual node lies among the keys of the tag, which has a probability of one in billions.
 		if s.replica.Journaled(q.key) {
 			return owner.ErrElecting

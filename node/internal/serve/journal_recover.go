@@ -43,6 +43,11 @@ func (t *turn) recoverJournal() error {
 // blocks its tag, deletes included, until it is finished.
 func (t *turn) replay(records []kv.Record) error {
 	s := t.server
+	for i := range records {
+		if err := t.reach(records[i].Place); err != nil {
+			return err
+		}
+	}
 	s.replica.Remember(records)
 	err := t.commitRecords(records, func(c *commit) {
 		c.reserve, c.uncertain = true, true

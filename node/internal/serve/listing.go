@@ -172,12 +172,9 @@ func (s *Server) tagAt(edge kv.Cursor) ([]byte, error) {
 		return ring.Tag(edge.Key), nil
 	}
 	at := edge.Place
-	tagRange := ring.Arc{After: at, Through: at}
-	for i := env.TagBytes; i < len(at); i++ {
-		tagRange.After[i], tagRange.Through[i] = 0, 0xff
-	}
-	// Most edges are the boundary of a tag or of an owner's key range, and no transaction crosses those.
-	if at == tagRange.After || at == tagRange.Through || at == s.replica.Promises.At(at).Arc.Through {
+	tagRange := env.TagRange(at)
+	// Most edges are the boundary of a tag or the position of an owner, and no transaction crosses those.
+	if at == tagRange.After || at == tagRange.Through || at == s.replica.Promises.At(at).Settled.Owner {
 		return nil, nil
 	}
 	entries, err := s.replica.Store.List(tagRange, kv.Cursor{}, 1)

@@ -16,7 +16,7 @@ func (s *Server) read(jobs []*job) {
 	for _, j := range jobs {
 		// The journal of a transaction reaches the local store before any of its keys, and leaves it after all of them
 		// have committed. A read that ignored it could miss a write that another read has seen (mutant.TagOpen).
-		midTxn := j.tagged && s.replica.Journaled(j.Key) && !mutant.TagOpen.On()
+		midTxn := j.tagged && (s.replica.Journaled(j.Key) || divided(j.keyRange, j.place)) && !mutant.TagOpen.On()
 		if midTxn || !s.confirmable(j) {
 			queued = append(queued, j)
 			continue

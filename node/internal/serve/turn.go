@@ -9,6 +9,7 @@ import (
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // turn executes jobs of one queue, and has exclusive use of the queue's keys while it does. It reads the keys from the
@@ -23,6 +24,7 @@ type turn struct {
 	round    *round
 	out      *outbox // of the task that is running the turn
 	keyRange *owner.Range
+	siblings []ring.Arc // further ranges that the turn has confirmed; see divided.go
 	level    kv.Level
 	jobs     []*job // the jobs that have not been answered yet, apart from reads; all are of one kind
 	entered  bool   // an election waits for the turn; see enter

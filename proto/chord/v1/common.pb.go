@@ -459,7 +459,8 @@ type ClosedArc struct {
 	Error   string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`      // the cause
 	Records int64                  `protobuf:"varint,5,opt,name=records,proto3" json:"records,omitempty"` // number of records that the responding server has in the range
 	// Time until the range continues without the missing replicas; 0 if it waits for them indefinitely.
-	OpensMs       int64 `protobuf:"varint,6,opt,name=opens_ms,json=opensMs,proto3" json:"opens_ms,omitempty"`
+	OpensMs       int64    `protobuf:"varint,6,opt,name=opens_ms,json=opensMs,proto3" json:"opens_ms,omitempty"`
+	Damaged       []string `protobuf:"bytes,7,rep,name=damaged,proto3" json:"damaged,omitempty"` // the replicas that respond, but have lost records in the range to corruption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -534,6 +535,13 @@ func (x *ClosedArc) GetOpensMs() int64 {
 		return x.OpensMs
 	}
 	return 0
+}
+
+func (x *ClosedArc) GetDamaged() []string {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
 }
 
 // ItemError is the error of a single call in a batch. Its first fields match google.rpc.Status and ErrorInfo.
@@ -668,14 +676,15 @@ const file_chord_v1_common_proto_rawDesc = "" +
 	"\bConflict\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x12+\n" +
-	"\aversion\x18\x03 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xa3\x01\n" +
+	"\aversion\x18\x03 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xbd\x01\n" +
 	"\tClosedArc\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x12\n" +
 	"\x04keep\x18\x02 \x03(\tR\x04keep\x12\x16\n" +
 	"\x06missed\x18\x03 \x03(\tR\x06missed\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x18\n" +
 	"\arecords\x18\x05 \x01(\x03R\arecords\x12\x19\n" +
-	"\bopens_ms\x18\x06 \x01(\x03R\aopensMs\"\xfd\x01\n" +
+	"\bopens_ms\x18\x06 \x01(\x03R\aopensMs\x12\x18\n" +
+	"\adamaged\x18\a \x03(\tR\adamaged\"\xfd\x01\n" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +

@@ -365,6 +365,15 @@ func (m *ClosedArc) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Damaged) > 0 {
+		for iNdEx := len(m.Damaged) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Damaged[iNdEx])
+			copy(dAtA[i:], m.Damaged[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Damaged[iNdEx])))
+			i--
+			dAtA[i] = 0x3a
+		}
+	}
 	if m.OpensMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OpensMs))
 		i--
@@ -663,6 +672,12 @@ func (m *ClosedArc) SizeVT() (n int) {
 	}
 	if m.OpensMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.OpensMs))
+	}
+	if len(m.Damaged) > 0 {
+		for _, s := range m.Damaged {
+			l = len(s)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1704,6 +1719,38 @@ func (m *ClosedArc) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Damaged", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Damaged = append(m.Damaged, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -417,11 +417,14 @@ func (x *ForcedStatus) GetSetAside() int64 {
 }
 
 type ForcedElection struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`                             // fraction of the ring for which a majority of the replicas was given up
-	EmptyShare    float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // the part of share that started empty
-	Missed        []string               `protobuf:"bytes,4,rep,name=missed,proto3" json:"missed,omitempty"`                             // addresses of the replicas that were given up
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	AtMs       int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Share      float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`                             // fraction of the ring for which a majority of the replicas was given up
+	EmptyShare float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // the part of share that started empty
+	Missed     []string               `protobuf:"bytes,4,rep,name=missed,proto3" json:"missed,omitempty"`                             // addresses of the replicas that were given up
+	// The part of share in which every newest replica was corrupt, and that continues with the readable records.
+	SalvagedShare float64  `protobuf:"fixed64,5,opt,name=salvaged_share,json=salvagedShare,proto3" json:"salvaged_share,omitempty"`
+	Damaged       []string `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"` // addresses of the replicas that did not count because of corruption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +483,20 @@ func (x *ForcedElection) GetEmptyShare() float64 {
 func (x *ForcedElection) GetMissed() []string {
 	if x != nil {
 		return x.Missed
+	}
+	return nil
+}
+
+func (x *ForcedElection) GetSalvagedShare() float64 {
+	if x != nil {
+		return x.SalvagedShare
+	}
+	return 0
+}
+
+func (x *ForcedElection) GetDamaged() []string {
+	if x != nil {
+		return x.Damaged
 	}
 	return nil
 }
@@ -1384,13 +1401,15 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\brefusing\x18\x03 \x01(\bR\brefusing\"c\n" +
 	"\fForcedStatus\x126\n" +
 	"\telections\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\telections\x12\x1b\n" +
-	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"t\n" +
+	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"\xb5\x01\n" +
 	"\x0eForcedElection\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x1f\n" +
 	"\vempty_share\x18\x03 \x01(\x01R\n" +
 	"emptyShare\x12\x16\n" +
-	"\x06missed\x18\x04 \x03(\tR\x06missed\";\n" +
+	"\x06missed\x18\x04 \x03(\tR\x06missed\x12%\n" +
+	"\x0esalvaged_share\x18\x05 \x01(\x01R\rsalvagedShare\x12\x18\n" +
+	"\adamaged\x18\x06 \x03(\tR\adamaged\";\n" +
 	"\tPeerLinks\x12.\n" +
 	"\bindirect\x18\x01 \x03(\v2\x12.chord.v1.PeerLinkR\bindirect\"w\n" +
 	"\bPeerLink\x12\x12\n" +

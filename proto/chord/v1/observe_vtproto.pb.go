@@ -437,6 +437,21 @@ func (m *ForcedElection) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Damaged) > 0 {
+		for iNdEx := len(m.Damaged) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Damaged[iNdEx])
+			copy(dAtA[i:], m.Damaged[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Damaged[iNdEx])))
+			i--
+			dAtA[i] = 0x32
+		}
+	}
+	if m.SalvagedShare != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(math.Float64bits(float64(m.SalvagedShare))))
+		i--
+		dAtA[i] = 0x29
+	}
 	if len(m.Missed) > 0 {
 		for iNdEx := len(m.Missed) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Missed[iNdEx])
@@ -1374,6 +1389,15 @@ func (m *ForcedElection) SizeVT() (n int) {
 	}
 	if len(m.Missed) > 0 {
 		for _, s := range m.Missed {
+			l = len(s)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.SalvagedShare != 0 {
+		n += 9
+	}
+	if len(m.Damaged) > 0 {
+		for _, s := range m.Damaged {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
@@ -2806,6 +2830,49 @@ func (m *ForcedElection) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.Missed = append(m.Missed, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
+		case 5:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SalvagedShare", wireType)
+			}
+			var v uint64
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+			m.SalvagedShare = float64(math.Float64frombits(v))
+		case 6:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Damaged", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Damaged = append(m.Damaged, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -265,8 +265,9 @@ type GrantRequest struct {
 	// range until it has copied the records to the caller. Older versions ignore this field and the next three.
 	Candidate     *Member `protobuf:"bytes,4,opt,name=candidate,proto3" json:"candidate,omitempty"`
 	Wanted        *Arc    `protobuf:"bytes,5,opt,name=wanted,proto3" json:"wanted,omitempty"`
-	InSync        *Title  `protobuf:"bytes,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"` // the ballot under which the candidate is in sync, if any
-	Replaces      *Title  `protobuf:"bytes,7,opt,name=replaces,proto3" json:"replaces,omitempty"`           // if set, the recipient should first take the range over from the owner with this ballot
+	InSync        *Title  `protobuf:"bytes,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`                       // the ballot under which the candidate is in sync, if any
+	Replaces      *Title  `protobuf:"bytes,7,opt,name=replaces,proto3" json:"replaces,omitempty"`                                 // if set, the recipient should first take the range over from the owner with this ballot
+	AcceptsDamage bool    `protobuf:"varint,8,opt,name=accepts_damage,json=acceptsDamage,proto3" json:"accepts_damage,omitempty"` // the caller observes Holding.damaged; otherwise a damaged replica responds with an error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,10 +351,18 @@ func (x *GrantRequest) GetReplaces() *Title {
 	return nil
 }
 
+func (x *GrantRequest) GetAcceptsDamage() bool {
+	if x != nil {
+		return x.AcceptsDamage
+	}
+	return false
+}
+
 type Holding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Deed          *Deed                  `protobuf:"bytes,1,opt,name=deed,proto3" json:"deed,omitempty"` // has at least arc set
 	Summary       *Summary               `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"` // the replica has lost records in this range to corruption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +409,13 @@ func (x *Holding) GetSummary() *Summary {
 		return x.Summary
 	}
 	return nil
+}
+
+func (x *Holding) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
 }
 
 type GrantResponse struct {
@@ -1820,7 +1836,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\x12\x16\n" +
 	"\x06forced\x18\t \x01(\x04R\x06forced\x12,\n" +
 	"\x12forced_known_since\x18\n" +
-	" \x01(\x04R\x10forcedKnownSince\"\xa8\x02\n" +
+	" \x01(\x04R\x10forcedKnownSince\"\xcf\x02\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +
@@ -1828,10 +1844,12 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\tcandidate\x18\x04 \x01(\v2\x10.chord.v1.MemberR\tcandidate\x12%\n" +
 	"\x06wanted\x18\x05 \x01(\v2\r.chord.v1.ArcR\x06wanted\x12(\n" +
 	"\ain_sync\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06inSync\x12+\n" +
-	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\"Z\n" +
+	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\x12%\n" +
+	"\x0eaccepts_damage\x18\b \x01(\bR\racceptsDamage\"t\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xac\x03\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\x12\x18\n" +
+	"\adamaged\x18\x03 \x01(\bR\adamaged\"\xac\x03\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +

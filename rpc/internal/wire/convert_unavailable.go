@@ -12,7 +12,10 @@ func ClosureToProto(e *node.ClosedError) *chordv1.ClosedArc {
 	if e == nil {
 		return nil
 	}
-	return &chordv1.ClosedArc{Arc: ArcToProto(e.Arc), Keep: addressesOf(e.Keep), Missed: addressesOf(e.Missed), OpensMs: e.Opens.Milliseconds()}
+	return &chordv1.ClosedArc{
+		Arc: ArcToProto(e.Arc), Keep: addressesOf(e.Keep), Missed: addressesOf(e.Missed), Damaged: addressesOf(e.Damaged),
+		OpensMs: e.Opens.Milliseconds(),
+	}
 }
 
 // closureFromProto decodes the output of ClosureToProto. It returns plain node.ErrKeysClosed if the details are missing
@@ -26,7 +29,7 @@ func closureFromProto(m *chordv1.ClosedArc) error {
 	for _, list := range []struct {
 		from []string
 		to   *[]node.Member
-	}{{m.GetKeep(), &e.Keep}, {m.GetMissed(), &e.Missed}} {
+	}{{m.GetKeep(), &e.Keep}, {m.GetMissed(), &e.Missed}, {m.GetDamaged(), &e.Damaged}} {
 		for _, addr := range list.from {
 			if checkAddr("member", addr) != nil {
 				return node.ErrKeysClosed

@@ -1,0 +1,129 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/reconcile"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// A damaged voter (replica/damage.go) has kept its promises, so it counts toward the majority that deposes the old
+// owner. But it may have lost a write, like a voter whose disk was rolled back. The election therefore also needs half
+// of the replica set to be intact, because every majority that stored a write overlaps that half (halfUpToDate).
+
+// errDamaged is why a damaged replica does not count. It is no kv.ErrCorrupt, because the keys are only unavailable.
+var errDamaged = errlike.New(kv.ErrNotFilled, "the replica has lost records to corruption")
+
+// errUnprepared means that the candidate's own store cannot take the records of a span yet.
+var errUnprepared = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: its store is removing corrupt data")
+
+// intact is like usable, but also returns nil if the voter's records are damaged.
+func (span *Span) intact(holdings []kv.Holding) *kv.Holding {
+	if h := span.usable(holdings); h != nil && (!h.Damaged || mutant.DamagedVotes.On()) {
+		return h
+	}
+	return nil
+}
+
+// newestIntact returns the newest ballot whose records a voter has intact, or zero.
+func (e *Election) newestIntact(span *Span, response func(*Voter) []kv.Holding) (newest kv.Ballot) {
+	for _, v := range e.Voters {
+		if h := span.intact(response(v)); h != nil && h.Deed.Filled.Newer(newest) {
+			newest = h.Deed.Filled
+		}
+	}
+	return newest
+}
+
+// damaged reports whether a voter has lost records that the merge would use. Those of an older ballot do not matter.
+func (e *Election) damaged(span *Span, v *Voter, response func(*Voter) []kv.Holding) bool {
+	h := span.usable(response(v))
+	return h != nil && span.intact(response(v)) == nil && !e.newestIntact(span, response).Newer(h.Deed.Filled)
+}
+
+// damagedReplicas returns the replicas of a span that are damaged in that sense.
+func (e *Election) damagedReplicas(span *Span, response func(*Voter) []kv.Holding) []*Voter {
+	return slices.DeleteFunc(slices.Clone(e.Voters), func(v *Voter) bool { return !span.isReplica(v.Member) || !e.damaged(span, v, response) })
+}
+
+// reportsDamage reports whether a server has said that its records of a span are damaged, whatever their ballot.
+func (e *Election) reportsDamage(span *Span, m kv.Member) bool {
+	v := e.voter(m)
+	if v == nil {
+		return false
+	}
+	h := cmp.Or(span.holdingFrom(v.granted), span.holdingFrom(v.Seen))
+	return h != nil && h.Damaged
+}
+
+// keepRefillable removes the spans in which this server's store still has unreadable data.
+func (e *Election) keepRefillable() error {
+	spans := len(e.Spans)
+	e.limitTo(slices.DeleteFunc(e.Spans, func(span *Span) bool {
+		return e.reportsDamage(span, e.Voters[0].Member) && !e.Node.owner.replica.Refillable(span.Arc)
+	}))
+	if len(e.Spans) < spans {
+		return errUnprepared
+	}
+	return nil
+}
+
+// salvage takes the place of the merge if a forced election has too few intact replicas. A damaged replica may have the
+// only copy of a write, and an intact one of an older ballot may have what the damaged one has lost. The span therefore
+// continues with the newest record of each key among them (mutant DamagedDiscarded).
+func (e *Election) salvage(ctx context.Context, span *Span, damaged []*Voter) error {
+	o, newest := e.Node.owner, e.newestIntact(span, promised)
+	var sources []*Voter
+	for _, v := range damaged {
+		span.damaged = append(span.damaged, v.Addr)
+		span.salvaged = span.salvaged || span.usable(v.granted).Deed.Filled.Newer(newest)
+		if !mutant.DamagedDiscarded.On() {
+			sources = append(sources, v)
+		}
+	}
+	for _, v := range e.Voters {
+		if h := span.intact(v.granted); h != nil && h.Deed.Filled == newest {
+			sources = append(sources, v)
+		}
+	}
+	// A replica that has missed a purge of tombstones would bring deleted keys back. It is used only as the last resort.
+	missedPurge := func(v *Voter) bool { return span.newest.Synced.Newer(span.usable(v.granted).Deed.Filled) }
+	if current := slices.DeleteFunc(slices.Clone(sources), missedPurge); len(current) > 0 {
+		sources = current
+	}
+	if !slices.Contains(sources, e.Voters[0]) {
+		if err := o.clear(ctx, span.Arc, e.Ballot); err != nil {
+			return err
+		}
+	}
+	for _, v := range sources {
+		if v == e.Voters[0] {
+			continue
+		}
+		if err := e.take(ctx, span, v, reconcile.TakeNewer); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxSalvageWait exceeds the longest delay between a store's attempts to remove a corrupt block.
+const maxSalvageWait = time.Minute
+
+// awaitRefillable waits until the store has removed the unreadable data in some key ranges.
+func (o *Owner) awaitRefillable(ctx context.Context, arcs []ring.Arc) {
+	ctx, cancel := o.Runtime.WithTimeout(ctx, maxSalvageWait)
+	defer cancel()
+	for _, arc := range arcs {
+		// Bound: ctx has a deadline.
+		for !o.replica.Refillable(arc) && ctx.Err() == nil {
+			_ = o.Runtime.Sleep(ctx, o.Config.MinTimeout)
+		}
+	}
+}
