@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 )
 
 // ErrNotCaughtUp means that [Process.Backup] took its snapshot too early. The server was still catching up with the
@@ -62,14 +64,17 @@ func (p *Process) Backup(ctx context.Context, patience time.Duration, take, disc
 	return fmt.Errorf("%w: %w", ErrNotCaughtUp, why)
 }
 
-// stillOwns returns an error if the store has promised a newer ballot in one of the ranges. It reads the store, because
-// the promises in memory are updated later.
+// stillOwns returns an error if the store has promised a newer ballot in one of the ranges, or has lost records
+// there. It reads the store, because the promises in memory are updated later.
 func (p *Process) stillOwns(owned []OwnedRange) error {
 	promises, err := p.replica.Store.Deeds()
 	if err != nil {
 		return err
 	}
 	for _, r := range owned {
+		if p.replica.Damaged(r.Arc) && !mutant.DamagedBackup.On() {
+			return replica.ErrDamaged
+		}
 		if slices.ContainsFunc(promises, func(d Promise) bool { return d.Promised != r.By && len(d.Arc.Overlap(r.Arc)) > 0 }) {
 			return errlike.New(ErrSuperseded, "an election for key range %v is in progress", r.Arc)
 		}

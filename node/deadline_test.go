@@ -312,3 +312,29 @@ func TestStuckRetryOfASenderThatIsAhead(t *testing.T) {
 		r.wantValue(via, "k", "newer")
 	})
 }
+
+// A first attempt arrives after its retry, and after so many other writes that the replicas have forgotten that retry.
+func TestDelayedWriteAfterForgottenRetry(t *testing.T) {
+	inCluster(t, 92, node.DefaultConfig(), func(c *cluster) {
+		c.timed = true
+		c.bootstrap(3, 1)
+		c.converge(time.Minute)
+		time.Sleep(time.Minute)
+		p := c.owner("key")
+		first := putOp("key", "old")
+		first.Request, first.Issued, first.Deadline = node.RequestID{0, 1}, time.Now().UnixMilli(), time.Now().Add(time.Minute).UnixMilli()
+		time.Sleep(100 * time.Millisecond)
+		retry := first
+		retry.Again(100 * time.Millisecond)
+		c.do(p, retry)
+		c.put(p, "key", "new")
+		for i := range 10_000 { // all in the same shard of the request table
+			for _, replica := range c.all() {
+				replica.Give(node.RequestID{0, 2, byte(i), byte(i >> 8)}, node.Version{Time: 1})
+			}
+		}
+		_, err := p.Serve(c.t.Context(), first)
+		wantIs(c.t, "the first attempt", err, node.ErrOverdue)
+		c.wantValue(p, "key", "new")
+	})
+}

@@ -176,8 +176,7 @@ func TestRefillAfterAClaim(t *testing.T) {
 	})
 }
 
-// A store gets its lost records back even if its server was down during an election. The new owner cannot bring the
-// server up to date, because the server does not report its promises while it lacks records.
+// A store gets its lost records back even if its server was down during an election.
 func TestRefillAfterMissedElection(t *testing.T) {
 	inCluster(t, 116, node.DefaultConfig(), func(c *cluster) {
 		procs := c.lossyRing(3, 2)

@@ -78,6 +78,13 @@ func (d corruptibleDisk) discoverAmong(records []node.Record) bool {
 	})
 }
 
+// hides reports whether the block that was found last is still on the disk at a position. Listings then skip the
+// records of other tables there too.
+func (d corruptibleDisk) hides(at ring.ID) bool {
+	c := &d.h.trait().corruption
+	return d.h.w.now < c.salvaged && c.found[len(c.found)-1].Contains(at)
+}
+
 // GetAt implements contract.Store.
 func (d corruptibleDisk) GetAt(at ring.ID, key []byte) (node.Record, bool, error) {
 	d.touch(at)
@@ -120,7 +127,12 @@ func (d corruptibleDisk) List(arc ring.Arc, from node.Cursor, limit int) ([]node
 	if met {
 		return d.List(arc, from, limit)
 	}
-	return entries, err
+	readable := slices.DeleteFunc(slices.Clone(entries), func(e node.Entry) bool { return d.hides(e.Place) })
+	if len(entries) < limit || len(readable) == limit {
+		return readable, err
+	}
+	rest, err := d.List(arc, entries[limit-1].Cursor(), limit-len(readable))
+	return append(readable, rest...), err
 }
 
 // ReadBatch implements contract.Store.

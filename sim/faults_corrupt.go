@@ -49,7 +49,7 @@ func (r *runner) corruptBlock(h *Host, rng *Rand) {
 	entries = entries[:min(len(entries), 1+rng.IntN(16))]
 	b := corruptBlock{
 		arc:     ring.Arc{After: entries[0].Place.Prev(), Through: entries[len(entries)-1].Place},
-		salvage: time.Duration(float64(200*time.Millisecond) * factor(rng, 10)),
+		salvage: time.Duration(float64(500*time.Millisecond) * factor(rng, 10)),
 	}
 	if rng.chance(0.75) {
 		b.cachedBy = h.process
@@ -135,7 +135,11 @@ func (r *runner) recoverDamaged(h *Host) {
 			intact := slices.DeleteFunc(slices.Clone(up), func(m node.Member) bool {
 				return arcset.Contains(r.w.Host(hostOf(m)).lostArcs(), closed.Arc.Through)
 			})
-			hasQuorum := isMajority(d.Group, intact) && (len(d.Before) == 0 || isMajority(d.Before, intact))
+			suffices := func(group []node.Member) bool {
+				others := slices.DeleteFunc(slices.Clone(group), func(m node.Member) bool { return slices.ContainsFunc(intact, m.Is) })
+				return isMajority(group, up) && !isMajority(group, others)
+			}
+			hasQuorum := suffices(d.Group) && (len(d.Before) == 0 || suffices(d.Before))
 			if hasQuorum || len(intact) == len(up) {
 				continue
 			}

@@ -109,6 +109,11 @@ var mutants = []mutant{
 
 	{node: "snapshot-unpaused", scenario: "snapshots", seed: 1, check: "Snapshot"},
 
+	// Corrupt disks.
+	{node: "damaged-owner-reads", scenario: "corruption", seed: 43, check: sim.CheckAnswers},
+	{node: "damaged-certifies", scenario: "corruption", seed: 1, check: sim.CheckCopies},
+	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},

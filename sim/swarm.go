@@ -72,6 +72,9 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	}
 	if keep() {
 		s.Node.FingerCandidates, s.Node.FingerBase = 1+r.IntN(s.Node.Successors), 2<<r.IntN(4)
+		if s.Node.PlainLookups {
+			s.Node.FingerCandidates = 1
+		}
 	}
 	s.Faults = append(s.Faults, returnFaults(&s)...)
 	s.Faults = append(s.Faults, downgrades(&s)...)

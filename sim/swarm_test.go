@@ -1,8 +1,10 @@
 package sim_test
 
 import (
+	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,6 +101,22 @@ func TestSwarmKeepsCrashesApart(t *testing.T) {
 				t.Fatalf("seed %d: a server crashes at %v, but the previous one is down until %v", seed, f.At, ended)
 			}
 			ended = f.At + f.For
+		}
+	}
+}
+
+func TestSwarmOfEveryShippedScenario(t *testing.T) {
+	paths, err := filepath.Glob("scenarios/*.yaml")
+	if err != nil || len(paths) == 0 {
+		t.Fatal("found no scenarios:", err)
+	}
+	for _, path := range paths {
+		base := shippedScenario(t, strings.TrimSuffix(filepath.Base(path), ".yaml"))
+		for seed := uint64(910000); seed < 910100; seed++ {
+			if err := sim.Swarm(base, seed).Validate(); err != nil {
+				t.Errorf("%s, seed %d: %v", path, seed, err)
+				break
+			}
 		}
 	}
 }

@@ -48,6 +48,8 @@ var nemeses = []nemesis{
 	{name: "pause during a transfer", strike: pauseTransfer},
 	{name: "kill at a hand-over", args: []string{"--leave-on-stop"}, strike: killHandOver},
 	{name: "spoil tables", strike: spoilTables},
+	{name: "flip bits during a restart", strike: flipDuringRestart},
+	{name: "flip bits during a rebuild", strike: flipDuringRebuild},
 	{name: "spoil a log", strike: spoilLog},
 	{name: "two processes with one identity", twins: true, strike: twins},
 	{

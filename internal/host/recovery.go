@@ -28,7 +28,7 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 	p.fallbacks.with(func(snapshots []*store.Snapshot) {
 		emptied := p.forced.emptiedShare()
 		p.forced.takeSalvaged()
-		if arcset.Overlaps(p.data.records.Lost(), within) {
+		if lost := p.data.records.Lost(); len(lost) > 0 && len(arcset.Without(lost, within)) == 0 {
 			p.recoveries.Add(1)
 			defer p.recoveries.Add(-1)
 		}

@@ -241,8 +241,14 @@ func TestFollowed(t *testing.T) {
 	if got, err := p.Followed(); got != nil || err != nil {
 		t.Errorf("the original: got %v, %v; want nothing", got, err)
 	}
-	got, err := openPebble(t, filepath.Join(backup, "records"), smallOptions()).Followed()
+	restored := openPebble(t, filepath.Join(backup, "records"), smallOptions())
+	got, err := restored.Followed()
 	if want := (kv.OwnedRange{By: old, Arc: inSync}); err != nil || len(got) != 1 || got[0] != want {
 		t.Errorf("the copy: got %v, %v; want %v", got, err, want)
+	}
+	noError(t, restored.LoseRecord(kv.Record{Place: inSync.Through, Key: []byte("lost")}))
+	inSync.Through = inSync.Through.Prev()
+	if got, err = restored.Followed(); err != nil || len(got) != 1 || got[0].Arc != inSync {
+		t.Errorf("with a corrupt record: got %v, %v; want %v", got, err, inSync)
 	}
 }

@@ -188,6 +188,17 @@ func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (ke
 	if err != nil {
 		return nil, err
 	}
+	// The block cache may still have an intact copy of the corrupt block.
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: gap.start, UpperBound: gap.end})
+	if err != nil {
+		return nil, err
+	}
+	for ok := it.First(); ok && len(keys) < maxCutKeys; ok = it.Next() {
+		keys = append(keys, bytes.Clone(it.Key()))
+	}
+	if err := closeWalked(it); err != nil {
+		return nil, err
+	}
 	slices.SortFunc(keys, bytes.Compare)
 	return slices.CompactFunc(keys, bytes.Equal), nil
 }

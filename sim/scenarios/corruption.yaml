@@ -12,9 +12,9 @@ network: {latency: {model: uniform, min: 1ms, max: 5ms}}
 disk: {sync-latency: 2ms}
 gossip: {on: true}
 workload:
-  - {op: put, rate: 10, keys: 200}
-  - {op: delete, rate: 1, keys: 200}
-  - {op: get, rate: 20, keys: 200}
+  - {op: put, rate: 10, keys: 100}
+  - {op: delete, rate: 1, keys: 100}
+  - {op: get, rate: 30, keys: 100}
 faults:
   - {kind: corrupt, every: 10s, count: 1}
   - {kind: corrupt, every: 20s, count: 1}

@@ -163,16 +163,27 @@ func ownsIntact(m kv.Member, h kv.Holding, by kv.Ballot) bool {
 
 // refillUnder copies a damaged key range from its owner m, which has the given ballot.
 func (o *Owner) refillUnder(ctx context.Context, m kv.Member, arc ring.Arc, by kv.Ballot) error {
-	// This fails if the lost records may belong to a newer ballot, of which m knows nothing.
-	if err := o.replica.Promise(by, []ring.Arc{arc}); err != nil {
+	under := by
+	for _, own := range o.replica.Promises.Within(arc) {
+		if own.Filled.Newer(by) { // m has been deposed, and may never have had the lost records.
+			return kv.Superseded(own.Filled)
+		}
+		if own.Promised.Newer(by) { // A ballot of this server keeps that candidate from writing during the copy.
+			under = o.NewBallot(o.Nodes[0])
+		}
+	}
+	if err := o.replica.Promise(under, []ring.Arc{arc}); err != nil {
 		return err
 	}
 	for _, own := range o.replica.Promises.Within(arc) {
 		how := reconcile.TakeAll
-		if own.Filled == by {
+		switch {
+		case own.Filled.Newer(by): // The candidate has filled this replica just before the promise.
+			return kv.Superseded(own.Filled)
+		case own.Filled == under:
 			how = reconcile.Level
 		}
-		if err := o.copyFrom(ctx, m, own.Arc, by, how); err != nil {
+		if err := o.copyFrom(ctx, m, own.Arc, under, how); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -78,9 +79,13 @@ func (e *Election) keepRefillable() error {
 // only copy of a write, and an intact one of an older ballot may have what the damaged one has lost. The span therefore
 // continues with the newest record of each key among them (mutant DamagedDiscarded).
 func (e *Election) salvage(ctx context.Context, span *Span, damaged []*Voter) error {
-	o, newest := e.Node.owner, e.newestIntact(span, promised)
+	newest := e.newestIntact(span, promised)
 	var sources []*Voter
 	for _, v := range damaged {
+		if span.usable(v.granted).Unreadable {
+			return errlike.New(kv.ErrConsistency, "%s has not removed its corrupt blocks yet, which may hide intact records; "+
+				"try again, or stop that server to continue without it", v.Addr)
+		}
 		span.damaged = append(span.damaged, v.Addr)
 		span.salvaged = span.salvaged || span.usable(v.granted).Deed.Filled.Newer(newest)
 		if !mutant.DamagedDiscarded.On() {
@@ -98,7 +103,7 @@ func (e *Election) salvage(ctx context.Context, span *Span, damaged []*Voter) er
 		sources = current
 	}
 	if !slices.Contains(sources, e.Voters[0]) {
-		if err := o.clear(ctx, span.Arc, e.Ballot); err != nil {
+		if err := e.discardOwn(ctx, span, sources); err != nil {
 			return err
 		}
 	}
@@ -111,6 +116,30 @@ func (e *Election) salvage(ctx context.Context, span *Span, damaged []*Voter) er
 		}
 	}
 	return nil
+}
+
+// discardOwn removes the obsolete local records before a salvage. They count again if the election fails, so an intact
+// source replaces them if there is one.
+func (e *Election) discardOwn(ctx context.Context, span *Span, sources []*Voter) error {
+	if from := source(sources, func(v *Voter) *kv.Holding { return span.intact(v.granted) }); from != nil {
+		return e.take(ctx, span, from, reconcile.TakeAll)
+	}
+	return e.Node.owner.clear(ctx, span.Arc, e.Ballot)
+}
+
+// keepRefilled ends the local damage in the merged spans, and removes those in which the merge has met more corruption.
+// The election must go on to store and report its result, because the store no longer shows what a salvage has lost.
+func (e *Election) keepRefilled() (err error) {
+	var kept []*Span
+	for _, span := range e.Spans {
+		if failed := e.Node.owner.replica.EndRefillBy(e.Ballot, span.Arc); failed != nil {
+			err = fmt.Errorf("%w: %v", errUnprepared, failed)
+			continue
+		}
+		kept = append(kept, span)
+	}
+	e.limitTo(kept)
+	return err
 }
 
 // maxSalvageWait exceeds the longest delay between a store's attempts to remove a corrupt block.

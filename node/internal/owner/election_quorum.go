@@ -38,6 +38,9 @@ func (e *Election) majority(span *Span, response func(*Voter) []kv.Holding) bool
 	if replica.LineageOf(promise).Forced != 0 && !e.survives(span, response) {
 		return false
 	}
+	if e.newestIntact(span, response).IsZero() && len(e.damagedReplicas(span, response)) > 0 {
+		return false
+	}
 	vouches := func(v *Voter) bool { return f(v) && !e.damaged(span, v, response) }
 	most := func(group []kv.Member) bool { return kv.Most(group, is) && e.halfUpToDate(span, group, vouches) }
 	return most(promise.Group) && (len(promise.Before) == 0 || most(promise.Before) || mutant.OneMajority.On())

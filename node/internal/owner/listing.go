@@ -3,14 +3,13 @@ package owner
 import (
 	"context"
 
-	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 // ListKept returns a page of the stored entries in a key range, together with this server's promise for the start of
-// the range. The promise's Filled is zero if the entries cannot be trusted, because an election is in progress or the
-// store has lost records.
+// the range. The promise's Filled is zero if the entries cannot be trusted, because an election is in progress. The
+// caller checks for damage.
 func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (l kv.Listing, err error) {
 	// Delay new promises until the entries have been read. Otherwise the entries could belong to a newer ballot than
 	// the promise that is returned with them.
@@ -23,7 +22,6 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	if l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
 		l.Deed.Arc.Through = arc.Through
 	}
-	reads := o.replica.GuardReads()
 	if l.Entries, err = o.replica.List(ctx, arc, from, limit); err != nil {
 		return kv.Listing{}, err
 	}
@@ -33,8 +31,7 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 			entry.Tombstone = false // A scan must not skip a key that this server expired prematurely.
 		}
 	}
-	damaged := !reads.Intact(l.Deed.Arc) && !mutant.DamagedListed.On()
-	if l.Deed.Promised != l.Deed.Filled || damaged {
+	if l.Deed.Promised != l.Deed.Filled {
 		l.Deed.Filled = kv.Ballot{}
 	}
 	return l, nil

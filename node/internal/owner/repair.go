@@ -134,16 +134,20 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	// stays unfinished, because that replica may lack records that the old set has.
 	var awaited time.Duration
 	var errs []error
-	// full is the error of a replica that is leaving and has no space for the records that it lacks. That error must
-	// not block the change that removes the replica.
-	var full error
+	// stuck is the error of a replica that is damaged, or is leaving and has no space for the records that it lacks.
+	// That error must not block the change that removes a replica.
+	var stuck error
 	n.syncReplicas(ctx, owned, progress, func(rng *Range, m kv.Member, err error) {
 		if errors.Is(err, kv.ErrStoreFull) {
 			leaving := o.isLeaving(ctx, m)
 			if leaving {
-				full = err
+				stuck = err
 				return
 			}
+		}
+		if errors.Is(err, kv.ErrCorrupt) && !o.replica.Damaged(rng.Arc) {
+			stuck = err
+			return
 		}
 		if errors.Is(err, errOutdated) { // The replica does not count toward a quorum. Retry the repair.
 			n.noteAbsent(m, true, o.Steady())
@@ -180,14 +184,14 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	for _, rng := range owned {
 		for _, promise := range o.replica.Promises.Within(rng.Arc) {
 			unfinished = unfinished || !promise.Over()
-			allInSync := awaited == 0 && full == nil && errors.Join(errs...) == nil
+			allInSync := awaited == 0 && stuck == nil && errors.Join(errs...) == nil
 			if promise.Settled == rng.Ballot && allInSync {
 				o.conclude(ctx, promise)
 			}
 		}
 	}
 	if unfinished {
-		errs = append(errs, full)
+		errs = append(errs, stuck)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return 0, err
@@ -212,7 +216,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	err = n.regroup(ctx, snap, owned, targets, func(rng *Range, m kv.Member) (*feed, error) {
 		return n.fillLearner(ctx, rng, m, progress, nil)
 	})
-	return left, cmp.Or(err, full)
+	return left, cmp.Or(err, stuck)
 }
 
 // markNoQuorum marks the ranges in which no majority of the replicas is up, and reports whether there are any. A marked

@@ -74,7 +74,7 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		return err
 	}
 	o.missed.subtract(rng, m, missed)
-	if filled && contract.IsDamaged(granted) { // The replica refills itself. Until then, no other replica may leave.
+	if filled && contract.IsDamaged(granted) { // The replica refills itself. Until then, no former replica may drop its records.
 		return fmt.Errorf("%s: %w", m.Addr, replica.ErrDamaged)
 	}
 	if o.replica.Damaged(rng.Arc) {

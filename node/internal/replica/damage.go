@@ -81,7 +81,7 @@ func (r *Replica) holdings(arcs []ring.Arc) ([]kv.Holding, error) {
 			return nil, err
 		}
 		for i := range sums {
-			all[i].Summary = sums[i]
+			all[i].Summary, all[i].Unreadable = sums[i], all[i].Damaged && !r.Refillable(parts[i])
 		}
 		if slices.Equal(lost, r.Lost()) {
 			return all, nil

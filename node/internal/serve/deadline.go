@@ -72,7 +72,7 @@ func (j *job) checkArrival(now time.Time) error {
 	}
 	age := now.Sub(time.UnixMilli(j.Issued))
 	// After a short delay, the request table shows a retry that has overtaken the write, unless the table has dropped
-	// it already. The table holds far more writes than arrive in forgetAfter, which saves most writes this test.
+	// it already. No write is retried and then forgotten within forgetAfter, which saves most writes this test.
 	mayBeForgotten := !j.Retry && age >= forgetAfter && s.replica.DroppedWithin(age) && !mutant.DroppedUnnoticed.On()
 	if age < j.Age+stuckAfter && !mayBeForgotten {
 		return nil

@@ -25,7 +25,11 @@ func (t *turn) recoverJournal() error {
 		return t.discard(segments, t.journal.Receipts)
 	}
 	if kind == journalStaged {
-		if encoded, err = t.readSegments(segments); err != nil {
+		encoded, err = t.readSegments(segments)
+		if err == errSegmentGivenUp { // The transaction is lost with it, and must not block the tag forever.
+			return t.discard(segments, t.journal.Receipts)
+		}
+		if err != nil {
 			return err
 		}
 	}

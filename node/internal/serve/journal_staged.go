@@ -57,6 +57,11 @@ func (t *turn) commitStaged(journal []byte, receipts kv.Receipts) error {
 	t.queue.finished = kv.Version{}
 	before := t.journal.Receipts
 	segments := slices.Collect(slices.Chunk(journal, min(maxSegmentBytes, t.server.Config.MaxValueBytes)))
+	for i := range segments { // A segment that can be neither written nor deleted would block the whole tag.
+		if err := t.reach(ring.BySlot.Of(segmentKey(t.queue.key, i))); err != nil {
+			return err
+		}
+	}
 	announcement, err := t.stage(segments, before)
 	if err == nil {
 		err = claim.staged()
@@ -148,6 +153,9 @@ func (t *turn) writeSegments(ops []kv.Op, reserve bool) error {
 	records := make([]kv.Record, len(ops))
 	for i := range ops {
 		place := ring.BySlot.Of(ops[i].Key)
+		if err := t.reach(place); err != nil {
+			return err
+		}
 		version, err := s.replica.Store.VersionAt(place, ops[i].Key)
 		if err != nil {
 			return err
@@ -160,6 +168,8 @@ func (t *turn) writeSegments(ops []kv.Op, reserve bool) error {
 	return t.commitRecords(records, func(c *commit) { c.reserve = reserve })
 }
 
+var errSegmentGivenUp = errors.New("a forced election has given up a segment of the journal")
+
 // readSegments returns the journal that the segments hold.
 func (t *turn) readSegments(segments int) (journal []byte, err error) {
 	for i := range segments {
@@ -167,6 +177,9 @@ func (t *turn) readSegments(segments int) (journal []byte, err error) {
 		key := segmentKey(t.queue.key, i)
 		if err := t.load(&c, ring.BySlot.Of(key), key); err != nil {
 			return nil, err
+		}
+		if !c.Exists() && t.server.replica.Promises.At(c.Place).Lineage.Forced != 0 {
+			return nil, errSegmentGivenUp
 		}
 		if !c.Exists() {
 			return nil, fmt.Errorf("%w: segment %d of the journal of a transaction is missing", kv.ErrCorrupt, i)

@@ -25,7 +25,7 @@ import (
 
 // ListKept implements Process.ListKept.
 func (s *Server) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (kv.Listing, error) {
-	page := s.beginPage(arc, from, limit)
+	reads, page := s.replica.GuardReads(), s.beginPage(arc, from, limit)
 	l, err := s.owner.ListKept(ctx, arc, from, limit)
 	if err != nil || l.Deed.Filled.IsZero() {
 		return l, err
@@ -38,6 +38,9 @@ func (s *Server) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, lim
 	if s.replica.Promises.At(arc.After.Next()).Promised != l.Deed.Promised {
 		l.Deed.Filled = kv.Ballot{} // an election may have moved a journal away before it was read
 	}
+	if (page.damaged || !reads.Intact(l.Deed.Arc)) && !mutant.DamagedListed.On() {
+		l.Deed.Filled = kv.Ballot{}
+	}
 	return l, nil
 }
 
@@ -49,6 +52,7 @@ type keyPage struct {
 	entries []kv.Entry
 
 	journal kv.Entry // of the cursor's hash tag, before the entries were read
+	damaged bool     // the store may have lost a journal whose keys belong on the page
 }
 
 // beginPage must be called before the entries of a page are read.
@@ -158,6 +162,7 @@ func (s *Server) journalsOf(p *keyPage) (journals []kv.Entry, err error) {
 		if err != nil {
 			return nil, err
 		}
+		p.damaged = p.damaged || s.replica.DamagedAt(place)
 		if !version.IsZero() && bytes.Equal(key, kv.JournalOf(key)) {
 			journals = append(journals, kv.Entry{Place: place, Key: key, Version: version})
 		}

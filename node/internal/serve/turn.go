@@ -245,7 +245,7 @@ func withoutEffect(err error) error {
 	if errors.Is(err, kv.ErrUnknown) && errors.Is(err, kv.ErrSuperseded) {
 		return owner.ErrElecting
 	}
-	if errors.Is(err, kv.ErrUnknown) || errors.Is(err, kv.ErrUnreachable) {
+	if errors.Is(err, kv.ErrUnknown) || (errors.Is(err, kv.ErrUnreachable) && !errors.Is(err, kv.ErrKeysClosed)) {
 		return errlike.New(kv.ErrConsistency, "a write that had to precede the operation failed: %v", err)
 	}
 	return err

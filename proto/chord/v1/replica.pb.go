@@ -362,7 +362,8 @@ type Holding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Deed          *Deed                  `protobuf:"bytes,1,opt,name=deed,proto3" json:"deed,omitempty"` // has at least arc set
 	Summary       *Summary               `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
-	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"` // the replica has lost records in this range to corruption
+	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`       // the replica has lost records in this range to corruption
+	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // the damaged range still has corrupt blocks, which hide intact records from listings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +415,13 @@ func (x *Holding) GetSummary() *Summary {
 func (x *Holding) GetDamaged() bool {
 	if x != nil {
 		return x.Damaged
+	}
+	return false
+}
+
+func (x *Holding) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
 	}
 	return false
 }
@@ -1845,11 +1853,14 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06wanted\x18\x05 \x01(\v2\r.chord.v1.ArcR\x06wanted\x12(\n" +
 	"\ain_sync\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06inSync\x12+\n" +
 	"\breplaces\x18\a \x01(\v2\x0f.chord.v1.TitleR\breplaces\x12%\n" +
-	"\x0eaccepts_damage\x18\b \x01(\bR\racceptsDamage\"t\n" +
+	"\x0eaccepts_damage\x18\b \x01(\bR\racceptsDamage\"\x94\x01\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
 	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\x12\x18\n" +
-	"\adamaged\x18\x03 \x01(\bR\adamaged\"\xac\x03\n" +
+	"\adamaged\x18\x03 \x01(\bR\adamaged\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x04 \x01(\bR\n" +
+	"unreadable\"\xac\x03\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +

@@ -392,6 +392,16 @@ func (m *Holding) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Unreadable {
+		i--
+		if m.Unreadable {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Damaged {
 		i--
 		if m.Damaged {
@@ -1998,6 +2008,9 @@ func (m *Holding) SizeVT() (n int) {
 	if m.Damaged {
 		n += 2
 	}
+	if m.Unreadable {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3578,6 +3591,26 @@ func (m *Holding) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Damaged = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unreadable", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Unreadable = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
