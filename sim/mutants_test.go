@@ -111,7 +111,7 @@ var mutants = []mutant{
 
 	// Corrupt disks.
 	{node: "damaged-owner-reads", scenario: "corruption", seed: 43, check: sim.CheckAnswers},
-	{node: "damaged-certifies", scenario: "corruption", seed: 1, check: sim.CheckCopies},
+	{node: "damaged-certifies", scenario: "corruption-early", seed: 51, check: sim.CheckCopies},
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
 	// Near reads.
