@@ -34,7 +34,7 @@ var system = Stack{
 	ListenUDP: func(addr *net.UDPAddr) (UDPConn, error) { return net.ListenUDP("udp", addr) },
 	Dial:      new(net.Dialer).DialContext,
 	Lookup: func(ctx context.Context, host string) ([]net.IPAddr, error) {
-		return net.DefaultResolver.LookupIPAddr(ctx, host) // a program may assign DefaultResolver after this package starts
+		return lookupConfirmed(ctx, net.DefaultResolver, resolvConf, host) // a program may assign DefaultResolver after this package starts
 	},
 }
 
