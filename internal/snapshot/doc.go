@@ -13,10 +13,12 @@
 // accidents, not forgery. These are the kinds of frame, in their order:
 //
 //	'H'  once: the [Header], as JSON; readers ignore unknown fields
-//	'R'  any number of times: a batch of records, as one Zstandard frame
+//	'R'  any number of times: a batch of records, as one Zstandard frame, which states its content size above 1 KiB
 //	'E'  once, at the very end: the [Totals], as JSON
 //
-// A payload has at most 256 MiB, before and after compression. A batch begins with its number of records, from 1 to
+// A JSON payload has at most 1 MiB, and a batch at most 256 MiB, before and after compression.
+//
+// A batch begins with its number of records, from 1 to
 // 16,384, as a varint (unsigned LEB128). A string is its length as a varint, and then its bytes. Each record has these
 // fields of node.Record:
 //

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/zstd"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 	headBytes  = 1 + 4
 	sumBytes   = 8
 	maxPayload = 256 << 20
+	maxJSON    = 1 << 20
+	// maxUnsizedBatch is the largest batch whose Zstandard header may omit the size.
+	maxUnsizedBatch = 1 << 10
 )
 
 // ErrInvalid means that the input is not a complete and intact snapshot that this build can read. Retrying does not
@@ -52,35 +56,33 @@ func (f frameWriter) write(kind byte, payload []byte) error {
 }
 
 type frameReader struct {
-	in      io.Reader // also writes to sum
-	sum     *xxhash.Digest
-	offset  int64
-	payload bytes.Buffer
+	in     io.Reader // also writes to sum
+	sum    *xxhash.Digest
+	offset int64
+	buffer []byte // for payloads
 }
 
 func newFrameReader(r io.Reader) (*frameReader, error) {
 	sum := xxhash.New()
 	f := &frameReader{in: io.TeeReader(r, sum), sum: sum}
-	var first bytes.Buffer
-	if err := f.read(&first, int64(len(magic))); err != nil {
+	first := make([]byte, len(magic))
+	if err := f.read(first); err != nil {
 		return nil, err
 	}
 	switch {
-	case first.String() == magic:
+	case string(first) == magic:
 		return f, nil
-	case bytes.HasPrefix(first.Bytes(), []byte(magicPrefix)):
+	case bytes.HasPrefix(first, []byte(magicPrefix)):
 		return nil, fmt.Errorf("%w: its format is unknown to this build; try a newer chord", ErrInvalid)
 	}
 	return nil, fmt.Errorf(`%w: it is encrypted, or was not written by "chord snapshot save"`, ErrInvalid)
 }
 
-// read replaces the contents of a buffer with the next n bytes. The buffer grows with the input, because n may be
-// corrupt.
-func (f *frameReader) read(into *bytes.Buffer, n int64) error {
-	into.Reset()
-	got, err := io.CopyN(into, f.in, n)
-	f.offset += got
-	if err == io.EOF {
+// read fills b.
+func (f *frameReader) read(b []byte) error {
+	n, err := io.ReadFull(f.in, b)
+	f.offset += int64(n)
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return fmt.Errorf("%w: it ends unexpectedly after %d bytes", ErrInvalid, f.offset)
 	}
 	return err
@@ -89,28 +91,61 @@ func (f *frameReader) read(into *bytes.Buffer, n int64) error {
 // next returns a verified frame. The payload is valid until the next call.
 func (f *frameReader) next() (kind byte, payload []byte, err error) {
 	start := f.offset
-	var field bytes.Buffer
-	if err := f.read(&field, headBytes); err != nil {
+	var head [headBytes]byte
+	if err := f.read(head[:]); err != nil {
 		return 0, nil, err
 	}
-	kind, length := field.Bytes()[0], binary.BigEndian.Uint32(field.Bytes()[1:])
-	if length > maxPayload {
-		return 0, nil, fmt.Errorf("%w: the length at byte %d is corrupt", ErrInvalid, start)
+	kind, length := head[0], binary.BigEndian.Uint32(head[1:])
+	// The checksum comes too late to protect the allocation, so the start of the payload must confirm the length.
+	prefix := make([]byte, min(length, zstd.HeaderMaxSize))
+	if err := f.read(prefix); err != nil {
+		return 0, nil, err
 	}
-	if err := f.read(&f.payload, int64(length)); err != nil {
+	if length > payloadLimit(kind, prefix) {
+		return 0, nil, fmt.Errorf("%w: the frame at byte %d is corrupt", ErrInvalid, start)
+	}
+	if int(length) > len(f.buffer) {
+		f.buffer = make([]byte, length)
+	}
+	payload = f.buffer[:length]
+	copy(payload, prefix)
+	if err := f.read(payload[len(prefix):]); err != nil {
 		return 0, nil, err
 	}
 	want := f.sum.Sum64()
-	if err := f.read(&field, sumBytes); err != nil {
+	var sum [sumBytes]byte
+	if err := f.read(sum[:]); err != nil {
 		return 0, nil, err
 	}
-	if binary.BigEndian.Uint64(field.Bytes()) != want {
+	if binary.BigEndian.Uint64(sum[:]) != want {
 		return 0, nil, fmt.Errorf("%w: bytes %d to %d fail their checksum", ErrInvalid, start, f.offset)
 	}
 	if kind == endFrame {
 		err = f.expectEOF()
 	}
-	return kind, f.payload.Bytes(), err
+	return kind, payload, err
+}
+
+// payloadLimit returns the greatest length of an intact payload that begins with prefix.
+func payloadLimit(kind byte, prefix []byte) uint32 {
+	if kind != recordsFrame {
+		return maxJSON
+	}
+	size := batchLimit(prefix)
+	return min(size+size/128+64, maxPayload) // incompressible data grows only by the headers of its blocks
+}
+
+// batchLimit returns the greatest size of a batch whose compressed form begins with prefix, or 0 if it is invalid.
+func batchLimit(prefix []byte) uint32 {
+	var h zstd.Header
+	err := h.Decode(prefix)
+	switch {
+	case err != nil, h.FrameContentSize > maxPayload:
+		return 0
+	case !h.HasFCS:
+		return maxUnsizedBatch
+	}
+	return uint32(h.FrameContentSize)
 }
 
 func (f *frameReader) expectEOF() error {

@@ -33,7 +33,7 @@ func NewReader(in io.Reader) (_ *Reader, err error) {
 	if err != nil || kind != headerFrame || r.header.ID == 0 {
 		return nil, fmt.Errorf("%w: its header is malformed", ErrInvalid)
 	}
-	r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayload))
+	r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayload), zstd.WithDecodeAllCapLimit(true))
 	return r, err
 }
 
@@ -69,7 +69,8 @@ func (r *Reader) Next() ([]node.Record, error) {
 }
 
 func (r *Reader) decode(payload []byte) ([]node.Record, error) {
-	raw, err := r.zstd.DecodeAll(payload, nil)
+	const slack = 16 // lets the decoder use its faster copy loop
+	raw, err := r.zstd.DecodeAll(payload, make([]byte, 0, batchLimit(payload)+slack))
 	if err != nil {
 		return nil, err
 	}
