@@ -22,8 +22,9 @@ func newSnapshotRestore(a *app) *cobra.Command {
 		Long: `Load a snapshot into the ring at --server, which can have any number of servers. The ring must be new:
 if it has keys, or has recently deleted some, the command changes nothing and exits with code 4.
 
-The ring refuses clients until the whole snapshot has been verified and stored. If the restore is
-interrupted, run it again with the same snapshot.
+The ring refuses clients until the whole snapshot has been verified and stored, and the ring's keys
+have been compared with it. If the restore is interrupted or keys are missing, run it again with the
+same snapshot.
 
 ` + snapshotInputHelp,
 		Example: `  chord snapshot restore ring.snapshot
@@ -68,13 +69,17 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 		return nil, err
 	}
 	var loaded atomic.Int64
-	var degraded string
+	var degraded, tooOld string
 	bar := a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} })
 	err = restore.Run(ctx, restore.Ring{
 		Client: c, Pass: a.pass(), LargestValue: totals.LargestValue,
 		Loaded: func(n int) { loaded.Add(int64(n)) }, Degraded: func(why string) { degraded = why },
+		Unaudited: func(addr string) { tooOld = addr },
 	}, r)
 	bar.Stop()
+	if tooOld != "" {
+		a.Note("The ring was not compared with the snapshot, because %s runs an older build.", tooOld)
+	}
 	if degraded != "" {
 		a.Note(`Some keys may be under-replicated: %s. Run "chord doctor".`, degraded)
 	}

@@ -17,6 +17,9 @@ type Server interface {
 	// Load commits the leading records that are in the same key range as the first, and returns their number. The
 	// list must not be empty, and belongs to the server afterward.
 	Load(ctx context.Context, records []kv.Record) (int, error)
+	// Audit sums a page of the Audited records that do not expire before cutoff, in Unix milliseconds. The page begins
+	// at from.Place, which the server must own, and after from.Key if that is set.
+	Audit(ctx context.Context, from kv.Cursor, cutoff int64) (AuditPage, error)
 	// FinishLoad makes all versions that the server assigns later than the given Version.Time.
 	FinishLoad(clock uint64) error
 }

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -75,9 +74,10 @@ func (s *session) readBatches(from *snapshot.Reader, start func(batch []node.Rec
 	}
 }
 
-// inspect notes what finish must know about a record, and refuses a key that clients could not use in this ring.
+// inspect notes what audit and finish must know about a record, and refuses a key that clients could not use in this ring.
 func (s *session) inspect(r *node.Record) error {
 	s.clock = max(s.clock, r.Version.Time)
+	s.ledger.add(r)
 	switch kind := keyspace.KindOf(r.Key); {
 	case r.Tombstone:
 	case kind == keyspace.Journal:
@@ -133,18 +133,10 @@ func (s *session) sendToOwner(ctx context.Context, batch []node.Record) (int, er
 		size += batch[i].Size()
 	}
 	request := &chordv1.LoadRecordsRequest{State: s.state.String(), Records: codec.Append(make([]byte, 0, size), batch)}
-	var response *chordv1.LoadRecordsResponse
-	for range 1 + maxRedirects {
-		response, err = call(ctx, &s.servers, addr, loadTimeout, chordv1.RestoreServiceClient.LoadRecords, request)
-		var redirect *node.NotOwnerError
-		if !errors.As(err, &redirect) || redirect.Hint.IsZero() {
-			break
-		}
-		addr = redirect.Hint.Addr
-	}
+	response, err := callOwner(ctx, &s.servers, addr, stub.LoadRecords, request)
 	n := int(response.GetLoaded())
 	if err == nil && (n < 1 || n > len(batch)) {
-		err = fmt.Errorf("%s claims to have loaded %d of %d records", addr, n, len(batch))
+		err = fmt.Errorf("the owner of %v claims to have loaded %d of %d records", batch[0].Place, n, len(batch))
 	}
 	return n, err
 }

@@ -30,6 +30,8 @@ type Ring struct {
 	Loaded func(records int) // reports progress, concurrently; may be nil
 	// Degraded is told why some keys of a successful restore lack replicas. It may be nil.
 	Degraded func(why string)
+	// Unaudited is told of a server that is too old to compare its records with the snapshot. It may be nil.
+	Unaudited func(addr string)
 	// LargestValue is that of the file's snapshot.Totals, or 0 if it is not known in advance. A ring with a lower limit
 	// is then refused before it is closed.
 	LargestValue int
@@ -41,15 +43,19 @@ type session struct {
 	servers servers
 	header  snapshot.Header
 	state   restoring.State // the newest that any server is known to have
+	checked time.Time       // the ring's time at the latest check; this machine's clock may differ
 
 	maxKey, maxValue, maxBatch int // the lowest limits of all servers, in bytes
 
 	clock    uint64              // the latest Version.Time so far
 	journals map[string]struct{} // the hash tags of unfinished transactions
+	ledger   ledger
+	tooOld   string // the address of a server without RestoreAuditService, if there is one
 }
 
 // Run restores a snapshot into a ring that has no records, or in which a restore of the same snapshot is unfinished.
-// The ring refuses clients from before the first record until the whole file has been verified and committed.
+// The ring refuses clients from before the first record until the whole file has been verified and committed, and the
+// owners have shown that they still have its records.
 func Run(ctx context.Context, to Ring, from *snapshot.Reader) error {
 	s := &session{Ring: to, header: from.Header(), clock: from.Header().Clock, journals: make(map[string]struct{})}
 	s.servers.pass = to.Pass
@@ -71,11 +77,15 @@ func Run(ctx context.Context, to Ring, from *snapshot.Reader) error {
 		}
 	}
 	if err == nil {
+		s.ledger = newLedger(s.checked)
 		err = s.load(ctx, from)
 	}
 	var lacking string
 	if err == nil {
 		lacking, err = s.awaitReplicas(ctx)
+	}
+	if err == nil {
+		err = s.audit(ctx)
 	}
 	if err == nil {
 		err = s.finish(ctx)
@@ -123,13 +133,17 @@ func (s *session) reopen(ctx context.Context) error {
 func (s *session) check(ctx context.Context) (hasRecords bool, err error) {
 	s.maxKey, s.maxValue, s.maxBatch = math.MaxInt, math.MaxInt, math.MaxInt
 	err = s.onAll(ctx, func(addr string) error {
-		m, err := call(ctx, &s.servers, addr, callTimeout, chordv1.RestoreServiceClient.CheckRestore, new(chordv1.CheckRestoreRequest))
+		m, err := call(ctx, &s.servers, addr, callTimeout, stub.CheckRestore, new(chordv1.CheckRestoreRequest))
 		if err != nil {
 			return err
 		}
 		state, err := restoring.Parse(m.GetState())
 		if state.Step > s.state.Step {
 			s.state = state
+		}
+		s.checked = time.UnixMilli(m.GetTime())
+		if !m.GetAudits() {
+			s.tooOld = addr
 		}
 		hasRecords = hasRecords || m.GetHasRecords()
 		switch {
@@ -162,7 +176,7 @@ func (s *session) enter(ctx context.Context, stage restoring.Stage, id uint64) e
 		s.state = to // even a call that fails may close the ring
 	}
 	return s.onAll(ctx, func(addr string) error {
-		_, err := call(ctx, &s.servers, addr, callTimeout, chordv1.RestoreServiceClient.AdvanceRestore, request)
+		_, err := call(ctx, &s.servers, addr, callTimeout, stub.AdvanceRestore, request)
 		if err == nil {
 			s.state = to
 		}
@@ -174,7 +188,7 @@ func (s *session) enter(ctx context.Context, stage restoring.Stage, id uint64) e
 func (s *session) finish(ctx context.Context) error {
 	request := &chordv1.FinishLoadRequest{State: s.state.String(), Clock: s.clock}
 	err := s.onAll(ctx, func(addr string) error {
-		_, err := call(ctx, &s.servers, addr, callTimeout, chordv1.RestoreServiceClient.FinishLoad, request)
+		_, err := call(ctx, &s.servers, addr, callTimeout, stub.FinishLoad, request)
 		return err
 	})
 	if err != nil {

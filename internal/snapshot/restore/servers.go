@@ -56,10 +56,16 @@ func (s *servers) close() {
 	}
 }
 
+// stub has the RPCs of a restore.
+type stub struct {
+	chordv1.RestoreServiceClient
+	chordv1.RestoreAuditServiceClient
+}
+
 // call makes one RPC, and converts its error.
 func call[Q, A any](
 	ctx context.Context, s *servers, addr string, timeout time.Duration,
-	method func(chordv1.RestoreServiceClient, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
+	method func(stub, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (response A, err error) {
 	conn, err := s.conn(addr)
 	if err != nil {
@@ -67,7 +73,8 @@ func call[Q, A any](
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if response, err = method(chordv1.NewRestoreServiceClient(conn), ctx, request); err == nil {
+	response, err = method(stub{chordv1.NewRestoreServiceClient(conn), chordv1.NewRestoreAuditServiceClient(conn)}, ctx, request)
+	if err == nil {
 		return response, nil
 	}
 	if answered := rpc.Answered(addr, err); answered != nil {
@@ -81,6 +88,21 @@ func call[Q, A any](
 	}
 	conn.ResetConnectBackoff() // retry has its own, shorter pauses
 	return response, fmt.Errorf("%s: %w: %s", addr, node.ErrUnreachable, status.Convert(err).Message())
+}
+
+// callOwner is like call, but follows the redirects of a server that is not the owner.
+func callOwner[Q, A any](
+	ctx context.Context, s *servers, addr string, method func(stub, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
+) (response A, err error) {
+	for range 1 + maxRedirects {
+		response, err = call(ctx, s, addr, loadTimeout, method, request)
+		var redirect *node.NotOwnerError
+		if !errors.As(err, &redirect) || redirect.Hint.IsZero() {
+			break
+		}
+		addr = redirect.Hint.Addr
+	}
+	return response, err
 }
 
 // onAll calls f for each server of the ring, and starts over after a failure. The ring soon stops listing a server that

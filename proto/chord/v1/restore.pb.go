@@ -66,6 +66,8 @@ type CheckRestoreResponse struct {
 	MaxValueBytes uint32                 `protobuf:"varint,5,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"`
 	MaxBatchBytes uint32                 `protobuf:"varint,6,opt,name=max_batch_bytes,json=maxBatchBytes,proto3" json:"max_batch_bytes,omitempty"` // for a LoadRecordsRequest with several records
 	MaxClock      uint64                 `protobuf:"fixed64,7,opt,name=max_clock,json=maxClock,proto3" json:"max_clock,omitempty"`                 // the latest Version.time that the server accepts
+	Audits        bool                   `protobuf:"varint,8,opt,name=audits,proto3" json:"audits,omitempty"`                                      // the server offers RestoreAuditService
+	Time          int64                  `protobuf:"varint,9,opt,name=time,proto3" json:"time,omitempty"`                                          // by which keys expire, in Unix milliseconds; set together with audits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -145,6 +147,20 @@ func (x *CheckRestoreResponse) GetMaxBatchBytes() uint32 {
 func (x *CheckRestoreResponse) GetMaxClock() uint64 {
 	if x != nil {
 		return x.MaxClock
+	}
+	return 0
+}
+
+func (x *CheckRestoreResponse) GetAudits() bool {
+	if x != nil {
+		return x.Audits
+	}
+	return false
+}
+
+func (x *CheckRestoreResponse) GetTime() int64 {
+	if x != nil {
+		return x.Time
 	}
 	return 0
 }
@@ -421,12 +437,156 @@ func (*FinishLoadResponse) Descriptor() ([]byte, []int) {
 	return file_chord_v1_restore_proto_rawDescGZIP(), []int{7}
 }
 
+type AuditRecordsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                       // the server must be in this state
+	Position      []byte                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`                 // the ring position at which the page begins
+	AfterKey      []byte                 `protobuf:"bytes,3,opt,name=after_key,json=afterKey,proto3" json:"after_key,omitempty"` // if set, the page begins after this key, which has that position
+	Cutoff        int64                  `protobuf:"varint,4,opt,name=cutoff,proto3" json:"cutoff,omitempty"`                    // omit the records that expire before this time, in Unix milliseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditRecordsRequest) Reset() {
+	*x = AuditRecordsRequest{}
+	mi := &file_chord_v1_restore_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditRecordsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditRecordsRequest) ProtoMessage() {}
+
+func (x *AuditRecordsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_restore_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditRecordsRequest.ProtoReflect.Descriptor instead.
+func (*AuditRecordsRequest) Descriptor() ([]byte, []int) {
+	return file_chord_v1_restore_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AuditRecordsRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *AuditRecordsRequest) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *AuditRecordsRequest) GetAfterKey() []byte {
+	if x != nil {
+		return x.AfterKey
+	}
+	return nil
+}
+
+func (x *AuditRecordsRequest) GetCutoff() int64 {
+	if x != nil {
+		return x.Cutoff
+	}
+	return 0
+}
+
+type AuditRecordsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`                      // without tombstones and settings
+	Hash          uint64                 `protobuf:"fixed64,2,opt,name=hash,proto3" json:"hash,omitempty"`                       // of the keys and versions
+	Position      []byte                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`                 // for the next request
+	AfterKey      []byte                 `protobuf:"bytes,4,opt,name=after_key,json=afterKey,proto3" json:"after_key,omitempty"` // for the next request
+	Done          bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`                        // the page ends at the ring's highest position
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditRecordsResponse) Reset() {
+	*x = AuditRecordsResponse{}
+	mi := &file_chord_v1_restore_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditRecordsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditRecordsResponse) ProtoMessage() {}
+
+func (x *AuditRecordsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_restore_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditRecordsResponse.ProtoReflect.Descriptor instead.
+func (*AuditRecordsResponse) Descriptor() ([]byte, []int) {
+	return file_chord_v1_restore_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *AuditRecordsResponse) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *AuditRecordsResponse) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
+func (x *AuditRecordsResponse) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *AuditRecordsResponse) GetAfterKey() []byte {
+	if x != nil {
+		return x.AfterKey
+	}
+	return nil
+}
+
+func (x *AuditRecordsResponse) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
 var File_chord_v1_restore_proto protoreflect.FileDescriptor
 
 const file_chord_v1_restore_proto_rawDesc = "" +
 	"\n" +
 	"\x16chord/v1/restore.proto\x12\bchord.v1\"\x15\n" +
-	"\x13CheckRestoreRequest\"\xff\x01\n" +
+	"\x13CheckRestoreRequest\"\xab\x02\n" +
 	"\x14CheckRestoreResponse\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x1f\n" +
 	"\vhas_records\x18\x02 \x01(\bR\n" +
@@ -436,7 +596,9 @@ const file_chord_v1_restore_proto_rawDesc = "" +
 	"\rmax_key_bytes\x18\x04 \x01(\rR\vmaxKeyBytes\x12&\n" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\rR\rmaxValueBytes\x12&\n" +
 	"\x0fmax_batch_bytes\x18\x06 \x01(\rR\rmaxBatchBytes\x12\x1b\n" +
-	"\tmax_clock\x18\a \x01(\x06R\bmaxClock\";\n" +
+	"\tmax_clock\x18\a \x01(\x06R\bmaxClock\x12\x16\n" +
+	"\x06audits\x18\b \x01(\bR\x06audits\x12\x12\n" +
+	"\x04time\x18\t \x01(\x03R\x04time\";\n" +
 	"\x15AdvanceRestoreRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\"\x18\n" +
@@ -449,13 +611,26 @@ const file_chord_v1_restore_proto_rawDesc = "" +
 	"\x11FinishLoadRequest\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\x06R\x05clock\"\x14\n" +
-	"\x12FinishLoadResponse2\xc9\x02\n" +
+	"\x12FinishLoadResponse\"|\n" +
+	"\x13AuditRecordsRequest\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\x12\x1b\n" +
+	"\tafter_key\x18\x03 \x01(\fR\bafterKey\x12\x16\n" +
+	"\x06cutoff\x18\x04 \x01(\x03R\x06cutoff\"\x8d\x01\n" +
+	"\x14AuditRecordsResponse\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\x06R\x04hash\x12\x1a\n" +
+	"\bposition\x18\x03 \x01(\fR\bposition\x12\x1b\n" +
+	"\tafter_key\x18\x04 \x01(\fR\bafterKey\x12\x12\n" +
+	"\x04done\x18\x05 \x01(\bR\x04done2\xc9\x02\n" +
 	"\x0eRestoreService\x12M\n" +
 	"\fCheckRestore\x12\x1d.chord.v1.CheckRestoreRequest\x1a\x1e.chord.v1.CheckRestoreResponse\x12S\n" +
 	"\x0eAdvanceRestore\x12\x1f.chord.v1.AdvanceRestoreRequest\x1a .chord.v1.AdvanceRestoreResponse\x12J\n" +
 	"\vLoadRecords\x12\x1c.chord.v1.LoadRecordsRequest\x1a\x1d.chord.v1.LoadRecordsResponse\x12G\n" +
 	"\n" +
-	"FinishLoad\x12\x1b.chord.v1.FinishLoadRequest\x1a\x1c.chord.v1.FinishLoadResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
+	"FinishLoad\x12\x1b.chord.v1.FinishLoadRequest\x1a\x1c.chord.v1.FinishLoadResponse2d\n" +
+	"\x13RestoreAuditService\x12M\n" +
+	"\fAuditRecords\x12\x1d.chord.v1.AuditRecordsRequest\x1a\x1e.chord.v1.AuditRecordsResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 
 var (
 	file_chord_v1_restore_proto_rawDescOnce sync.Once
@@ -469,7 +644,7 @@ func file_chord_v1_restore_proto_rawDescGZIP() []byte {
 	return file_chord_v1_restore_proto_rawDescData
 }
 
-var file_chord_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chord_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chord_v1_restore_proto_goTypes = []any{
 	(*CheckRestoreRequest)(nil),    // 0: chord.v1.CheckRestoreRequest
 	(*CheckRestoreResponse)(nil),   // 1: chord.v1.CheckRestoreResponse
@@ -479,18 +654,22 @@ var file_chord_v1_restore_proto_goTypes = []any{
 	(*LoadRecordsResponse)(nil),    // 5: chord.v1.LoadRecordsResponse
 	(*FinishLoadRequest)(nil),      // 6: chord.v1.FinishLoadRequest
 	(*FinishLoadResponse)(nil),     // 7: chord.v1.FinishLoadResponse
+	(*AuditRecordsRequest)(nil),    // 8: chord.v1.AuditRecordsRequest
+	(*AuditRecordsResponse)(nil),   // 9: chord.v1.AuditRecordsResponse
 }
 var file_chord_v1_restore_proto_depIdxs = []int32{
 	0, // 0: chord.v1.RestoreService.CheckRestore:input_type -> chord.v1.CheckRestoreRequest
 	2, // 1: chord.v1.RestoreService.AdvanceRestore:input_type -> chord.v1.AdvanceRestoreRequest
 	4, // 2: chord.v1.RestoreService.LoadRecords:input_type -> chord.v1.LoadRecordsRequest
 	6, // 3: chord.v1.RestoreService.FinishLoad:input_type -> chord.v1.FinishLoadRequest
-	1, // 4: chord.v1.RestoreService.CheckRestore:output_type -> chord.v1.CheckRestoreResponse
-	3, // 5: chord.v1.RestoreService.AdvanceRestore:output_type -> chord.v1.AdvanceRestoreResponse
-	5, // 6: chord.v1.RestoreService.LoadRecords:output_type -> chord.v1.LoadRecordsResponse
-	7, // 7: chord.v1.RestoreService.FinishLoad:output_type -> chord.v1.FinishLoadResponse
-	4, // [4:8] is the sub-list for method output_type
-	0, // [0:4] is the sub-list for method input_type
+	8, // 4: chord.v1.RestoreAuditService.AuditRecords:input_type -> chord.v1.AuditRecordsRequest
+	1, // 5: chord.v1.RestoreService.CheckRestore:output_type -> chord.v1.CheckRestoreResponse
+	3, // 6: chord.v1.RestoreService.AdvanceRestore:output_type -> chord.v1.AdvanceRestoreResponse
+	5, // 7: chord.v1.RestoreService.LoadRecords:output_type -> chord.v1.LoadRecordsResponse
+	7, // 8: chord.v1.RestoreService.FinishLoad:output_type -> chord.v1.FinishLoadResponse
+	9, // 9: chord.v1.RestoreAuditService.AuditRecords:output_type -> chord.v1.AuditRecordsResponse
+	5, // [5:10] is the sub-list for method output_type
+	0, // [0:5] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
 	0, // [0:0] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
@@ -507,9 +686,9 @@ func file_chord_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_restore_proto_rawDesc), len(file_chord_v1_restore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_chord_v1_restore_proto_goTypes,
 		DependencyIndexes: file_chord_v1_restore_proto_depIdxs,

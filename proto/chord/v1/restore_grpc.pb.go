@@ -247,3 +247,113 @@ var RestoreService_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "chord/v1/restore.proto",
 }
+
+const (
+	RestoreAuditService_AuditRecords_FullMethodName = "/chord.v1.RestoreAuditService/AuditRecords"
+)
+
+// RestoreAuditServiceClient is the client API for RestoreAuditService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// RestoreAuditService lets a restore compare the ring with the snapshot. It is separate because the Go interfaces of
+// RestoreService are released, and cannot grow.
+type RestoreAuditServiceClient interface {
+	// AuditRecords sums a page of records. It must be sent to the owner of the position, and changes nothing.
+	AuditRecords(ctx context.Context, in *AuditRecordsRequest, opts ...grpc.CallOption) (*AuditRecordsResponse, error)
+}
+
+type restoreAuditServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRestoreAuditServiceClient(cc grpc.ClientConnInterface) RestoreAuditServiceClient {
+	return &restoreAuditServiceClient{cc}
+}
+
+func (c *restoreAuditServiceClient) AuditRecords(ctx context.Context, in *AuditRecordsRequest, opts ...grpc.CallOption) (*AuditRecordsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AuditRecordsResponse)
+	err := c.cc.Invoke(ctx, RestoreAuditService_AuditRecords_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// RestoreAuditServiceServer is the server API for RestoreAuditService service.
+// All implementations must embed UnimplementedRestoreAuditServiceServer
+// for forward compatibility.
+//
+// RestoreAuditService lets a restore compare the ring with the snapshot. It is separate because the Go interfaces of
+// RestoreService are released, and cannot grow.
+type RestoreAuditServiceServer interface {
+	// AuditRecords sums a page of records. It must be sent to the owner of the position, and changes nothing.
+	AuditRecords(context.Context, *AuditRecordsRequest) (*AuditRecordsResponse, error)
+	mustEmbedUnimplementedRestoreAuditServiceServer()
+}
+
+// UnimplementedRestoreAuditServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRestoreAuditServiceServer struct{}
+
+func (UnimplementedRestoreAuditServiceServer) AuditRecords(context.Context, *AuditRecordsRequest) (*AuditRecordsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AuditRecords not implemented")
+}
+func (UnimplementedRestoreAuditServiceServer) mustEmbedUnimplementedRestoreAuditServiceServer() {}
+func (UnimplementedRestoreAuditServiceServer) testEmbeddedByValue()                             {}
+
+// UnsafeRestoreAuditServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RestoreAuditServiceServer will
+// result in compilation errors.
+type UnsafeRestoreAuditServiceServer interface {
+	mustEmbedUnimplementedRestoreAuditServiceServer()
+}
+
+func RegisterRestoreAuditServiceServer(s grpc.ServiceRegistrar, srv RestoreAuditServiceServer) {
+	// If the following call panics, it indicates UnimplementedRestoreAuditServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&RestoreAuditService_ServiceDesc, srv)
+}
+
+func _RestoreAuditService_AuditRecords_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AuditRecordsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RestoreAuditServiceServer).AuditRecords(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RestoreAuditService_AuditRecords_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RestoreAuditServiceServer).AuditRecords(ctx, req.(*AuditRecordsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// RestoreAuditService_ServiceDesc is the grpc.ServiceDesc for RestoreAuditService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var RestoreAuditService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "chord.v1.RestoreAuditService",
+	HandlerType: (*RestoreAuditServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "AuditRecords",
+			Handler:    _RestoreAuditService_AuditRecords_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "chord/v1/restore.proto",
+}

@@ -89,6 +89,8 @@ var rights = map[string]roles{
 	chordv1.RestoreService_LoadRecords_FullMethodName:    operators,
 	chordv1.RestoreService_FinishLoad_FullMethodName:     operators,
 
+	chordv1.RestoreAuditService_AuditRecords_FullMethodName: operators,
+
 	chordv1.ObserveService_Observe_FullMethodName: processes | operators,
 	chordv1.CheckService_Tell_FullMethodName:      processes,
 
