@@ -21,6 +21,7 @@ import (
 	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/snapshot/lastsave"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -304,7 +305,8 @@ func (x *exporter) run(ctx context.Context, c client) error {
 	opts := rpc.ScanOptions{
 		Level: x.level, Progress: func(done float64) { x.part.Store(math.Float64bits(done)) },
 		Only: func(key []byte) bool {
-			return keyspace.KindOf(key) != keyspace.Page && x.selects(key) // a collection's line includes its pages
+			// A collection's line includes its pages, and an import must not overwrite the time of a ring's last snapshot.
+			return keyspace.KindOf(key) != keyspace.Page && string(key) != lastsave.Key && x.selects(key)
 		},
 	}
 	return c.Scan(ctx, ring.FullArc(), node.Cursor{Key: x.state.LastKey}, opts, func(r node.Record) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/snapshot"
+	"github.com/chordkv/chord/internal/snapshot/lastsave"
 	"github.com/chordkv/chord/internal/snapshot/take"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -72,6 +73,7 @@ func (a *app) saveToStream(ctx context.Context, c *rpc.Client, out io.Writer, na
 	if err != nil {
 		return err
 	}
+	a.recordSnapshot(ctx, c, w.Header())
 	a.Note("saved %s: %s", name, describeSnapshot(w.Header(), w.Totals()))
 	return nil
 }
@@ -111,12 +113,23 @@ func (a *app) saveToFile(ctx context.Context, c *rpc.Client, path string, keep i
 	if err := f.Commit(); err != nil {
 		return err
 	}
+	a.recordSnapshot(ctx, c, w.Header())
 	if keep > 0 {
 		if err := pruneSnapshots(name, keep); err != nil {
 			return fmt.Errorf("saved %s, but could not delete older snapshots: %w", name, err)
 		}
 	}
 	return a.printSnapshot("saved", name, w.Header(), w.Totals())
+}
+
+// recordSnapshot reports a complete snapshot to the ring. A failure is only a warning, because a script would otherwise
+// discard a good snapshot.
+func (a *app) recordSnapshot(ctx context.Context, c *rpc.Client, h snapshot.Header) {
+	ctx, cancel := context.WithTimeout(ctx, a.globals.timeout)
+	defer cancel()
+	if err := lastsave.Write(ctx, c, h.Cluster, h.Time); err != nil {
+		a.Note("The snapshot is complete, but the ring's metrics may not show it: %v", err)
+	}
 }
 
 // writeSnapshot makes one attempt. After an error, the output lacks its end, so no reader accepts it.

@@ -217,6 +217,23 @@ tests:
               summary: r is behind, and has made no progress for 2m 0s
               description: 'Run chord doctor to see the last error, and check that server''s disk, network and log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
 
+  # Ring c is saved after 1 and 33 hours, and its server b cannot read that. Ring d is never saved.
+  - interval: 5m
+    input_series:
+      - {series: 'chord_last_snapshot_timestamp_seconds{job="c",instance="a"}', values: '0x11 3600x383 118800x24'}
+      - {series: 'chord_last_snapshot_timestamp_seconds{job="c",instance="b"}', values: '0x420'}
+      - {series: 'chord_last_snapshot_timestamp_seconds{job="d",instance="e"}', values: '0x420'}
+    alert_rule_test:
+      - {eval_time: 31h, alertname: ChordSnapshotOverdue, exp_alerts: []}
+      - eval_time: 32h
+        alertname: ChordSnapshotOverdue
+        exp_alerts:
+          - exp_labels: {severity: soon, job: c}
+            exp_annotations:
+              summary: The last snapshot of the ring is 1d 7h 0m 0s old
+              description: 'Check the job that runs chord snapshot save. See https://github.com/chordkv/chord/blob/main/docs/backup.md#monitoring-snapshots'
+      - {eval_time: 33h, alertname: ChordSnapshotOverdue, exp_alerts: []}
+
   - interval: 30s
     input_series:
       - {series: 'chord_refused_clients_total{job="c",instance="a"}', values: '0x10 3x20'}

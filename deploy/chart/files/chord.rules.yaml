@@ -218,3 +218,10 @@ groups:
         annotations:
           summary: 'The ring is running {{ $value }} different versions'
           description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/upgrading.md'
+      - alert: ChordSnapshotOverdue
+        expr: 'time() - (max by (job) (chord_last_snapshot_timestamp_seconds) > 0) > 30 * 3600'
+        for: 5m
+        labels: {severity: soon}
+        annotations:
+          summary: 'The last snapshot of the ring is {{ $value | humanizeDuration }} old'
+          description: 'Check the job that runs chord snapshot save. See https://github.com/chordkv/chord/blob/main/docs/backup.md#monitoring-snapshots'

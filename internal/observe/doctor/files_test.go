@@ -24,7 +24,7 @@ func rulesFile() string {
 	b.WriteString("# Generated from internal/observe/doctor/rules.go by: go test ./internal/observe/doctor -rewrite\n" +
 		"groups:\n  - name: chord\n    rules:\n")
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-	for _, r := range Rules() {
+	for _, r := range append(Rules(), AlertOnlyRules()...) {
 		for _, a := range r.Alerts {
 			fmt.Fprintf(&b, "      - alert: %s\n        expr: %s\n", a.Name, quote(a.Expr))
 			if a.For != "" {
@@ -81,7 +81,7 @@ func TestFiles(t *testing.T) {
 // Every link in a finding leads to a heading or an explicit anchor.
 func TestSectionsExist(t *testing.T) {
 	sections := []string{fullMemory}
-	for _, r := range Rules() {
+	for _, r := range append(Rules(), AlertOnlyRules()...) {
 		sections = append(sections, r.Section)
 	}
 	for _, section := range sections {
