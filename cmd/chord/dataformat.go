@@ -26,11 +26,13 @@ func newDataFormat(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "data-format [7|8|9]",
-		Short: "Show or change the ring's data format, for a downgrade",
+		Short: "Show, hold or change the ring's data format",
 		Long: `Show the ring's data format, or switch the whole ring to another format. Any server accepts the
 command, and clients can keep working.
 
 A ring switches to format 9 by itself once all servers support it, and then refuses older servers.
+To keep an upgrade reversible, ask an upgraded server for format 8 before you upgrade the last one.
+
 Before a downgrade, switch the ring back to the format of the older build while all servers are up.
 The command returns when no server stores data in a newer format, and the ring admits older servers
 again. The ring keeps that format until you switch it to format 9.
@@ -71,6 +73,7 @@ type dataFormatJSON struct {
 func (a *app) dataFormat(ctx context.Context, c adminConn, want int, wait time.Duration) error {
 	began := time.Now()
 	state, err := a.askFormat(ctx, c, 0)
+	before := state.GetFormat()
 	// A ring goes back one format at a time.
 	if err == nil && want == dataformat.Oldest && state.GetFormat() >= redo.Format && !reachedFormat(state, redo.Format) {
 		state, err = a.switchFormat(ctx, c, redo.Format, began, wait)
@@ -80,6 +83,14 @@ func (a *app) dataFormat(ctx context.Context, c adminConn, want int, wait time.D
 	}
 	if err != nil {
 		return err
+	}
+	// An older server accepts a request for the format that its ring already uses, and ignores it.
+	if want == redo.Format && before == redo.Format && state.GetStage() != dataformat.Held.String() {
+		return &cli.Failure{
+			Exit: cli.ExitPrecondition, Code: codeTooOld, Attempted: []string{c.addr},
+			Message: "the ring uses data format 8, but " + c.addr + " runs an older build that cannot hold it there; nothing was changed",
+			Hint:    "Send the command to an upgraded server, or start the new build with --hold-data-format 8.",
+		}
 	}
 	if a.JSON() {
 		return a.PrintJSON(dataFormatJSON{state.GetFormat(), state.GetStage(), state.GetWaitingFor()})

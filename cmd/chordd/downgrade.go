@@ -1,10 +1,7 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -12,6 +9,7 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/dataformat/redo"
+	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/node/store"
 )
 
@@ -39,7 +37,7 @@ Redis collections that were renamed, unless you have rewritten them.`,
 		Example: `  sudo -u chord chordd downgrade /var/lib/chord`,
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			was := readFormat(args[0])
+			was := upgrade.ReadDirectory(args[0])
 			var read atomic.Int64
 			bar := startBar(env.stderr, "read", "records", &read)
 			converted, err := store.Downgrade(cmd.Context(), args[0], &read)
@@ -65,17 +63,4 @@ Redis collections that were renamed, unless you have rewritten them.`,
 	}
 	registerCompletions(cmd, cmd.Flags())
 	return cmd
-}
-
-// savedFormat is the part of a data directory's chord.json that describes its format.
-type savedFormat struct {
-	Format int             `json:"format"`
-	Step   dataformat.Step `json:"format_step"`
-}
-
-// readFormat ignores errors, because store.Downgrade reads the same file and explains what is wrong with it.
-func readFormat(dir string) (f savedFormat) {
-	text, _ := os.ReadFile(filepath.Join(dir, "chord.json"))
-	_ = json.Unmarshal(text, &f)
-	return f
 }

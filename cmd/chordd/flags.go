@@ -91,6 +91,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long to keep a tombstone, the marker that a deleted key leaves; 0 keeps tombstones forever. This period must exceed the longest delay of any request, including client retries. Set this flag on all servers or on none. Without this flag, a server uses the default period, or a longer one if a neighbor on the ring keeps tombstones longer")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
+	f.IntVar(&cfg.HoldDataFormat, "hold-data-format", d.HoldDataFormat, "keep the ring at this data `FORMAT` during an upgrade, so that the older build can return, until \"chord data-format\" ends the hold; 0 disables it")
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")
 	f.Var(newChoice(&cfg.Store, host.StorePebble, host.StoreMemory), flagStore, "storage engine: \"pebble\" stores data on disk in --data; \"memory\" keeps data in memory and loses it when the server exits")
 	f.Var(newChoice(&cfg.Sync, "always", "interval", "never"), "sync", "when to sync writes to disk: always (before acknowledging them), interval (every 100 ms) or never. A power failure or a server crash loses unsynced writes")
@@ -153,7 +154,7 @@ func groupFlags(f *pflag.FlagSet) {
 	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-sentinel-name resp-replica resp-cluster resp-advertise resp-advertise-ports resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
-		"stabilize-interval fix-fingers-interval cache-bytes repair-interval repair-rate scrub-interval")...)
+		"stabilize-interval fix-fingers-interval cache-bytes repair-interval repair-rate scrub-interval hold-data-format")...)
 }
 
 // registerCompletions offers values, files and directories for the flags.

@@ -10,6 +10,9 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# Keep the ring at this data format, so that "helm rollback" works after an upgrade. 0 disables the hold.
+holdDataFormat: 0
+
 # The name of the objects. The default is the name of the release, or RELEASE-chord in a subchart.
 fullnameOverride: ""
 clusterDomain: cluster.local

@@ -11,8 +11,10 @@ const (
 	Current = 9
 )
 
-// Stage is a state of a switch. A ring passes through the stages in order, and starts over after Held. No server admits
-// an old server while another server may write or store a record of the newer format.
+// Stage is a state of a switch. A ring passes through the stages in order, and starts over after Held. An operator can
+// also move it from Waiting straight to Held.
+//
+// No server admits an old server while another server may write or store a record of the newer format.
 type Stage uint8
 
 // The stages. "All servers" excludes servers that have been down for a long time.
@@ -94,13 +96,9 @@ func (s Step) Required() int {
 // Stable reports whether only an operator can end the stage.
 func (s Step) Stable() bool { return s.Stage() == Active || s.Stage() == Held }
 
-// Directory returns the format of a data directory in which the step is saved.
-func (s Step) Directory() int {
-	if s >= stride {
-		return Current
-	}
-	return redo.Format
-}
+// Directory returns the lowest format of a data directory in which the step is saved. A server saves a fenced step
+// before it stores a record of format 9, so a ring that is held from the start stays readable for the older build.
+func (s Step) Directory() int { return max(s.Required(), redo.Format) }
 
 // Within returns the part of the step that a directory keeps when it is downgraded to a format.
 func (s Step) Within(format int) Step {
@@ -119,7 +117,8 @@ type Switch interface {
 	// Drained reports whether the server has searched its store during this step, and found no record of the newer
 	// format.
 	Drained() bool
-	// Request starts a switch to a format, unless the ring has that format or is switching to it.
+	// Request starts a switch to a format, unless the ring has that format or is switching to it. The ring
+	// then keeps that format.
 	Request(format int) error
 	// Laggards returns the addresses of other servers that are known to delay the next step.
 	Laggards() []string

@@ -50,6 +50,8 @@ type Config struct {
 
 	StabilizeInterval, FixFingersInterval time.Duration // see node.Config
 
+	HoldDataFormat int // the format that the ring keeps until an operator switches it; 0 disables the hold
+
 	Data       string // directory
 	Store      string // pebble or memory
 	Sync       string // always, interval or never
@@ -198,6 +200,9 @@ func (c Config) Validate() error {
 	}
 	if c.StopTimeout <= 0 {
 		bad("stop-timeout must be a positive duration such as 30s, but is %v", c.StopTimeout)
+	}
+	if previous := dataformat.Current - 1; c.HoldDataFormat != 0 && c.HoldDataFormat != previous {
+		bad("hold-data-format must be %d, or 0 to disable it, but is %d", previous, c.HoldDataFormat)
 	}
 	if c.ScrubEvery < 0 {
 		bad("scrub-interval must not be negative, but is %v", c.ScrubEvery)

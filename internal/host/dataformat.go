@@ -42,7 +42,7 @@ func (r *upgradeRing) Stepped(step dataformat.Step) error {
 	case step.Format() > r.upgrade.Format() && r.local.Identity.Incarnation > 1: // a new server has nothing to upgrade
 		r.log.Info().Msgf("the ring now uses data format %d, and refuses servers that cannot read it", step.Format())
 	case stage == dataformat.Held:
-		r.log.Info().Msgf(`the ring has returned to data format %d, and admits older servers; "chord data-format %d" undoes that`, step.Format(), dataformat.Current)
+		r.log.Info().Msgf(`the ring is held at data format %d, and admits older servers; "chord data-format %d" undoes that`, step.Format(), dataformat.Current)
 	default:
 		r.log.Debug().Stringer("stage", stage).Msg("the ring is switching its data format")
 	}

@@ -43,7 +43,11 @@ func (p *process) newUpgradeTracker() *upgrade.Tracker {
 			p.log.Warn().Err(err).Str("file", upgradeName).Msg("cannot read whether all servers are upgraded; asking the other servers instead")
 		}
 	}
-	return upgrade.New(&upgradeRing{process: p}, state, p.data.formatStep())
+	tracker := upgrade.New(&upgradeRing{process: p}, state, p.data.formatStep())
+	if p.cfg.HoldDataFormat != 0 {
+		tracker.HoldUpgrade()
+	}
+	return tracker
 }
 
 // watchReleases makes the tracker check each server that becomes a ring neighbor.
@@ -84,6 +88,9 @@ func (r *upgradeRing) Surveys() bool {
 }
 
 func (r *upgradeRing) Members(ctx context.Context) (addrs []string, err error) {
+	if !r.core.Ready() { // the server would find only itself
+		return nil, node.ErrNotReady
+	}
 	c, err := r.localClient.client()
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func (d *Dir) AllowReceipts() error {
 
 // RaiseFormat durably raises the directory to data format 8, so that a program for format 7 refuses to open it. It must
 // succeed before the store writes a record of that format; see PebbleOptions.BeforeRedo. RaiseFormat also saves step
-// for FormatStep, unless a larger step is saved. A step of the switch to format 9 raises the directory to that format.
+// for FormatStep, unless a larger step is saved. A step that requires format 9 raises the directory to that format.
 // After the first success, a call with step 0 returns at once.
 func (d *Dir) RaiseFormat(step uint64) error {
 	if step == 0 && d.redo.Load() {

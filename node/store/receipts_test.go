@@ -242,7 +242,7 @@ func TestFormat9(t *testing.T) {
 		path := t.TempDir()
 		d, p := openWithReceipts(t, path)
 		apply(t, p, c.record)
-		err := errors.Join(d.RaiseFormat(uint64(c.step)), d.RaiseFormat(1))
+		err := errors.Join(d.RaiseFormat(uint64(dataformat.Upgraded)), d.RaiseFormat(uint64(c.step)), d.RaiseFormat(1))
 		if c.flags != "" {
 			err = errors.Join(err, d.Keep(dataformat.SizesFile, []byte(c.flags)))
 		}

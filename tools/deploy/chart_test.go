@@ -68,6 +68,7 @@ func TestChartRefuses(t *testing.T) {
 		"replicas=2":                            "at least 3",
 		"snapshots.enabled=true":                "requires snapshots.existingClaim",
 		"snapshots.keep=0":                      "keep",
+		"holdDataFormat=7":                      "holdDataFormat",
 		"replicaCount=3":                        "replicaCount",
 		"auth.password=a,auth.existingSecret=b": "not both",
 		"config.listen=:1":                      "config.listen cannot be set",
@@ -121,6 +122,19 @@ func TestChartOptions(t *testing.T) {
 		if !strings.Contains(string(settings[name].Value), want) {
 			t.Errorf("%s: got %s, want %s", name, settings[name].Value, want)
 		}
+	}
+}
+
+// The hold is an environment variable, so the same values also work with an image that lacks the setting.
+func TestChartHoldsDataFormat(t *testing.T) {
+	var env []corev1.EnvVar
+	for _, o := range decode(t, mustHelm(t, "template", "chord", chart, "--set=holdDataFormat=8")) {
+		if set, ok := o.(*appsv1.StatefulSet); ok {
+			env = set.Spec.Template.Spec.Containers[0].Env
+		}
+	}
+	if want := (corev1.EnvVar{Name: "CHORDD_HOLD_DATA_FORMAT", Value: "8"}); !slices.Contains(env, want) {
+		t.Errorf("got %v, want it to contain %v", env, want)
 	}
 }
 

@@ -102,6 +102,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: CHORD_CONTEXT, value: /secret/secret} # for: kubectl exec {{ $name }}-0 -- chord status
             - {name: TMPDIR, value: /data} # for "chord import"; an emptyDir would block node drains
+            {{- with .Values.holdDataFormat }}
+            - {name: CHORDD_HOLD_DATA_FORMAT, value: {{ quote . }}} # an older image would reject the flag
+            {{- end }}
           ports:
             - {name: chord, containerPort: 7400}
             - {name: gossip, containerPort: 7401}

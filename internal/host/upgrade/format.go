@@ -43,6 +43,11 @@ func (t *Tracker) Adopt(step dataformat.Step) error {
 	}
 	t.saving.Lock()
 	defer t.saving.Unlock()
+	return t.raise(step)
+}
+
+// raise is Adopt for a caller that holds t.saving.
+func (t *Tracker) raise(step dataformat.Step) error {
 	if step <= t.Step() {
 		return nil
 	}
@@ -57,6 +62,11 @@ func (t *Tracker) Adopt(step dataformat.Step) error {
 
 // Request implements dataformat.Switch.
 func (t *Tracker) Request(format int) error {
+	if format == redo.Format {
+		if err := t.hold(context.Background()); err != nil {
+			return err
+		}
+	}
 	step := t.Step()
 	next := step
 	for newer := redo.Format; newer <= format; newer++ {
@@ -136,7 +146,15 @@ func (p *peer) delays(step dataformat.Step) bool {
 // advance takes all steps for which the ring is ready.
 func (t *Tracker) advance(ctx context.Context) {
 	// Bound: each round takes a step, and at most four consecutive stages are not stable.
-	for step := t.Step(); t.mayLeave(step); step = t.Step() {
+	for {
+		step := t.Step()
+		if t.mustHold(step) {
+			_ = t.hold(ctx) // the next check tries again, and this server starts no switch meanwhile
+			return
+		}
+		if !t.mayLeave(step) {
+			return
+		}
 		members, ready := t.count(ctx, step)
 		if t.Step() != step { // a handshake has brought a later step, to which the count does not apply
 			continue
@@ -224,14 +242,9 @@ func (t *Tracker) cancel(ctx context.Context, step dataformat.Step, reason strin
 	if err != nil { // the next search finds the reason again
 		return
 	}
-	announce := func() {
-		for batch := range slices.Chunk(members, maxHandshakes) {
-			t.ring.Greet(ctx, batch)
-		}
-	}
-	announce()
+	t.exchangeSteps(ctx, members)
 	if t.Step() == step {
 		_ = t.Adopt(step.Next(dataformat.Fencing)) // Ring.Stepped logs a failure, and the search is then repeated
-		announce()
+		t.exchangeSteps(ctx, members)
 	}
 }

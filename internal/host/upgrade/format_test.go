@@ -133,7 +133,6 @@ func TestFormat9WaitsForFormat8Server(t *testing.T) {
 	withRing(t, old, func(t *testing.T, r *fakeRing) {
 		tracker, _ := r.start(t)
 		stageAfter(t, time.Minute, tracker, dataformat.Waiting, "b")
-		request(t, tracker, 8)
 		if step := tracker.Step(); step != dataformat.Step(dataformat.Active) {
 			t.Errorf("got step %d, want the one in which that server's own ring rests", step)
 		}

@@ -61,6 +61,9 @@ type Tracker struct {
 	stepped chan struct{} // signals a new step to drain
 	saving  sync.Mutex    // held while a step is saved
 
+	holds     bool            // HoldUpgrade was called
+	firstStep dataformat.Step // the step at that time
+
 	limits  dataformat.Limits
 	refusal atomic.Pointer[refusal] // the latest; nil if there has been none
 
@@ -147,6 +150,9 @@ func (t *Tracker) Assume() error {
 	clear(t.peers)
 	t.mu.Unlock()
 	t.publish(true)
+	if t.mustHold(max(t.Step(), awaitingCurrent)) {
+		return t.Adopt(max(t.Step(), awaitingCurrent).Next(dataformat.Held))
+	}
 	return t.Adopt(dataformat.Upgraded)
 }
 
