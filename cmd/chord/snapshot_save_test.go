@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/snapshot/lastsave"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -26,7 +27,11 @@ func TestSnapshotIsRecorded(t *testing.T) {
 		}
 		wantAge := func(want time.Duration) {
 			t.Helper()
-			got, err := lastsave.Read(t.Context(), c, hello.Cluster.String())
+			stored, err := c.Get(t.Context(), []byte(lastsave.Key), node.LevelQuorum)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := lastsave.Parse(stored.Value, hello.Cluster.String())
 			if err != nil || time.Since(got).Round(time.Minute) != want {
 				t.Errorf("got %v, %v, want a time %v ago", got, err, want)
 			}

@@ -217,7 +217,7 @@ tests:
               summary: r is behind, and has made no progress for 2m 0s
               description: 'Run chord doctor to see the last error, and check that server''s disk, network and log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#replicas-that-are-behind'
 
-  # Ring c is saved after 1 and 33 hours, and its server b cannot read that. Ring d is never saved.
+  # Ring c is saved after 1 and 33 hours, and its server b has no replica of that record. Ring d is never saved.
   - interval: 5m
     input_series:
       - {series: 'chord_last_snapshot_timestamp_seconds{job="c",instance="a"}', values: '0x11 3600x383 118800x24'}

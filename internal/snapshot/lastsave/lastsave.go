@@ -32,14 +32,10 @@ func Write(ctx context.Context, r Ring, cluster string, taken time.Time) error {
 	return err
 }
 
-// Read returns the time of the cluster's last Write, or the zero time if there has been none.
-func Read(ctx context.Context, r Ring, cluster string) (time.Time, error) {
-	stored, err := r.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(Key), Peek: true})
-	if err != nil || !stored.Found {
-		return time.Time{}, err
-	}
+// Parse returns the time in a value of Key, or the zero time if the value describes another cluster.
+func Parse(value []byte, cluster string) (time.Time, error) {
 	var last record
-	if err := json.Unmarshal(stored.Value, &last); err != nil || last.Cluster != cluster {
+	if err := json.Unmarshal(value, &last); err != nil || last.Cluster != cluster {
 		return time.Time{}, err
 	}
 	return last.Time, nil
