@@ -12,7 +12,7 @@ import (
 
 // denyOOM lists those of our commands that have the flag denyoom in the COMMAND reply of Redis 8.8.
 var denyOOM = strings.Fields(`append bitfield bitop blmove brpoplpush copy decr decrby getset hincrby hincrbyfloat hmset
-	hset hsetnx incr incrby incrbyfloat linsert lmove lpush lpushx lset mset msetnx pfadd pfmerge psetex psubscribe
+	hset hsetex hsetnx incr incrby incrbyfloat linsert lmove lpush lpushx lset mset msetnx pfadd pfmerge psetex psubscribe
 	restore rpoplpush rpush rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore ssubscribe subscribe sunionstore
 	xadd xgroup|create xgroup|createconsumer xsetid zadd zdiffstore zincrby zinterstore zrangestore zunionstore`)
 
@@ -33,7 +33,7 @@ const keyCases = `append @str x; bitcount @str; bitfield @str set u8 0 7; bitfie
 	dump @str; dump @stream; restore @new 0 PAYLOAD
 	hdel @hash m1; hexists @hash m1; hget @hash m1; hgetall @hash; hincrby @hash n 1; hincrbyfloat @hash n 1; hkeys @hash
 	hlen @hash; hmget @hash m1; hmset @hash n 1; hrandfield @hash; hscan @hash 0; hset @hash n 1; hsetnx @hash n 1
-	hstrlen @hash m1; hvals @hash
+	hsetex @hash keepttl fields 1 n 1; hstrlen @hash m1; hvals @hash
 	blmove @list @new left left 1; blmpop 1 1 @list left; blpop @list 1; brpop @list 1; brpoplpush @list @new 1
 	lindex @list 0; linsert @list before m1 x; llen @list; lmove @list @new left left; lmpop 1 @list left; lpop @list 2
 	lpos @list m1; lpush @list x; lpushx @list x; lrange @list 0 1; lrem @list 0 m1; lset @list 0 x; ltrim @list 1 -2

@@ -21,6 +21,12 @@ var hashCommands = []Command{
 		ParseKey: setNewField,
 	},
 	{
+		Name: "hsetex", Syntax: "key [FNX | FXX] [KEEPTTL] FIELDS numfields field value [field value ...]", Arity: -6,
+		Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "hash", Since: "8.0.0",
+		ParseKey: setFieldsIf,
+		Differs:  "refuses `EX`, `PX`, `EXAT` and `PXAT`, because hash-field TTLs are not supported",
+	},
+	{
 		Name: "hget", Syntax: "key field", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "hash", Since: "2.0.0",
 		ParseKey: ofField(func(w *Reply, value []byte, found bool) {
 			if !found {

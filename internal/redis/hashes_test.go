@@ -55,3 +55,24 @@ func TestLongPattern(t *testing.T) {
 	d.want("-ERR the pattern is longer than 1,024 bytes", "sscan", "s", "0", "match", "*"+long[:250_000]+"b")
 	d.want("*2 $1 0 *0", "sscan", "s", "0", "match", "*"+long[:10]+"b")
 }
+
+func TestHashSetEx(t *testing.T) {
+	newDB(t).steps([][2]string{
+		{"hsetex h fxx fields 1 a 1", ":0"},
+		{"exists h", ":0"},
+		{"hsetex h fnx fields 2 a 1 ex 2", ":1"},
+		{"expire h 100", ":1"},
+		{"hsetex h keepttl fields 1 a 3", ":1"},
+		{"hsetex h fields 2 a 4 b 4 fnx", ":0"},
+		{"hsetex h fxx fields 2 a 4 b 4", ":0"},
+		{"hsetex h fxx fields 1 ex 5", ":1"},
+		{"hsetex h pxat 9 fields 1 a 4", "-" + string(errFieldTTL)},
+		{"hsetex h fields 1 a 4 ex 9", "-" + string(errFieldTTL)},
+		{"hsetex h fnx fxx fields 1 a 4", "-ERR syntax error"},
+		{"hsetex h fields 1 a 4 b", "-ERR syntax error"},
+		{"hsetex h fields 0 a 4", "-ERR invalid number of fields"},
+		{"hsetex h fields 9223372036854775807 a 4", "-" + WrongArity("hsetex").Error()},
+		{"hgetall h", "*4 $1 a $1 3 $2 ex $1 5"},
+		{"ttl h", ":100"},
+	}...)
+}

@@ -15,6 +15,7 @@ import (
 // onCollections has examples for every command that can read the pages of a collection. h, l, s, s2, z and z2 are
 // large. The members of z2 all have the same score.
 var onCollections = []string{
+	"hsetex h fxx fields 1 m7 x",
 	"hset h m7 x", "hmset h m7 x m150 y", "hsetnx h m7 x", "hget h m7", "hmget h m7 m150", "hgetall h", "hdel h m7 m150", "hexists h m7",
 	"hkeys h", "hvals h", "hstrlen h m7", "hincrby h m7 1", "hincrbyfloat h m7 1", "hrandfield h 999", "hrandfield h", "hscan h 0",
 

@@ -13,10 +13,13 @@ import (
 // defaultTrimNodes limits an approximate trim without LIMIT to the entries of this many full nodes.
 const defaultTrimNodes = 100
 
+const trimDiffers = "ignores `LIMIT` after `=`, because Redis replicates approximate trims in that form"
+
 // trimOptions holds the options of XADD and XTRIM.
 type trimOptions struct {
 	stream.Trim
 	trims, limited bool
+	exact          bool // the threshold has the sign =
 	noCreate       bool // NOMKSTREAM
 }
 
@@ -45,7 +48,7 @@ func (o *trimOptions) parseThreshold(byID bool, args [][]byte) (rest [][]byte, e
 	}
 	o.trims, o.ByID = true, byID
 	if sign := string(args[0]); len(args) > 1 && (sign == "~" || sign == "=") {
-		o.Approximate, args = sign == "~", args[1:]
+		o.Approximate, o.exact, args = sign == "~", sign == "=", args[1:]
 	}
 	if byID {
 		o.MinID, err = parseStreamID(args[0])
@@ -73,6 +76,10 @@ func (o *trimOptions) finish(adding bool) error {
 		return ErrSyntax + ", LIMIT cannot be used without specifying a trimming strategy"
 	case !adding && !o.trims:
 		return ErrSyntax + ", XTRIM must be called with a trimming strategy"
+	case o.exact:
+		// Deviation: Redis accepts LIMIT with = only from its master, and then ignores it. It replicates an approximate trim
+		// in that form, and migration tools forward the command as ordinary clients.
+		o.Limit = 0
 	case o.limited && !o.Approximate:
 		return ErrSyntax + ", LIMIT cannot be used without the special ~ option"
 	}

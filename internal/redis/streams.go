@@ -17,8 +17,12 @@ var streamCommands = []Command{
 	{
 		Name: "xadd", Syntax: "key [NOMKSTREAM] [" + streamTrimSyntax + "] id field value [field value ...]", Arity: -5,
 		Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "stream", Since: "5.0.0", ParseKey: streamAdd,
+		Differs: trimDiffers,
 	},
-	{Name: "xtrim", Syntax: "key " + streamTrimSyntax, Arity: -4, Flags: Write, Keys: oneKey, Group: "stream", Since: "5.0.0", ParseKey: streamTrim},
+	{
+		Name: "xtrim", Syntax: "key " + streamTrimSyntax, Arity: -4, Flags: Write, Keys: oneKey, Group: "stream", Since: "5.0.0", ParseKey: streamTrim,
+		Differs: trimDiffers,
+	},
 	{Name: "xdel", Syntax: "key id [id ...]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "stream", Since: "5.0.0", ParseKey: streamDelete},
 	{
 		Name: "xsetid", Syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]", Arity: -3,

@@ -269,3 +269,14 @@ func TestCostOfCapThatRemovesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicatedTrims(t *testing.T) {
+	newDB(t).steps([][2]string{
+		{"xadd k 1 f v", "$3 1-0"},
+		{"xadd k 2 f v", "$3 2-0"},
+		{"xadd k maxlen = 1 limit 1 3 f v", "$3 3-0"},
+		{"xlen k", ":1"},
+		{"xtrim k maxlen 0 limit 1", "-ERR syntax error, LIMIT cannot be used without the special ~ option"},
+		{"xtrim k minid = 4-0 limit 1", ":1"},
+	}...)
+}

@@ -11,13 +11,13 @@ import (
 )
 
 // During a rolling upgrade, the owner of a key may run programs but lack the newer commands. Such an owner rejects a
-// whole program that contains PFADD, DUMP or RESTORE, and replies to PFCOUNT and PFMERGE as to any unknown command.
-// This file replaces those errors with one that says what to do.
+// whole program that contains PFADD, DUMP, RESTORE or HSETEX, and replies to PFCOUNT and PFMERGE as to any unknown
+// command. This file replaces those errors with one that says what to do.
 
 const errOldOwner redis.Error = "ERR the command cannot be used until the server that owns the key is upgraded"
 
 func (st *step) usesNewCommand() bool {
-	return st.cmd.Group == "hyperloglog" || st.cmd.Name == "dump" || st.cmd.Name == "restore"
+	return st.cmd.Group == "hyperloglog" || st.cmd.Name == "dump" || st.cmd.Name == "restore" || st.cmd.Name == "hsetex"
 }
 
 // explainOldOwner rewrites the outcome of a program whose owner lacks one of its commands.

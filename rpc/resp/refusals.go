@@ -27,6 +27,10 @@ var alternatives = []struct{ commands, advice string }{
 		"Chord assigns slots itself; use 'chordd --join' to add a server, and 'chord leave' to remove one",
 	},
 	{"migrate move", "use DUMP and RESTORE to copy a key, or 'chord export' and 'chord import' to copy many"},
+	{
+		"hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl httl",
+		"hash-field TTLs are not supported; use EXPIRE on the whole hash, or a key for each field",
+	},
 	{"swapdb", "let clients SELECT the other database, or use RENAME to replace single keys"},
 	{"object", "use TYPE and MEMORY USAGE to inspect a key, or 'chord top' to find hot keys"},
 	{"debug memory|doctor memory|stats latency|doctor", "use INFO, 'chord status' or 'chord doctor'"},

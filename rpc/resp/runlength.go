@@ -30,7 +30,7 @@ const (
 )
 
 // briefWrites lists the writes that run as programs, take about constant time, and reply with a number or a word.
-var briefWrites = strings.Fields(`hset hmset hsetnx hdel hincrby hincrbyfloat lpush rpush lpushx rpushx lset sadd srem
+var briefWrites = strings.Fields(`hset hmset hsetnx hsetex hdel hincrby hincrbyfloat lpush rpush lpushx rpushx lset sadd srem
 	zadd zincrby zrem xadd xack xdel pfadd setbit incrbyfloat expire pexpire expireat pexpireat persist`)
 
 // takesMore reports whether the current run may take another command.

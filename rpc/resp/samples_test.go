@@ -92,6 +92,7 @@ hrandfield $h -170000 withvalues
 hscan $h 0 match GLOB count MAX
 hset $n f BIG ( # v )
 hsetnx $n f BIG
+hsetex $n fields 1 f BIG
 hstrlen $h long
 hvals $h
 blmove $l $n left right 1

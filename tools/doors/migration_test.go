@@ -85,16 +85,18 @@ func TestLiveMigration(t *testing.T) {
 // has arrived.
 func sameContents(t *testing.T, got, want endpoint) {
 	t.Helper()
-	contents := func(server endpoint, db int) map[string]any {
-		c, all := inDatabase(t, server, db), make(map[string]any)
-		for _, key := range c.Keys(t.Context(), "*").Val() {
-			all[key] = []any{contentsOf(t, c, key), c.TTL(t.Context(), key).Val() > 0}
-		}
-		return all
-	}
 	for _, db := range snapshotDatabases {
-		sameKeys(t, db, contents(got, db), contents(want, db))
+		sameKeys(t, db, databaseContents(t, got, db), databaseContents(t, want, db))
 	}
+}
+
+func databaseContents(t *testing.T, server endpoint, db int) map[string]any {
+	c, all := inDatabase(t, server, db), make(map[string]any)
+	defer c.Close()
+	for _, key := range c.Keys(t.Context(), "*").Val() {
+		all[key] = []any{contentsOf(t, c, key), c.TTL(t.Context(), key).Val() > 0}
+	}
+	return all
 }
 
 // Redis's own MIGRATE copies keys to Chord.

@@ -23,6 +23,7 @@ func Streams(version int) Protocol {
 
 // onStreams is the grammar of the stream commands. See respCommands for the notation. Repeated lines are more frequent.
 // An idle time is either zero or far from what a run can take.
+// LIMIT never follows =, which only Chord accepts from a client. TestReplicationStreams covers that form.
 var onStreams = grammar(`
 	XADD key newid field field
 	XADD key newid field field
@@ -33,8 +34,11 @@ var onStreams = grammar(`
 	XADD key MAXLEN ~ length LIMIT length newid field field
 	EVAL fill 1 key amount
 	EVAL fill 1 key amount
-	XTRIM key MAXLEN sign length [LIMIT length|MINID id]
-	XTRIM key MINID sign id [LIMIT length]
+	XTRIM key MAXLEN sign length [MINID id]
+	XTRIM key MAXLEN ~ length LIMIT length
+	XTRIM key MAXLEN length LIMIT length
+	XTRIM key MINID sign id
+	XTRIM key MINID ~ id LIMIT length
 	XTRIM key MINID ~ id
 	XTRIM key MAXLEN ~ length
 	XTRIM key LIMIT length

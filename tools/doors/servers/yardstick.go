@@ -12,6 +12,9 @@ func Redis(dir string) (*Process, string, error) { return redis("redis-server", 
 // Valkey is like [Redis], but starts a valkey-server.
 func Valkey(dir string) (*Process, string, error) { return redis("valkey-server", dir, "no") }
 
+// Redis8 is like [Redis], but starts redis8-server, which is the name that .ci/run gives to Redis 8.
+func Redis8(dir string) (*Process, string, error) { return redis("redis8-server", dir, "no") }
+
 // RedisFromLog is like [Redis], but the server loads the append-only file that an earlier one has left in dir.
 func RedisFromLog(dir string) (*Process, string, error) { return redis("redis-server", dir, "yes") }
 
