@@ -13,6 +13,8 @@ type OwnerTag interface {
 	kv.Tag
 	// Age returns the time since the first attempt of one of the programs that the Runner was given.
 	Age(program int) time.Duration
+	// Writer returns the kv.Op.Writer of one of those programs.
+	Writer(program int) uint64
 	// Events returns the list for the keyspace events of the programs, or nil if nobody wants them.
 	Events() *feed.Events
 	// Yield lets the owner's other tags continue. The Runner calls it before it waits for anything but the tag.

@@ -218,7 +218,7 @@ func (s *session) Finish(r *door.Run) (taken int, ok bool) {
 			return 0, false
 		}
 	}
-	if !s.repliesAreSmall() {
+	if !s.repliesAreSmall() || s.tracker != nil && s.tracker.NeedsSync() {
 		return 0, false
 	}
 	if d.pop != nil {

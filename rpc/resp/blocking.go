@@ -78,9 +78,10 @@ func (s *session) schedule(cmd *command, c *blockedCommand, await func() ([]byte
 		reply, err := await()
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			s.finish(cmd, c.args, c.busy, 0, nil)
-			s.suppress(0)
+			s.endReply(0)
 			return nil
 		}
+		s.awaitInvalidations()
 		s.replyToBlocked(c, reply, err)
 		reply = s.Out
 		s.Reply = s.newReply()
@@ -99,7 +100,7 @@ func (s *session) replyToBlocked(c *blockedCommand, reply []byte, err error) {
 		s.NullArray()
 	}
 	s.finish(c.cmd, c.args, c.busy, door.FailureOf(err), s.Out)
-	s.suppress(0)
+	s.endReply(0)
 }
 
 // checkBlocking checks the keys of a blocking command. It also checks the client's permissions, because the attempts of

@@ -57,8 +57,8 @@ var clientCommand = command{
 		},
 		{
 			spec: spec{
-				Name: "client|tracking", Syntax: "ON | OFF [OPTIN | OPTOUT]", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
-				Differs: "[requires RESP3](#client-side-caching). `BCAST`, `PREFIX`, `REDIRECT` and `NOLOOP` are not supported",
+				Name: "client|tracking", Syntax: "ON | OFF [OPTIN | OPTOUT] [NOLOOP]", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
+				Differs: "[requires RESP3](#client-side-caching). `BCAST`, `PREFIX` and `REDIRECT` are not supported",
 			},
 			serve: clientTracking,
 		},

@@ -156,7 +156,7 @@ func (s *session) updateHere(ctx context.Context, key []byte, change redis.Chang
 	})
 	if err == nil {
 		d.commit(ctx, v)
-		s.acks = int16(r.Acks)
+		s.noteAcks(r.Acks)
 		s.Append(w.Out)
 	} else if !errors.Is(err, node.ErrUnknown) {
 		d.discard(ctx, v)

@@ -235,7 +235,9 @@ func (x *dispatch) encode(g *group) (node.Op, error) {
 	if len(code) > node.MaxProgramBytes {
 		return node.Op{}, errLargeProgram
 	}
-	return door.Program(g.keys[0], code, g.mayWrite), nil
+	op := door.Program(g.keys[0], code, g.mayWrite)
+	op.Writer = g.writer
+	return op, nil
 }
 
 // send makes one attempt, and reports whether it has succeeded.

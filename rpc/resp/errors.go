@@ -52,7 +52,7 @@ func failureOf(err error) redis.Error {
 		return redis.MemoryError(err)
 	}
 	if errors.Is(err, restoring.ErrIncomplete) {
-		return "LOADING the ring is being restored from a snapshot"
+		return errLoading
 	}
 	is := door.FailureOf(err)
 	if errors.Is(err, node.ErrApart) {

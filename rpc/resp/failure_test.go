@@ -242,6 +242,19 @@ func TestWaitAfterFailedWrite(t *testing.T) {
 	})
 }
 
+// As in Redis, WAIT concerns the earlier writes too.
+func TestWaitCountsTheLeastReplicatedWrite(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, _ := withFaults(t, failWrites(node.ErrStoreFull))
+		c.s.noteAcks(2)
+		c.s.noteAcks(3)
+		c.want(":1", "wait", "2", "0")
+		c.want(":1", "wait", "2", "0")
+		c.s.noteAcks(3)
+		c.want(":2", "wait", "2", "0")
+	})
+}
+
 // hanging is a ring in which deletes of some keys fail without effect when their deadline has passed.
 type hanging struct {
 	door.Ring

@@ -94,7 +94,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 			continue
 		}
 		if g.result.Modified && g.acks > 0 {
-			s.acks = int16(g.acks)
+			s.noteAcks(g.acks)
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
 		size += totalLen(g.result.Replies)
@@ -158,8 +158,8 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			s.acks = unreplicated
 		}
 		p.failed = 0
-		if s.silent != replies {
-			s.suppress(from)
+		if s.silent != replies || s.tracker != nil {
+			s.endReply(from)
 		}
 	}
 	p.track(s, commands, took, now)
@@ -200,7 +200,7 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 			p.misses++
 		}
 	case a.Err == nil:
-		s.acks = int16(a.Result.Acks)
+		s.noteAcks(a.Result.Acks)
 		st.answer(w, &a.Result, false)
 	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
 		st.answer(w, &a.Result, true)

@@ -41,7 +41,7 @@ var sections = []section{
 		return [][2]any{{"connected_clients", now}, {"maxclients", s.door.maxClients()}, {"blocked_clients", s.door.waitQueues.waiting()}}
 	}},
 	{"Memory", infoMemory},
-	{"Persistence", func(context.Context, *session) [][2]any { return [][2]any{{"loading", 0}} }},
+	{"Persistence", infoPersistence},
 	{"Stats", infoStats},
 	{"Replication", infoReplication},
 	{"CPU", func(context.Context, *session) [][2]any { return cpuLines() }},

@@ -32,6 +32,7 @@ func (d internals) Attach(core *node.Process, s *server.Server, others *peers.Pe
 	d.cfg.Upgrade, d.cfg.Programs, d.cfg.OldServers = upgrade, upgrade.Complete, upgrade.OldAddrs
 	d.collections.Upgrade = upgrade
 	d.format, d.portableKey = upgrade, upgrade.Limits().Format8.Key
+	d.fence = s.Internal(contract.InModule{}).Fence()
 	core.SetRunner(d.Runner(memory), upgrade.Outdated)
 
 	call := func(ctx context.Context, addr string, request *chordv1.ScriptRequest) (*chordv1.ScriptResponse, error) {

@@ -309,7 +309,7 @@ func (s *session) beginLazyExec(ctx context.Context, cmd *command, args [][]byte
 	s.pipeline.execution.lazy = begun
 	if !begun {
 		s.finish(cmd, args, 0, 0, s.Out[from:])
-		s.suppress(from)
+		s.endReply(from)
 	}
 }
 
@@ -319,7 +319,7 @@ func (s *session) finishLazyExec() {
 	s.endExec()
 	s.Reply.Finish(from)
 	s.finish(cmd, nil, time.Since(s.pipeline.began), 0, s.Out[from:])
-	s.suppress(from)
+	s.endReply(from)
 }
 
 // involvesShard reports whether the selected database, or that of the watched keys, is a single-shard database.

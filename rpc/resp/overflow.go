@@ -74,6 +74,8 @@ func (p *pipeline) replyInParts(ctx context.Context, s *session, answers []node.
 		reruns := slices.Contains(again[from:to], true)
 		if reruns || len(s.Out) >= maxRunBytes || s.Memory.ShouldSettle() {
 			quota.From(held).Force(kept)
+			s.awaitInvalidations()
+			s.insertInvalidations(false)
 			renewed, open := s.client.conn.(replySender).SendReplies(s.Out)
 			s.Reply, p.renewed, kept = s.newReply(), renewed, 0
 			if !open {

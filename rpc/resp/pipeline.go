@@ -191,6 +191,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 		op.Peek = cmd.Flags&(redis.Peeks|redis.MetadataOnly) != 0 || s.noTouch && cmd.Name != "touch"
 	} else if cmd.ParseOp != nil {
 		op, st.answer = cmd.ParseOp(args)
+		op.Writer = s.tracker.writer()
 	}
 	if st.answer == nil {
 		st.do, err = cmd.ParseKey(args)

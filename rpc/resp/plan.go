@@ -26,7 +26,8 @@ type group struct {
 	program  program.Program
 	keys     [][]byte // those that are known in advance; the program goes to the owner of the first
 	mayWrite bool
-	partial  bool // other groups have steps on the same keys; see runSeparately
+	writer   uint64 // see node.Op.Writer
+	partial  bool   // other groups have steps on the same keys; see runSeparately
 
 	local       bool // the program must run on this server, by compare-and-set
 	yields      int  // how often it has waited for blocked clients
@@ -45,7 +46,7 @@ func (g *group) grow(steps int) {
 
 // add appends a step, whose first key in the ring is key.
 func (g *group) add(s *session, st *step, key []byte) {
-	st.group, st.index = g, len(g.steps)
+	st.group, st.index, g.writer = g, len(g.steps), s.tracker.writer()
 	g.steps, g.mayWrite = append(g.steps, st), g.mayWrite || !st.readOnly()
 	if st.whole != nil {
 		g.program.Steps, g.keys = append(g.program.Steps, st.whole.Step), append(g.keys, st.whole.keys...)

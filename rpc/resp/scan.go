@@ -314,6 +314,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	name := string(bytes.ToUpper(args[0]))
+	s.dropCache()
 	wanted := census.Database(s.db)
 	if name == "FLUSHALL" {
 		wanted |= s.covered()

@@ -170,6 +170,9 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 		if key == nil {
 			return
 		}
+		if s.tracker != nil {
+			s.tracker.Use(s.db, key, !readOnly)
+		}
 		keys = [][]byte{key[len(s.prefix()):]} // empty if the script lists keys
 	} else if err := s.checkAtomic(ctx, keys); err != nil {
 		s.pipeline.addError(err)

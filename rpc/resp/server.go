@@ -47,7 +47,7 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "returns immediately. The reply is the number of replicas that acknowledged the last write, not counting the server that owns the key. Before the first write, it is 1 if any replica is in sync",
+			Differs: "returns immediately. The reply is the lowest number of replicas that acknowledged a write since the previous `WAIT`, not counting the server that owns the key. It is 0 if the last write has failed. Before the first write, it is 1 if any replica is in sync",
 		},
 		serve: wait,
 	},
@@ -116,6 +116,15 @@ func save(_ context.Context, s *session, _ [][]byte) { s.Fail(errNoSnapshot) }
 // unreplicated is the value of session.acks after a write has failed. A pipelined WAIT must not vouch for that write.
 const unreplicated = 1
 
+// noteAcks records how many replicas, including the owner, have acknowledged a write. WAIT vouches for the earlier
+// writes too, which may have had other owners or fewer acknowledgments.
+func (s *session) noteAcks(acks int) {
+	if s.fewestAcks == 0 || acks < int(s.fewestAcks) {
+		s.fewestAcks = int16(acks)
+	}
+	s.acks = s.fewestAcks
+}
+
 func wait(_ context.Context, s *session, args [][]byte) {
 	_, ok := redis.ParseInt(args[1])
 	timeout, ok2 := redis.ParseInt(args[2])
@@ -130,5 +139,6 @@ func wait(_ context.Context, s *session, args [][]byte) {
 		s.Integer(int64(min(s.door.inSyncReplicas(), 1)))
 	default:
 		s.Integer(int64(s.acks - 1))
+		s.fewestAcks = 0
 	}
 }

@@ -28,7 +28,8 @@ type session struct {
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	acks       int16      // the replicas that acknowledged the last write, including the owner; 0 before the first write
+	acks       int16      // the replicas that WAIT counts, including the owner; 0 before the first write
+	fewestAcks int16      // the lowest acks of a successful write since the last WAIT; 0 if there was none
 	level      node.Level // of reads
 	silent     silence
 	cluster    bool // the connection is on the cluster port
@@ -66,6 +67,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	default:
 		s.take(ctx, in, r)
 		p.flush(s.visitor.Context(ctx), s)
+	}
+	if p.blocked == nil || len(s.Out) > 0 { // a blocking command waits when it has its reply
+		s.awaitInvalidations()
 	}
 	if c := p.blocked; c != nil {
 		s.schedule(c.cmd, c, func() ([]byte, error) { return s.await(c) })
@@ -153,9 +157,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 		pipelines.Put(p) // but not after a panic
 	}
 	s.parser.Release()
-	if s.tracker != nil {
-		s.tracker.Replying()
-	}
+	s.insertInvalidations(true)
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
@@ -189,6 +191,9 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 	}
 	if err == nil && s.subscriber.busy() {
 		err = s.confine(cmd)
+	}
+	if err == nil && s.door.restoring() && s.pipeline.exec == nil && cmd.needsData() {
+		err = errLoading
 	}
 	if err == nil && s.cluster {
 		err = s.redirect(cmd, args)
@@ -261,7 +266,7 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 		if outcome := s.pipeline.exec; outcome != nil {
 			outcome.addReply(cmd, s.Out[from:])
 		}
-		s.suppress(from)
+		s.endReply(from)
 	}
 }
 
@@ -287,10 +292,13 @@ func fromBrowser(args [][]byte) bool {
 	return is("post") || is("host:")
 }
 
-// suppress drops the reply that starts at an offset, if CLIENT REPLY has turned replies off.
-func (s *session) suppress(from int) {
+// endReply must follow the reply that starts at an offset. It drops the reply if CLIENT REPLY has turned replies off.
+func (s *session) endReply(from int) {
 	if s.silent != replies {
 		s.Out = s.Out[:from]
+	}
+	if s.tracker != nil {
+		s.noteReply()
 	}
 	switch s.silent {
 	case skipThis:

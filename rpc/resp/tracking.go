@@ -24,8 +24,10 @@ const (
 // tracker is the state of a connection after CLIENT TRACKING ON.
 type tracker struct {
 	*tracking.Client
-	conn trackedConn
-	mode trackingMode
+	conn   trackedConn
+	mode   trackingMode
+	noLoop bool
+	ends   []int // where each reply of the current run ends; see tracking.Client.Replying
 	// CLIENT CACHING concerns the next command or, if that is MULTI, the whole transaction.
 	marked, marksNext bool
 }
@@ -62,14 +64,16 @@ func clientTracking(_ context.Context, s *session, args [][]byte) {
 }
 
 func (s *session) startTracking(options [][]byte) error {
-	mode := trackAll
+	mode, noLoop := trackAll, false
 	for _, option := range options {
 		switch word := string(bytes.ToUpper(option)); word {
 		case "OPTIN":
 			mode |= optIn
 		case "OPTOUT":
 			mode |= optOut
-		case "BCAST", "PREFIX", "REDIRECT", "NOLOOP":
+		case "NOLOOP":
+			noLoop = true
+		case "BCAST", "PREFIX", "REDIRECT":
 			return redis.Error("ERR CLIENT TRACKING does not support " + word + "; use the default mode, OPTIN or OPTOUT, with RESP3")
 		default:
 			return redis.ErrSyntax
@@ -91,7 +95,7 @@ func (s *session) startTracking(options [][]byte) error {
 	case mode|s.tracker.mode == optIn|optOut:
 		return errOtherMode
 	}
-	s.tracker.mode = mode
+	s.tracker.mode, s.tracker.noLoop = mode, noLoop
 	return nil
 }
 
@@ -131,28 +135,78 @@ func (s *session) trackKeys(cmd *command, args [][]byte, runs bool) {
 	if !runs {
 		return
 	}
+	if t.noLoop && t.tracksReads() {
+		t.Follow(s.db) // during the handshake, because lock packages allow their first script very little time
+	}
 	readOnly, script := cmd.Flags&redis.ReadOnly != 0, cmd.Group == "scripting"
 	mayWrite := cmd.Flags&redis.Write != 0 || script && !readOnly
-	switch {
-	case cmd.Name == "flushdb", cmd.Name == "flushall":
-		t.InvalidateAll()
-	case mayWrite && t.Follows(s.db):
-		// The feed could report the write after its reply, and the client would then not see its own write.
-		for _, name := range cmd.keysIn(args) {
-			t.Invalidate(append([]byte(s.prefix()), name...))
+	tracks := (readOnly || script) && t.tracksReads()
+	if !tracks && !t.Follows(s.db) && cmd.Name != "watch" {
+		return
+	}
+	if s.singleShard() && cmd.Name != "multi" && !strings.HasPrefix(cmd.Name, "client|") {
+		t.Use(s.db, []byte(s.prefix()), mayWrite) // also for commands without keys, such as DBSIZE
+	}
+	rights, longest := s.visitor.Rights(), s.door.tracked.Server.MaxKeyBytes
+	for _, name := range cmd.keysIn(args) {
+		if len(name) > longest || s.checkKey(name) != nil { // no such key can exist
+			continue
+		}
+		key := append([]byte(s.prefix()), name...)
+		if cmd.Name == "watch" {
+			// WATCH can read a version from the replicas before the owner has acknowledged or reported it. Waiting for the
+			// feed would therefore not keep the client from building on an older value.
+			t.InvalidateShared(s.db, key)
+		}
+		if !s.singleShard() {
+			t.Use(s.db, key, mayWrite)
+		}
+		if tracks && (rights == nil || rights.MayRead(key)) {
+			t.Track(s.db, key, s.replyIndex())
 		}
 	}
-	if (readOnly || script) && t.tracksReads() {
-		rights, longest := s.visitor.Rights(), s.door.tracked.Server.MaxKeyBytes
-		for _, name := range cmd.keysIn(args) {
-			if len(name) > longest || s.checkKey(name) != nil { // no such key can exist
-				continue
-			}
-			if key := append([]byte(s.prefix()), name...); rights == nil || rights.MayRead(key) {
-				t.Track(s.db, key)
-			}
+}
+
+// replyIndex returns the index that the reply to the current command will have in tracker.ends.
+func (s *session) replyIndex() int {
+	if s.pipeline.exec != nil { // the calls are parts of one reply
+		return len(s.tracker.ends)
+	}
+	return len(s.tracker.ends) + len(s.pipeline.calls)
+}
+
+// noteReply records that a tracking client's reply is complete. A blocked command replies after its run, and has no
+// pipeline.
+func (s *session) noteReply() {
+	if p := s.pipeline; p != nil && p.exec == nil {
+		s.tracker.ends = append(s.tracker.ends, len(s.Out))
+	}
+}
+
+// awaitInvalidations must be called between the execution of commands and their replies. It may block.
+func (s *session) awaitInvalidations() {
+	if s.tracker != nil {
+		s.tracker.Sync()
+	}
+}
+
+// insertInvalidations must be called just before the replies of a run, or some of them, are sent.
+func (s *session) insertInvalidations(endsRun bool) {
+	if t := s.tracker; t != nil {
+		s.Out = t.Replying(s.Out, t.ends)
+		clear(t.ends)
+		if endsRun {
+			t.ends = emptied(t.ends)
 		}
 	}
+}
+
+// writer returns the node.Op.Writer of the client's writes. t may be nil.
+func (t *tracker) writer() uint64 {
+	if t == nil || !t.noLoop {
+		return 0
+	}
+	return t.Writer()
 }
 
 // tracksReads reports whether the client may cache the reply to the current command. t may be nil.
@@ -163,7 +217,6 @@ func (t *tracker) tracksReads() bool {
 // invalidateScripts keeps the client from caching the replies to scripts that have used undeclared keys. Those keys were
 // not tracked before they were read. Libraries store such a reply under a declared key, so those are invalidated too.
 func (t *tracker) invalidateScripts(g *group) {
-	t.Untracked(g.result.Undeclared, len(g.result.Undeclared) < program.MaxUndeclared)
 	for _, st := range g.steps {
 		if st.whole != nil && st.whole.Tracked {
 			for _, key := range st.whole.keys {
@@ -171,6 +224,7 @@ func (t *tracker) invalidateScripts(g *group) {
 			}
 		}
 	}
+	t.Untracked(g.result.Undeclared, len(g.result.Undeclared) < program.MaxUndeclared)
 }
 
 // mayBlock reports whether trackKeys may have to wait for the feed of a database. t may be nil.

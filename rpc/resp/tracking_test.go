@@ -134,9 +134,12 @@ func TestOrderOfInvalidations(t *testing.T) {
 		c.say("get k", "_")
 		c.say("setnx k v", invalidated("k")+" :1")
 		c.hearsNothing()
-		c.say("get k\r\nset k w", invalidated("k")+" $1 v +OK "+invalidated("k"))
+		c.say("get k\r\nset k w", invalidated("k")+" $1 v "+invalidated("k")+" +OK")
 		c.hearsNothing()
-		c.say("echo x\r\nget k\r\nset k x", invalidated("k")+" $1 x $1 w +OK "+invalidated("k")) // not on the event loop
+		c.say("echo x\r\nget k\r\nset k x", invalidated("k")+" $1 x $1 w "+invalidated("k")+" +OK") // not on the event loop
+		c.hearsNothing()
+
+		c.say("multi\r\nget k\r\nexec\r\nwatch k", invalidated("k")+" +OK +QUEUED *1 $1 x "+invalidated("k")+" +OK")
 		c.hearsNothing()
 
 		c.say("ping\r\nxread block 1000 streams s 5", "+PONG")
@@ -212,7 +215,7 @@ func TestTrackingOfScripts(t *testing.T) {
 			c.hearsNothing()
 			c.say(readB+"0", invalidated("{t}b")+" "+around(":0", invalidated("{t}b")))
 			for range 2 { // the second call is on the event loop
-				c.say(readB+"1 {t}a", around(":0", invalidated("{t}b")+" "+invalidated("{t}a")))
+				c.say(readB+"1 {t}a", around(":0", invalidated("{t}a")+" "+invalidated("{t}b")))
 			}
 			c.say(`eval_ro "for i = 1, 100 do redis.call('get', '{t}' .. i) end" 0`, around("_", allInvalidated))
 			c.hearsNothing()
@@ -221,7 +224,7 @@ func TestTrackingOfScripts(t *testing.T) {
 			c.say("select "+db, "+OK")
 			c.say(readB+"0", ":0")
 			c.say("client caching yes\r\nget k", "+OK _")
-			c.say(`eval "return 1" 1 k`, invalidated("k")+" :1") // it may write, and the feed could be later than the reply
+			c.say(`eval "return redis.call('incr', KEYS[1])" 1 k`, invalidated("k")+" :1")
 			c.hearsNothing()
 		}
 	})
@@ -234,10 +237,10 @@ func TestTrackingOutsideARing(t *testing.T) {
 		var sent string
 		c := newDoor(t, p, Config{Channels: p.Channels}).tracked.NewClient(func(messages []byte) { sent += string(messages) })
 		defer c.Close()
-		c.Track(0, []byte("first"))
+		c.Track(0, []byte("first"), 0)
 		synctest.Wait() // no other task may see the change
 		p.Core.SetPlacement(ring.Unplaced)
-		c.Track(0, []byte("k"))
+		c.Track(0, []byte("k"), 0)
 		p.Core.SetPlacement(ring.BySlot)
 		if got := strings.Join(strings.Fields(sent), " "); got != invalidated("k") {
 			t.Errorf("got %q, want %q", got, invalidated("k"))

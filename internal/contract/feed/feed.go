@@ -11,6 +11,8 @@ import (
 type Change struct {
 	Key   []byte // with the prefix of its database; nil for Unknown
 	Event Event
+	// Writer is the kv.Op.Writer of a Written, if the change is by that writer alone. Otherwise it is 0.
+	Writer uint64
 }
 
 // Sink receives the changes of an owner. It is immutable.
@@ -28,8 +30,8 @@ func (s *Sink) WantsEvents() bool { return s != nil && s.Events }
 // and it is not Doubted, the sink has received Written for every key of it that has changed between the calls.
 type Range struct {
 	Arc    ring.Arc
-	Epoch  uint64 // of the ballot
-	Since  uint64 // unlike Epoch, it stays the same if the owner is reelected without another owner in between
+	Epoch  uint64 // of the latest election that may have changed keys without a report
+	Since  uint64 // it stays the same whenever the owner is reelected without another owner in between
 	Doubts uint32 // counts the writes that have ended without a quorum
 	// Doubted says that reads may come to return another value although no change is reported. For example, repair may
 	// still commit a write whose outcome is unknown.
@@ -40,8 +42,11 @@ type Range struct {
 type Owner interface {
 	// SetSink replaces the receiver of the changes. nil turns the feed off.
 	SetSink(sink *Sink)
-	// ConfirmOwned reports the expired keys to the sink, and then returns the server's key ranges that overlap arc. It
-	// omits those that no quorum confirms within a second.
+	// ReportExpired reports expired keys to the sink, if the server owns a part of arc. It leaves a large backlog to later
+	// calls. It returns false if the server cannot remove expired keys at all, as when its clock is not trusted.
+	ReportExpired(ctx context.Context, arc ring.Arc) (works bool)
+	// ConfirmOwned returns the server's key ranges that overlap arc. It omits those that no quorum confirms within a
+	// second.
 	ConfirmOwned(ctx context.Context, arc ring.Arc) []Range
 	// Around returns the addresses of the server and its neighbors, which lead to all other servers.
 	Around() []string
@@ -60,7 +65,7 @@ func (e *Events) Add(key []byte, event Event) {
 	switch {
 	case e == nil:
 	case len(e.List) < maxEvents:
-		e.List = append(e.List, Change{key, event})
+		e.List = append(e.List, Change{Key: key, Event: event})
 	default:
 		e.List[maxEvents-1] = Change{Event: Unknown}
 	}

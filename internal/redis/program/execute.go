@@ -168,10 +168,30 @@ func (b *batch) finish() (wrote bool, err error) {
 				return false, &failure{ErrDenied, err.Error()}
 			}
 		}
+		b.noteWriter(e)
 		wrote, e.modified = true, true
 		b.resize(e)
 	}
 	return wrote, nil
+}
+
+// noteWriter records that the current program has changed a key. The key's write gets the program's [node.Op.Writer],
+// unless another client has changed the key in the same batch.
+//
+// Deviation: a client with NOLOOP is told of the keys that its own scripts delete. The lock packages of valkey-go and
+// rueidis abandon an attempt after 20 ms, delete the key with a script, and then wait for an invalidation. A replicated
+// write can take that long, and they would wait forever for a lock that is free.
+func (b *batch) noteWriter(e *entry) {
+	if b.owner == nil {
+		return
+	}
+	writer := b.owner.Writer(len(b.results))
+	shared := e.modified && e.writer != writer
+	deletedByScript := len(b.current.scripts) > 0 && (!e.isLoaded() || !e.value.Exists())
+	if shared || deletedByScript {
+		writer = 0
+	}
+	e.writer = writer
 }
 
 // checkTime fails once the program has run for too long.

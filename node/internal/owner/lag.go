@@ -145,7 +145,11 @@ func (n *Node) push(ctx context.Context, rng *Range, r *reconcile.Comparison) er
 
 // pull runs a candidate's comparison, which copies records to this server.
 func (e *Election) pull(ctx context.Context, r *reconcile.Comparison, arc ring.Arc) error {
-	return e.Node.track(ctx, r, arc, e.Node.owner.replica.Self())
+	err := e.Node.track(ctx, r, arc, e.Node.owner.replica.Self())
+	if err != nil || r.Received > 0 || r.Direction == reconcile.TakeAll { // TakeAll also deletes records
+		e.keepsRecords = false
+	}
+	return err
 }
 
 // track runs a comparison, and counts its progress for the server that is behind.

@@ -29,6 +29,8 @@ type Range struct {
 	purgeLimit uint64      // Version.Time below which tombstones may be purged under this ballot; see mayPurge
 	// Acquired is the server's uptime at the moment of Since. It is valid even if the wall clock was wrong then.
 	Acquired time.Duration
+	// FeedEpoch is the epoch of the latest election that may have changed records without a report to the change feed.
+	FeedEpoch uint64
 	// elected is the latest version time that the election has merged. See tombstones_early.go.
 	elected     uint64
 	lacksQuorum bool // no majority is up, so the range serves only consistency level one
@@ -184,6 +186,7 @@ func (rng *Range) mergedWith(before *Range) *Range {
 	one := *rng
 	one.Arc.After = before.Arc.After
 	one.Since = max(before.Since, one.Since)
+	one.FeedEpoch = max(before.FeedEpoch, one.FeedEpoch)
 	one.Acquired = max(before.Acquired, one.Acquired)
 	return &one
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,7 +31,9 @@ func (v view) Events() *feed.Events { return v.events }
 // report passes a commit that has succeeded to the sink. The events of programs and transactions follow later, in
 // turn.reportEvents.
 func (c *commit) report(sink *feed.Sink) {
-	reportWritten(sink, c.records)
+	if !c.changesNothing() {
+		reportWritten(sink, c.records, c.cells, c.soleWriter())
+	}
 	if !sink.Events || c.duplicate {
 		return
 	}
@@ -46,15 +49,47 @@ func (c *commit) report(sink *feed.Sink) {
 	sink.Append(events.List...)
 }
 
-// reportWritten reports the keys of committed records. The sink may be nil.
-func reportWritten(sink *feed.Sink, records []kv.Record) {
+// changesNothing reports whether a commit leaves its key as clients have seen it. That holds for the deletion of a
+// missing key, for a checkpoint, and for a record that only stores receipts.
+func (c *commit) changesNothing() bool {
+	switch t := c.turn; {
+	case c.duplicate || len(c.cells) != 1:
+		return false
+	case len(c.jobs) > 0:
+		return !c.cells[0].Exists() && !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.Kind != kv.OpDelete })
+	case t.atomicChange == nil || !t.oneKey || c.cells[0].expired:
+		return false
+	default:
+		wrote := len(t.batch.Writes) > 0 || slices.ContainsFunc(t.batch.Replies, func(r kv.Reply) bool { return r.Wrote })
+		return !wrote || t.jobs[0].kind == checkpointing
+	}
+}
+
+// soleWriter returns the kv.Op.Writer that all single-key writes of a commit share, or 0. A duplicate may commit the
+// record of a later write, so it has no writer.
+func (c *commit) soleWriter() uint64 {
+	if c.duplicate || len(c.jobs) == 0 || slices.ContainsFunc(c.jobs, func(j *job) bool { return j.Writer != c.jobs[0].Writer }) {
+		return 0
+	}
+	return c.jobs[0].Writer
+}
+
+// reportWritten reports the keys of committed records. The cells name the writers of the changes by programs, and writer
+// is that of all other changes. The sink may be nil.
+func reportWritten(sink *feed.Sink, records []kv.Record, cells []*cell, writer uint64) {
 	if sink == nil {
 		return
+	}
+	writers := make(map[string]uint64)
+	for _, c := range cells {
+		if c.write != nil && c.write.Writer != 0 {
+			writers[string(c.Key)] = c.write.Writer
+		}
 	}
 	var changes []feed.Change
 	for i := range records {
 		if key := records[i].Key; sink.Databases.HasKey(key) {
-			changes = append(changes, feed.Change{Key: key, Event: feed.Written})
+			changes = append(changes, feed.Change{Key: key, Event: feed.Written, Writer: cmp.Or(writers[string(key)], writer)})
 		}
 	}
 	sink.Append(changes...)
@@ -91,12 +126,23 @@ func (t *turn) reportEvents(sink *feed.Sink, err error) {
 // A reader trusts a confirmation for 2 s from its request, and sends one request at a time. These times must add up
 // to less than half of that, or one range without a quorum would interrupt the server's other ranges.
 const (
-	// expireTime is how long ConfirmOwned keeps removing expired values.
+	// expireTime is how long ReportExpired keeps removing expired values.
 	expireTime = 200 * time.Millisecond
 	// togetherTime limits the confirmation of all ranges at once, and confirmTime the separate ones that may follow.
 	togetherTime = 200 * time.Millisecond
 	confirmTime  = 500 * time.Millisecond
 )
+
+// ReportExpired implements feed.Owner. The periodic sweep would report an expiry several seconds late.
+func (s *Server) ReportExpired(ctx context.Context, arc ring.Arc) (works bool) {
+	if ranges, _ := s.ownedParts([]ring.Arc{arc}); len(ranges) == 0 || s.Present() != nil {
+		return true
+	}
+	brief, cancel := s.Runtime.WithTimeout(ctx, expireTime)
+	defer cancel()
+	complete := s.replica.Expire(brief)
+	return complete || brief.Err() != nil
+}
 
 // ConfirmOwned implements feed.Owner.
 func (s *Server) ConfirmOwned(ctx context.Context, arc ring.Arc) (confirmed []feed.Range) {
@@ -105,11 +151,6 @@ func (s *Server) ConfirmOwned(ctx context.Context, arc ring.Arc) (confirmed []fe
 	if len(ranges) == 0 || s.Present() != nil {
 		return nil
 	}
-	// The periodic sweep would report an expiry several seconds late.
-	brief, cancel := s.Runtime.WithTimeout(ctx, expireTime)
-	defer cancel()
-	allExpired := s.replica.Expire(brief)
-
 	current := s.currentRanges(ctx, ranges)
 	owned, _ := s.ownedParts(arcs) // this server's own vote
 	for _, keyRange := range owned {
@@ -117,8 +158,8 @@ func (s *Server) ConfirmOwned(ctx context.Context, arc ring.Arc) (confirmed []fe
 			continue
 		}
 		// The count is read first, so that it includes no doubt that is not yet settled unless Doubted is set.
-		r := feed.Range{Arc: keyRange.Arc, Epoch: keyRange.Ballot.Epoch, Since: keyRange.Since, Doubts: keyRange.Node.DoubtCount()}
-		r.Doubted = keyRange.Node.Doubts() || !allExpired || s.readsOneReplica(keyRange)
+		r := feed.Range{Arc: keyRange.Arc, Epoch: keyRange.FeedEpoch, Since: keyRange.Since, Doubts: keyRange.Node.DoubtCount()}
+		r.Doubted = keyRange.Node.Doubts() || s.readsOneReplica(keyRange)
 		confirmed = append(confirmed, r)
 	}
 	return confirmed

@@ -91,7 +91,7 @@ func (t *turn) replyAndCommit(keys []*cell, announcement *commit) (err error) {
 	}
 	s.noteLogs(t.records)
 	if len(keys) > 0 {
-		reportWritten(s.Sink.Load(), t.records)
+		reportWritten(s.Sink.Load(), t.records, t.cells, 0)
 	}
 	results := t.resultsForRetries()
 	t.reply(t.out, nil)

@@ -24,6 +24,9 @@ func (v view) Now() time.Time { return v.server.Runtime.Now() }
 // Age returns the time since the first attempt of one of the programs that the Runner was given.
 func (v view) Age(program int) time.Duration { return v.jobs[program].age() }
 
+// Writer implements contract.OwnerTag.
+func (v view) Writer(program int) uint64 { return v.jobs[program].Writer }
+
 // Uint64 implements kv.Tag.
 func (v view) Uint64() uint64 { return v.server.Runtime.Uint64() }
 

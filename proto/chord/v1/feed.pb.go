@@ -28,6 +28,7 @@ type ReadFeedRequest struct {
 	Subject       int32                  `protobuf:"zigzag32,3,opt,name=subject,proto3" json:"subject,omitempty"`           // the Redis database whose written keys are wanted, or -1 for the events of all databases
 	WaitMs        uint32                 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the server may wait for a change
 	Confirm       bool                   `protobuf:"varint,5,opt,name=confirm,proto3" json:"confirm,omitempty"`             // requests the ranges and the neighbors
+	Urgent        bool                   `protobuf:"varint,6,opt,name=urgent,proto3" json:"urgent,omitempty"`               // a client waits for the confirmation, so the server need not look for expired keys first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -97,14 +98,22 @@ func (x *ReadFeedRequest) GetConfirm() bool {
 	return false
 }
 
+func (x *ReadFeedRequest) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
+	}
+	return false
+}
+
 type ReadFeedResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reader        uint64                 `protobuf:"fixed64,1,opt,name=reader,proto3" json:"reader,omitempty"` // if it differs from that of the request, changes may have been lost
 	Keys          [][]byte               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	Events        []byte                 `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"` // one byte for each key
-	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`    // further changes are waiting
-	Ranges        []*FeedRange           `protobuf:"bytes,5,rep,name=ranges,proto3" json:"ranges,omitempty"` // confirmed after the request arrived, and before the changes were read
-	Around        []string               `protobuf:"bytes,6,rep,name=around,proto3" json:"around,omitempty"` // the address that the server advertises, and then those of its neighbors
+	Events        []byte                 `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"`                                                                                // one byte for each key
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`                                                                                   // further changes are waiting
+	Ranges        []*FeedRange           `protobuf:"bytes,5,rep,name=ranges,proto3" json:"ranges,omitempty"`                                                                                // confirmed after the request arrived, and before the changes were read
+	Around        []string               `protobuf:"bytes,6,rep,name=around,proto3" json:"around,omitempty"`                                                                                // the address that the server advertises, and then those of its neighbors
+	Writers       map[uint32]uint64      `protobuf:"bytes,7,rep,name=writers,proto3" json:"writers,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"` // by the index in keys: the OpCall.writer that alone has made the change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,11 +190,18 @@ func (x *ReadFeedResponse) GetAround() []string {
 	return nil
 }
 
+func (x *ReadFeedResponse) GetWriters() map[uint32]uint64 {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
+}
+
 // FeedRange is a key range that the server owns.
 type FeedRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`     // of the ballot
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`     // of the latest election that may have changed keys without a report
 	Since         uint64                 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`     // when the server became the owner
 	Doubts        uint32                 `protobuf:"varint,4,opt,name=doubts,proto3" json:"doubts,omitempty"`   // counts the writes that have ended without a quorum
 	Doubted       bool                   `protobuf:"varint,5,opt,name=doubted,proto3" json:"doubted,omitempty"` // keys may change without a report
@@ -262,20 +278,25 @@ var File_chord_v1_feed_proto protoreflect.FileDescriptor
 
 const file_chord_v1_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x13chord/v1/feed.proto\x12\bchord.v1\x1a\x15chord/v1/common.proto\"\x92\x01\n" +
+	"\x13chord/v1/feed.proto\x12\bchord.v1\x1a\x15chord/v1/common.proto\"\xaa\x01\n" +
 	"\x0fReadFeedRequest\x12\x16\n" +
 	"\x06reader\x18\x01 \x01(\x06R\x06reader\x12\x1a\n" +
 	"\breceived\x18\x02 \x01(\x04R\breceived\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\x11R\asubject\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\rR\x06waitMs\x12\x18\n" +
-	"\aconfirm\x18\x05 \x01(\bR\aconfirm\"\xaf\x01\n" +
+	"\aconfirm\x18\x05 \x01(\bR\aconfirm\x12\x16\n" +
+	"\x06urgent\x18\x06 \x01(\bR\x06urgent\"\xae\x02\n" +
 	"\x10ReadFeedResponse\x12\x16\n" +
 	"\x06reader\x18\x01 \x01(\x06R\x06reader\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x16\n" +
 	"\x06events\x18\x03 \x01(\fR\x06events\x12\x12\n" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12+\n" +
 	"\x06ranges\x18\x05 \x03(\v2\x13.chord.v1.FeedRangeR\x06ranges\x12\x16\n" +
-	"\x06around\x18\x06 \x03(\tR\x06around\"\x8a\x01\n" +
+	"\x06around\x18\x06 \x03(\tR\x06around\x12A\n" +
+	"\awriters\x18\a \x03(\v2'.chord.v1.ReadFeedResponse.WritersEntryR\awriters\x1a:\n" +
+	"\fWritersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"\x8a\x01\n" +
 	"\tFeedRange\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -297,23 +318,25 @@ func file_chord_v1_feed_proto_rawDescGZIP() []byte {
 	return file_chord_v1_feed_proto_rawDescData
 }
 
-var file_chord_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_chord_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_chord_v1_feed_proto_goTypes = []any{
 	(*ReadFeedRequest)(nil),  // 0: chord.v1.ReadFeedRequest
 	(*ReadFeedResponse)(nil), // 1: chord.v1.ReadFeedResponse
 	(*FeedRange)(nil),        // 2: chord.v1.FeedRange
-	(*Arc)(nil),              // 3: chord.v1.Arc
+	nil,                      // 3: chord.v1.ReadFeedResponse.WritersEntry
+	(*Arc)(nil),              // 4: chord.v1.Arc
 }
 var file_chord_v1_feed_proto_depIdxs = []int32{
 	2, // 0: chord.v1.ReadFeedResponse.ranges:type_name -> chord.v1.FeedRange
-	3, // 1: chord.v1.FeedRange.arc:type_name -> chord.v1.Arc
-	0, // 2: chord.v1.FeedService.ReadFeed:input_type -> chord.v1.ReadFeedRequest
-	1, // 3: chord.v1.FeedService.ReadFeed:output_type -> chord.v1.ReadFeedResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: chord.v1.ReadFeedResponse.writers:type_name -> chord.v1.ReadFeedResponse.WritersEntry
+	4, // 2: chord.v1.FeedRange.arc:type_name -> chord.v1.Arc
+	0, // 3: chord.v1.FeedService.ReadFeed:input_type -> chord.v1.ReadFeedRequest
+	1, // 4: chord.v1.FeedService.ReadFeed:output_type -> chord.v1.ReadFeedResponse
+	4, // [4:5] is the sub-list for method output_type
+	3, // [3:4] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_feed_proto_init() }
@@ -328,7 +351,7 @@ func file_chord_v1_feed_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_feed_proto_rawDesc), len(file_chord_v1_feed_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1380,6 +1380,7 @@ type OpCall struct {
 	// field holds the user's key under which the large value is stored. The server verifies that the internal key belongs
 	// to the user's key, and then checks the token's permissions against the user's key. Older servers ignore the field.
 	LargeValueKey []byte `protobuf:"bytes,8,opt,name=large_value_key,json=largeValueKey,proto3" json:"large_value_key,omitempty"`
+	Writer        uint64 `protobuf:"fixed64,9,opt,name=writer,proto3" json:"writer,omitempty"` // identifies a Redis connection that tracks keys with NOLOOP; older servers ignore the field
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1483,6 +1484,13 @@ func (x *OpCall) GetLargeValueKey() []byte {
 		return x.LargeValueKey
 	}
 	return nil
+}
+
+func (x *OpCall) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
 }
 
 type isOpCall_Op interface {
@@ -1854,7 +1862,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	" \x01(\x06R\x06ticket\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
-	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xc2\x02\n" +
+	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xda\x02\n" +
 	"\x06OpCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\n" +
@@ -1865,7 +1873,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\v2\x17.chord.v1.ChangeRequestH\x00R\x06change\x12\x1f\n" +
 	"\vwant_served\x18\a \x01(\bR\n" +
 	"wantServed\x12&\n" +
-	"\x0flarge_value_key\x18\b \x01(\fR\rlargeValueKeyB\x04\n" +
+	"\x0flarge_value_key\x18\b \x01(\fR\rlargeValueKey\x12\x16\n" +
+	"\x06writer\x18\t \x01(\x06R\x06writerB\x04\n" +
 	"\x02op\"\x8f\x02\n" +
 	"\aOpReply\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12)\n" +

@@ -1132,6 +1132,12 @@ func (m *OpCall) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.Writer != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Writer))
+		i--
+		dAtA[i] = 0x49
+	}
 	if len(m.LargeValueKey) > 0 {
 		i -= len(m.LargeValueKey)
 		copy(dAtA[i:], m.LargeValueKey)
@@ -1952,6 +1958,9 @@ func (m *OpCall) SizeVT() (n int) {
 	l = len(m.LargeValueKey)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Writer != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5246,6 +5255,16 @@ func (m *OpCall) UnmarshalVT(dAtA []byte) error {
 				m.LargeValueKey = []byte{}
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Writer", wireType)
+			}
+			m.Writer = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Writer = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

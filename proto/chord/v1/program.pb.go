@@ -28,6 +28,7 @@ type RunRequest struct {
 	TimeoutMs     uint32                 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // as in OpCall
 	Size          uint32                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`                            // of the whole program
 	Data          []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	Writer        uint64                 `protobuf:"fixed64,5,opt,name=writer,proto3" json:"writer,omitempty"` // as in OpCall
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +89,13 @@ func (x *RunRequest) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *RunRequest) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
 }
 
 type ClaimRequest struct {
@@ -191,14 +199,15 @@ var File_chord_v1_program_proto protoreflect.FileDescriptor
 
 const file_chord_v1_program_proto_rawDesc = "" +
 	"\n" +
-	"\x16chord/v1/program.proto\x12\bchord.v1\x1a\x11chord/v1/kv.proto\"\x84\x01\n" +
+	"\x16chord/v1/program.proto\x12\bchord.v1\x1a\x11chord/v1/kv.proto\"\x9c\x01\n" +
 	"\n" +
 	"RunRequest\x12/\n" +
 	"\x06change\x18\x01 \x01(\v2\x17.chord.v1.ChangeRequestR\x06change\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\rR\x04size\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"&\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12\x16\n" +
+	"\x06writer\x18\x05 \x01(\x06R\x06writer\"&\n" +
 	"\fClaimRequest\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x06R\x06ticket\"7\n" +
 	"\rClaimResponse\x12\x12\n" +

@@ -43,9 +43,14 @@ type Follower struct {
 	starting context.Context
 	started  context.CancelFunc
 
+	// reporting is held from a change of the leases until the Handler knows of it. It is acquired before mu.
+	reporting sync.Mutex
+
 	mu      sync.Mutex
 	sources map[string]*source
 	leases  leases
+	syncs   uint64        // counts the calls of Sync
+	changed chan struct{} // closed when a lease is renewed or ends; nil unless Sync is waiting
 }
 
 // Follow starts a Follower. The caller must stop it, unless the server stops first.
@@ -79,15 +84,6 @@ func (f *Follower) Covers(place ring.ID) bool {
 	return l != nil && !l.Doubted
 }
 
-// PlaceOf returns the ring position of a key. It reports false while the server is in no ring.
-func (f *Follower) PlaceOf(key []byte) (ring.ID, bool) {
-	rule := f.server.Log.owner.Placement()
-	if rule == ring.Unplaced {
-		return ring.ID{}, false
-	}
-	return rule.Of(key), true
-}
-
 // Reads reports whether a server queues its changes for the Follower. A server of an earlier release never does.
 func (f *Follower) Reads(addr string) bool {
 	f.mu.Lock()
@@ -103,7 +99,7 @@ func (f *Follower) meet(addrs []string) {
 	for _, addr := range addrs {
 		s := f.sources[addr]
 		if s == nil {
-			s = &source{follower: f, addr: addr}
+			s = &source{follower: f, addr: addr, demanded: make(chan struct{}, 1)}
 			f.sources[addr] = s
 			f.server.Go(s.run)
 		}
@@ -127,22 +123,30 @@ func (f *Follower) noteCall(s *source, err error) (keep bool) {
 }
 
 // renew records a confirmation. The Handler has received all changes before it.
-func (f *Follower) renew(reader uint64, ranges []feed.Range, requested time.Time) {
+func (f *Follower) renew(s *source, ranges []feed.Range, requested time.Time) {
+	f.reporting.Lock()
+	defer f.reporting.Unlock()
 	var ended []ring.Arc
 	f.mu.Lock()
 	for _, r := range ranges {
-		ended = append(ended, f.leases.put(lease{r, reader, requested.Add(leaseTime)})...)
+		ended = append(ended, f.leases.put(lease{Range: r, source: s, reader: s.reader, ends: requested.Add(leaseTime), synced: s.syncs})...)
 	}
 	if f.starting.Err() == nil && f.leases.cover(f.subject.arc(f.server.Log.owner.Placement())) {
 		f.started()
 	}
+	f.wakeSyncs()
 	f.mu.Unlock()
 	f.lost(ended)
 }
 
 func (f *Follower) endLeases(match func(lease) bool) {
+	f.reporting.Lock()
+	defer f.reporting.Unlock()
 	f.mu.Lock()
 	ended := f.leases.remove(match)
+	if len(ended) > 0 {
+		f.wakeSyncs()
+	}
 	f.mu.Unlock()
 	f.lost(ended)
 }

@@ -20,12 +20,16 @@ import (
 type fakeOwner struct {
 	sink  atomic.Pointer[feed.Sink]
 	owned atomic.Pointer[feed.Range]
+
+	keepsExpired atomic.Bool
 }
 
 func (o *fakeOwner) SetSink(sink *feed.Sink) { o.sink.Store(sink) }
 func (*fakeOwner) Around() []string          { return []string{"local", "remote"} }
 func (*fakeOwner) Placement() ring.Placement { return ring.BySlot }
 func (*fakeOwner) MaxKeyBytes() int          { return 1 << 20 }
+
+func (o *fakeOwner) ReportExpired(context.Context, ring.Arc) bool { return !o.keepsExpired.Load() }
 
 func (o *fakeOwner) ConfirmOwned(context.Context, ring.Arc) []feed.Range {
 	if r := o.owned.Load(); r != nil {
@@ -117,7 +121,8 @@ func TestGaps(t *testing.T) {
 		"nothing":         {func(*pair) {}, false, false, true},
 		"silence":         {func(p *pair) { p.deaf.Store(true) }, true, false, false},
 		"no quorum":       {becomes(nil), true, false, false},
-		"reelection":      {becomes(&feed.Range{Epoch: 2}), true, false, true},
+		"no expiry":       {func(p *pair) { p.keepsExpired.Store(true) }, true, false, false},
+		"adopted records": {becomes(&feed.Range{Epoch: 2}), true, false, true},
 		"another owner":   {becomes(&feed.Range{Epoch: 3, Since: 1}), true, true, true},
 		"doubt":           {becomes(&feed.Range{Epoch: 1, Doubts: 1, Doubted: true}), true, false, false},
 		"settled doubt":   {becomes(&feed.Range{Epoch: 1, Doubts: 1}), true, false, true},
@@ -164,4 +169,30 @@ func TestRolledBackServerIsRarelyCalled(t *testing.T) {
 			t.Errorf("%d calls were denied, want 1", n)
 		}
 	})
+}
+
+// Sync needs no time on a healthy ring. Without a confirmation, it returns only after Handler.Lost.
+func TestSync(t *testing.T) {
+	for name, fault := range map[string]func(*pair){
+		"healthy":   nil,
+		"silence":   func(p *pair) { p.deaf.Store(true) },
+		"no quorum": func(p *pair) { p.owned.Store(nil) },
+		"doubt":     func(p *pair) { p.owned.Store(&feed.Range{Epoch: 1, Doubts: 1, Doubted: true}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, func(t *testing.T, p *pair) {
+				time.Sleep(heartbeat / 2) // a request is now waiting for changes
+				limit := time.Duration(0)
+				if fault != nil {
+					fault(p)
+					limit = leaseTime + leaseCheck
+				}
+				began := time.Now()
+				p.Sync([]ring.ID{{1}})
+				if took := time.Since(began); took > limit || p.wasLost.Load() != (fault != nil) {
+					t.Errorf("Sync took %v, want at most %v; lost: %v", took, limit, p.wasLost.Load())
+				}
+			})
+		})
+	}
 }

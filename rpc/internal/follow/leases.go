@@ -12,8 +12,13 @@ import (
 // neither writes nor elections. It only limits how long a Follower can miss changes without knowing it.
 type lease struct {
 	feed.Range
+	source *source
 	reader uint64
 	ends   time.Time
+
+	// These fields are values of Follower.syncs.
+	synced uint64 // when the latest confirmation was requested
+	wanted uint64 // of the latest call of Sync that has waited for the lease
 }
 
 // leases do not overlap, and are sorted by the ends of their key ranges.
@@ -38,7 +43,7 @@ func (ls leases) at(place ring.ID) *lease {
 // put extends a lease, or else adds it. It returns the key ranges of the leases that it replaces.
 func (ls *leases) put(next lease) (ended []ring.Arc) {
 	if l := ls.at(next.Arc.Through); l != nil && l.Range == next.Range && l.reader == next.reader {
-		l.ends = next.ends
+		l.ends, l.synced = next.ends, next.synced
 		return nil
 	}
 	ended = ls.remove(func(l lease) bool { return len(l.Arc.Overlap(next.Arc)) > 0 })

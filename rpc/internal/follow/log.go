@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -51,6 +52,8 @@ type reader struct {
 	wake     chan struct{}
 	lifetime *time.Timer
 
+	missesExpiry atomic.Bool // the latest call of ReportExpired has failed
+
 	received uint64 // the number of changes before those in the queue
 	queue    []feed.Change
 	bytes    int
@@ -69,7 +72,7 @@ func NewLog(addr string, owner feed.Owner) *Log { return &Log{addr: addr, owner:
 
 // ReadFeed implements FeedService.
 func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, error) {
-	r, err := l.advance(q)
+	r, wake, err := l.advance(q)
 	if err != nil {
 		return nil, err
 	}
@@ -78,29 +81,39 @@ func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv
 	}
 	response := &chordv1.ReadFeedResponse{Reader: r.id, Around: []string{l.addr}}
 	if q.GetConfirm() {
-		for _, owned := range l.owner.ConfirmOwned(ctx, r.subject.arc(l.owner.Placement())) {
+		arc := r.subject.arc(l.owner.Placement())
+		if !q.GetUrgent() {
+			works := l.owner.ReportExpired(ctx, arc)
+			r.missesExpiry.Store(!works)
+		}
+		for _, owned := range l.owner.ConfirmOwned(ctx, arc) {
 			response.Ranges = append(response.Ranges, &chordv1.FeedRange{
-				Arc: wire.ArcToProto(owned.Arc), Epoch: owned.Epoch, Since: owned.Since, Doubts: owned.Doubts, Doubted: owned.Doubted,
+				Arc: wire.ArcToProto(owned.Arc), Epoch: owned.Epoch, Since: owned.Since, Doubts: owned.Doubts,
+				Doubted: owned.Doubted || r.missesExpiry.Load(),
 			})
 		}
 		response.Around = append(response.Around, l.owner.Around()...)
 	}
-	pause(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, heartbeat), r.wake)
+	pause(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, heartbeat), wake)
 	return response, l.fill(response, r)
 }
 
-// advance returns the reader of a request, without the changes that it has received.
-func (l *Log) advance(q *chordv1.ReadFeedRequest) (*reader, error) {
+// advance returns the reader of a request, without the changes that it has received. wake ends the request's wait.
+func (l *Log) advance(q *chordv1.ReadFeedRequest) (r *reader, wake <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.readers, func(r *reader) bool { return r.id == q.GetReader() })
 	if i < 0 {
-		return l.open(Subject(q.GetSubject()))
+		r, err = l.open(Subject(q.GetSubject()))
+		if err != nil {
+			return nil, nil, err
+		}
+		return r, r.wake, nil
 	}
-	r := l.readers[i]
+	r = l.readers[i]
 	n := q.GetReceived() - r.received
 	if n > uint64(len(r.queue)) {
-		return nil, errLate
+		return nil, nil, errLate
 	}
 	for _, c := range r.queue[:n] {
 		l.charge(r, -sizeOf(c))
@@ -108,16 +121,15 @@ func (l *Log) advance(q *chordv1.ReadFeedRequest) (*reader, error) {
 	clear(r.queue[:n])
 	r.queue, r.received = r.queue[n:], q.GetReceived()
 	r.lifetime.Reset(readerLifetime)
-	select {
-	case <-r.wake: // it may be for a change that has been received
-	default:
-	}
+	// The Follower abandons a waiting call when it needs a confirmation. That call must end, and not take the next signal.
+	close(r.wake)
+	r.wake = make(chan struct{}, 1)
 	if len(r.queue) > 0 {
-		r.signal()
+		signal(r.wake)
 	} else {
 		r.queue = nil // frees the array after a burst
 	}
-	return r, nil
+	return r, r.wake, nil
 }
 
 // open adds a reader. The caller holds the lock.
@@ -134,7 +146,7 @@ func (l *Log) open(subject Subject) (*reader, error) {
 		defer l.mu.Unlock()
 		l.drop(r)
 	})
-	r.signal() // the caller must learn at once that it has a new reader
+	signal(r.wake) // the caller must learn at once that it has a new reader
 	l.readers = append(l.readers, r)
 	l.setSink()
 	return r, nil
@@ -182,7 +194,7 @@ func (l *Log) append(changes ...feed.Change) {
 			if r.subject == subject {
 				r.queue = append(r.queue, c)
 				l.charge(r, sizeOf(c))
-				r.signal()
+				signal(r.wake)
 			}
 		}
 		for l.bytes > maxQueuedBytes {
@@ -202,6 +214,12 @@ func (l *Log) fill(response *chordv1.ReadFeedResponse, r *reader) error {
 		c := r.queue[i]
 		response.Keys, response.Events = append(response.Keys, c.Key), append(response.Events, byte(c.Event))
 		size += sizeOf(c)
+		if c.Writer != 0 {
+			if response.Writers == nil {
+				response.Writers = make(map[uint32]uint64)
+			}
+			response.Writers[uint32(i)] = c.Writer
+		}
 	}
 	response.More = len(response.Keys) < len(r.queue)
 	return nil
@@ -213,10 +231,3 @@ func (l *Log) charge(r *reader, size int) {
 }
 
 func sizeOf(c feed.Change) int { return changeBytes + len(c.Key) }
-
-func (r *reader) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}

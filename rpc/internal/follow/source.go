@@ -17,6 +17,8 @@ const (
 	// batchPause follows a response with changes, so that a busy owner sends many changes at a time.
 	batchPause = 2 * time.Millisecond
 	retryPause = heartbeat / 2
+	// electionPause follows a confirmation that has omitted a range for which Sync waits, as during an election.
+	electionPause = 5 * time.Millisecond
 	// maxRetryPause is for a server that has never responded, which probably runs an earlier release.
 	maxRetryPause = 4 * time.Second
 	// deniedPause is for an earlier release in an encrypted ring, which records each call in its audit log.
@@ -30,15 +32,19 @@ const (
 // for one server would repeat its events, and keep ending each other's leases.
 var errWrongServer = errors.New("another server has responded")
 
+var errAbandoned = errors.New("the request was abandoned")
+
 // source reads the Log of one server.
 type source struct {
 	follower         *Follower
 	addr             string
-	named, responded time.Time // protected by Follower.mu
+	named, responded time.Time     // protected by Follower.mu
+	demanded         chan struct{} // ready when Sync waits for this source
 
 	reader, received uint64
 	behind           bool         // the latest response has not emptied the queue
-	confirmed        time.Time    // when the latest confirmation was requested
+	syncs            uint64       // Follower.syncs before the latest request
+	confirmed        time.Time    // when the latest periodic confirmation was requested
 	owned            []feed.Range // that have been confirmed to this reader
 	unknown          time.Time    // when feed.Unknown arrived; zero once that has been reported
 }
@@ -47,11 +53,12 @@ func (s *source) run() {
 	f, retry := s.follower, retryPause
 	// Bound: the loop ends with the Follower, or when the ring has forgotten the server.
 	for f.life.Err() == nil {
+		q := s.nextRequest()
 		requested := time.Now()
-		q := &chordv1.ReadFeedRequest{Reader: s.reader, Received: s.received, Subject: int32(f.subject)}
-		q.WaitMs = uint32(max(s.confirmed.Add(heartbeat).Sub(requested), 0).Milliseconds())
-		q.Confirm = q.WaitMs == 0 && !s.behind
-		response, ranges, err := s.call(q)
+		response, ranges, err := s.callUnlessDemanded(q)
+		if errors.Is(err, errAbandoned) {
+			continue
+		}
 		if keep := f.noteCall(s, err); !keep || f.life.Err() != nil {
 			return
 		}
@@ -75,17 +82,58 @@ func (s *source) run() {
 			continue // a confirmation counts only together with all changes before it
 		}
 		if q.Confirm {
-			s.confirmed = requested
+			if !q.Urgent {
+				s.confirmed = requested
+			}
 			if gap := s.noteOwned(ranges); gap {
 				f.resumed()
 			}
-			f.renew(s.reader, ranges, requested)
+			f.renew(s, ranges, requested)
 			f.meet(response.GetAround())
 		}
-		if len(response.GetKeys()) > 0 {
-			pause(f.life, batchPause, nil)
+		if len(response.GetKeys()) > 0 || q.Urgent {
+			pause(f.life, batchPause, s.demanded)
 		}
 	}
+}
+
+// nextRequest returns a request that either asks for a confirmation, or waits for changes until one is due.
+func (s *source) nextRequest() *chordv1.ReadFeedRequest {
+	f := s.follower
+	syncs, waiting, overdue := f.demands(s)
+	if overdue && !s.behind {
+		pause(f.life, electionPause, nil)
+	}
+	s.syncs = syncs
+	q := &chordv1.ReadFeedRequest{Reader: s.reader, Received: s.received, Subject: int32(f.subject)}
+	q.WaitMs = uint32(max(time.Until(s.confirmed.Add(heartbeat)), 0).Milliseconds())
+	if waiting && q.WaitMs > 0 {
+		q.WaitMs, q.Urgent = 0, true
+	}
+	q.Confirm = q.WaitMs == 0 && !s.behind
+	return q
+}
+
+// callUnlessDemanded is like call, but abandons a request that waits for changes as soon as Sync needs the source. The
+// changes stay in the queue, as after any lost response. Canceling the RPC would count as a failure in the metrics.
+func (s *source) callUnlessDemanded(q *chordv1.ReadFeedRequest) (*chordv1.ReadFeedResponse, []feed.Range, error) {
+	if q.WaitMs == 0 {
+		return s.call(q)
+	}
+	var response *chordv1.ReadFeedResponse
+	done := make(chan error, 1)
+	s.follower.server.Go(func() {
+		var err error
+		response, _, err = s.call(q)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return response, nil, err
+	case <-s.demanded:
+	case <-s.follower.life.Done():
+	}
+	return nil, nil, errAbandoned
 }
 
 // call sends a request, and checks the response.
@@ -124,7 +172,7 @@ func (s *source) receive(response *chordv1.ReadFeedResponse) {
 	}
 	changes := make([]feed.Change, len(response.GetKeys()))
 	for i, key := range response.GetKeys() {
-		changes[i] = feed.Change{Key: key, Event: feed.Event(response.GetEvents()[i])}
+		changes[i] = feed.Change{Key: key, Event: feed.Event(response.GetEvents()[i]), Writer: response.GetWriters()[uint32(i)]}
 		if changes[i].Event == feed.Unknown && s.unknown.IsZero() {
 			s.unknown = time.Now()
 		}

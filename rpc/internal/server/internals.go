@@ -3,7 +3,9 @@ package server
 import (
 	"github.com/chordkv/chord/internal/base/connlimit"
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/restoring"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/self"
 )
 
 // Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
@@ -19,3 +21,6 @@ func (i internals) EnableScripts() { chordv1.RegisterScriptServiceServer(i.s.grp
 
 // SetScripts gives ScriptService the server's script cache.
 func (i internals) SetScripts(cache chordv1.ScriptServiceServer) { i.s.scripts.cache.Store(&cache) }
+
+// Fence returns the state of the ring's restore, or nil if the server cannot restore a snapshot.
+func (i internals) Fence() *restoring.Fence { return self.FenceOf(i.s.local) }

@@ -52,6 +52,7 @@ func (p programService) Run(stream chordv1.ProgramService_RunServer) error {
 	if op.Value, err = wire.JoinParts(first, stream.Recv); err != nil {
 		return err
 	}
+	op.Writer = first.GetWriter()
 	m, err := p.s.change(ctx, op, first.GetChange().GetDirect(), false)
 	if err != nil {
 		return err

@@ -3,11 +3,13 @@ package tracking
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/follow"
 )
 
@@ -22,36 +24,50 @@ type Client struct {
 	table   *Table
 	tell    func(messages []byte)
 	follows census.Set
+	id      uint64 // never 0
 
 	// These fields are protected by Table.mu.
-	keys   map[*entry]uint64 // the run that has last read each key
-	peak   int               // the largest size of that map
+	keys   map[*entry]read // the latest read of each key
+	tags   map[tag]tagUse  // of those keys
+	peak   int             // the largest size of keys
 	unsent []byte
 
 	// Replied must not wait for Table.mu. An event loop calls it while it holds the locks of other connections, and the
 	// holder of Table.mu may be writing to those.
 	mu       sync.Mutex
-	run      uint64 // counts the groups of commands whose replies have been sent
-	repeat   []byte // the messages about keys of the current run
-	replying bool   // between Replying and Replied
+	run      uint64            // counts the groups of commands whose replies have been sent
+	repeat   []repetition      // the messages about keys of the current run
+	replying bool              // between Replying and Replied
+	unsynced map[int][]ring.ID // by database: the ring positions that Sync must wait for
 }
 
 // NewClient returns a client without keys, which the caller must close. tell sends push messages without blocking. It
 // may keep them, but must not modify them.
-func (t *Table) NewClient(tell func(messages []byte)) *Client { return &Client{table: t, tell: tell} }
+func (t *Table) NewClient(tell func(messages []byte)) *Client {
+	return &Client{table: t, tell: tell, id: rand.Uint64() | 1}
+}
+
+// Writer returns the kv.Op.Writer for the writes that must not invalidate this client's keys. Those keys stay tracked.
+func (c *Client) Writer() uint64 { return c.id }
 
 // Follows reports whether Track can be called for a database without blocking.
 func (c *Client) Follows(db int) bool { return c.follows&census.Database(db) != 0 }
 
-// Track must be called before a stored key is read from a quorum. The first call for a database may wait for a second.
-func (c *Client) Track(db int, key []byte) {
+// Follow starts to read the changes of a database. The first call for a database may wait for a second.
+func (c *Client) Follow(db int) {
 	if !c.Follows(db) {
 		c.follows |= census.Database(db)
 		c.table.acquire(db).Await()
 	}
+}
+
+// Track must be called before a stored key is read from a quorum, and calls Follow. reply is the index of the read's
+// reply among those of the current run.
+func (c *Client) Track(db int, key []byte, reply int) {
+	c.Follow(db)
 	c.table.mu.Lock()
 	defer c.table.unlock()
-	c.table.add(c, db, key)
+	c.table.add(c, db, key, reply)
 }
 
 // Invalidate removes a stored key from this client's cache, if it is there.
@@ -62,6 +78,20 @@ func (c *Client) Invalidate(key []byte) {
 	if _, holds := c.keys[e]; holds {
 		c.invalidate(e)
 	}
+}
+
+// InvalidateShared is like Invalidate, but also sends the message if this client has not read the key, because the
+// connections of a pool may share one cache.
+func (c *Client) InvalidateShared(db int, key []byte) {
+	c.table.mu.Lock()
+	defer c.table.unlock()
+	e := c.table.entries[string(key)]
+	if _, holds := c.keys[e]; holds {
+		c.invalidate(e)
+		return
+	}
+	name := key[len(keyspace.DatabasePrefix(db)):]
+	c.enqueue(fmt.Sprintf(invalidateKey, len(name), name))
 }
 
 // InvalidateAll empties this client's cache.
@@ -78,32 +108,11 @@ func (c *Client) Untracked(names [][]byte, complete bool) {
 	defer c.table.unlock()
 	if !complete {
 		c.forget()
-		c.queue(invalidateAll, c.run)
+		c.queue(invalidateAll, read{c.run, lastReply})
 		return
 	}
 	for _, name := range names {
-		c.queue(fmt.Sprintf(invalidateKey, len(name), name), c.run)
-	}
-}
-
-// Replying says that replies are about to be sent. Until Replied, messages about their keys wait. Otherwise a write that
-// the client makes in response could be reported twice.
-func (c *Client) Replying() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.replying = true
-}
-
-// Replied must be called after replies have been sent. all says that no tracked read is still waiting for its reply.
-func (c *Client) Replied(all bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.replying = false
-	if len(c.repeat) > 0 {
-		c.tell(c.repeat)
-	}
-	if all {
-		c.run, c.repeat = c.run+1, nil
+		c.queue(fmt.Sprintf(invalidateKey, len(name), name), read{c.run, lastReply})
 	}
 }
 
@@ -126,11 +135,11 @@ func (c *Client) Close() {
 
 // The caller of the remaining methods holds Table.mu.
 
-func (c *Client) hold(e *entry) {
+func (c *Client) hold(e *entry, reply int) {
 	if c.keys == nil {
-		c.keys = make(map[*entry]uint64)
+		c.keys = make(map[*entry]read)
 	}
-	c.keys[e] = c.run
+	c.keys[e] = read{c.run, reply}
 	c.peak = max(c.peak, len(c.keys))
 }
 
@@ -141,6 +150,7 @@ func (c *Client) invalidate(e *entry) {
 	delete(c.keys, e)
 	if len(c.keys) < c.peak/4 { // otherwise each client could keep a map as large as the whole table
 		c.keys, c.peak = maps.Collect(maps.All(c.keys)), len(c.keys)
+		c.tags = maps.Collect(maps.All(c.tags))
 	}
 }
 
@@ -151,27 +161,34 @@ func (c *Client) invalidateAll() {
 	}
 }
 
-// forget drops all keys, and returns the latest run that has read one.
-func (c *Client) forget() (latest uint64) {
-	for e, run := range c.keys {
+// forget drops all keys, and returns the latest read of any of them.
+func (c *Client) forget() (latest read) {
+	for e, r := range c.keys {
 		c.table.removeHolder(e, c)
-		latest = max(latest, run)
+		if r.run > latest.run || r.run == latest.run && r.reply > latest.reply {
+			latest = r
+		}
 	}
-	c.keys, c.peak = nil, 0
+	c.keys, c.tags, c.peak = nil, nil, 0
 	return latest
 }
 
 // queue adds a message about keys that a run has read. The message does not wait for the replies of that run, which can
 // take seconds, because the client may still hold a value from an earlier one.
-func (c *Client) queue(message string, run uint64) {
+func (c *Client) queue(message string, r read) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if run == c.run {
-		c.repeat = append(c.repeat, message...)
+	if r.run == c.run {
+		c.repeat = append(c.repeat, repetition{r.reply, message})
 		if c.replying {
 			return
 		}
 	}
+	c.enqueue(message)
+}
+
+// enqueue adds a message that Table.unlock sends.
+func (c *Client) enqueue(message string) {
 	if len(c.unsent) == 0 {
 		c.table.told = append(c.table.told, c)
 	}

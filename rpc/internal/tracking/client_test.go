@@ -7,8 +7,8 @@ func TestInvalidationBesideReplyIsSentOnce(t *testing.T) {
 	var sent string
 	table := new(Table)
 	c := table.NewClient(func(messages []byte) { sent += string(messages) })
-	c.hold(&entry{key: "k", holders: []*Client{c}})
-	c.Replying()
+	c.hold(&entry{key: "k", holders: []*Client{c}}, 0)
+	c.Replying(nil, nil)
 	c.InvalidateAll()
 	sent += "reply"
 	c.Replied(true)

@@ -13,8 +13,9 @@ import (
 
 const (
 	defaultMaxBytes = 64 << 20
-	entryBytes      = 160 // the memory of a key besides its name
-	holderBytes     = 64  // the memory for each client that has cached a key
+	entryBytes      = 176 // the memory of a key besides its name
+	holderBytes     = 80  // the memory for each client that has cached a key
+	tagBytes        = 96  // the memory for each hash tag in which a client has cached keys
 )
 
 // Table holds the tracked keys of a server's clients. It is safe for concurrent use.
@@ -40,6 +41,8 @@ type entry struct {
 	key     string // with the prefix of its database
 	db      int
 	place   ring.ID
+	tagged  bool
+	tag     tag
 	holders []*Client
 }
 
@@ -81,7 +84,11 @@ func (t *Table) changed(changes []feed.Change) {
 	defer t.unlock()
 	for _, c := range changes {
 		if e := t.entries[string(c.Key)]; e != nil {
-			t.invalidate(e)
+			for i := len(e.holders) - 1; i >= 0; i-- { // backward, because an invalidation removes its holder
+				if holder := e.holders[i]; holder.id != c.Writer {
+					holder.invalidate(e)
+				}
+			}
 		}
 	}
 }
@@ -103,24 +110,28 @@ func (t *Table) lost(db int, arcs []ring.Arc) {
 // The caller of the remaining methods holds the lock.
 
 // add records that a client is about to read a key.
-func (t *Table) add(c *Client, db int, key []byte) {
+func (t *Table) add(c *Client, db int, key []byte, reply int) {
 	follower := t.databases[db].follower
-	e, placed := t.entries[string(key)], true
+	e, rule := t.entries[string(key)], t.Server.Placement()
 	if e == nil {
 		if t.entries == nil {
 			t.entries = make(map[string]*entry)
 		}
 		e = &entry{key: string(key), db: db}
-		e.place, placed = follower.PlaceOf(key)
+		if rule != ring.Unplaced {
+			e.place = rule.Of(key)
+		}
+		e.tag, e.tagged = tagOf(rule, db, key)
 		t.entries[e.key] = e
 		t.bytes += entryBytes + len(key)
 	}
 	if _, holds := c.keys[e]; !holds {
 		e.holders = append(e.holders, c)
 		t.bytes += holderBytes
+		c.countTag(e, 1)
 	}
-	c.hold(e)
-	if !placed || !follower.Covers(e.place) {
+	c.hold(e, reply)
+	if rule == ring.Unplaced || !follower.Covers(e.place) {
 		t.invalidate(e)
 	}
 	for t.bytes > cmp.Or(t.MaxBytes, defaultMaxBytes) {
@@ -144,6 +155,7 @@ func (t *Table) removeHolder(e *entry, c *Client) {
 	e.holders[i] = e.holders[last]
 	e.holders = slices.Delete(e.holders, last, last+1)
 	t.bytes -= holderBytes
+	c.countTag(e, -1)
 	switch {
 	case last == 0:
 		delete(t.entries, e.key)

@@ -40,7 +40,7 @@ func CheckProgramSize(size int) error {
 // FirstPart returns the first message of ProgramService.Run, without data.
 func (c *OpCall) FirstPart() *chordv1.RunRequest {
 	op := &c.Op
-	return &chordv1.RunRequest{TimeoutMs: c.Timeout, Size: uint32(len(op.Value)), Change: &chordv1.ChangeRequest{
+	return &chordv1.RunRequest{TimeoutMs: c.Timeout, Size: uint32(len(op.Value)), Writer: op.Writer, Change: &chordv1.ChangeRequest{
 		Kind: chordv1.ChangeKind_CHANGE_KIND_PROGRAM, Key: op.Key, Level: levelToProto(op.Level), Direct: c.Direct,
 		Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age), Floor: op.Floor,
 		DeadlineMs: op.Deadline, IssuedMs: op.Issued,

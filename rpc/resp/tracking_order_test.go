@@ -1,0 +1,191 @@
+package resp
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/node"
+)
+
+// inBothDatabases runs a test for a tracking client on each of three servers, in an ordinary and in a single-shard
+// database, which is empty. The other client uses the next server.
+func inBothDatabases(t *testing.T, mode string, test func(c, other listener)) {
+	inBubble(t, func(t *testing.T) {
+		enter := openAll(t, startRing(t, 3))
+		for i := range enter {
+			for _, db := range []int{i, 16 + i} {
+				c, other := enter[i]().tracking(mode), enter[(i+1)%len(enter)]()
+				c.say(fmt.Sprint("select ", db), "+OK")
+				other.say(fmt.Sprint("select ", db), "+OK")
+				test(c, other)
+				c.Close()
+			}
+		}
+	})
+}
+
+// delayFeed makes the feed pause, as it does after each batch. No virtual time passes while commands run, so their
+// replies would then overtake it.
+func (c listener) delayFeed() {
+	c.t.Helper()
+	time.Sleep(10 * time.Millisecond)
+	c.say("set {t}unrelated v", "+OK")
+	synctest.Wait()
+}
+
+// Specification: "Within one hash tag or single-shard database, invalidations precede later replies."
+func TestInvalidationsPrecedeLaterReplies(t *testing.T) {
+	inBothDatabases(t, "", func(c, other listener) {
+		other.say("set {t}n 0\r\nrpush {t}tokens x", "+OK :1")
+		time.Sleep(time.Second)
+		for _, later := range [][2]string{
+			{"set {t}lock v nx", "+OK"},
+			{"set {t}lock v nx", "_"},
+			{"get {t}flag", "_"},
+			{"watch {t}n\r\nunwatch", "+OK +OK"},
+			{"multi\r\ndel {t}lock\r\nexec", "+OK +QUEUED *1 :1"},
+			{`eval "return 1" 1 {t}lock`, ":1"},
+			{"blpop {t}tokens 0", "*2 $9 {t}tokens $1 x"},
+		} {
+			c.say("exists {t}n", ":1")
+			other.delayFeed()
+			other.say("set {t}n 1", "+OK")
+			c.say(later[0], invalidated("{t}n")+" "+later[1])
+		}
+
+		c.say("exists {t}n", ":1")
+		other.delayFeed()
+		other.say("set {t}n 1", "+OK")
+		c.say("watch {t}guard", invalidated("{t}guard")+" "+invalidated("{t}n")+" +OK")
+
+		c.say("exists {t}n\r\nblpop {t}tokens 0", ":1")
+		other.delayFeed()
+		other.say("set {t}n 2", "+OK")
+		other.say("rpush {t}tokens y", ":1")
+		c.hears("a blocked pop", invalidated("{t}n")+" *2 $9 {t}tokens $1 y")
+	})
+}
+
+func TestWatchInvalidatesKeyWithoutTag(t *testing.T) {
+	inBothDatabases(t, "noloop", func(c, _ listener) {
+		c.say("get n", "_")
+		c.say("watch n", invalidated("n")+" +OK")
+		c.say("watch n", invalidated("n")+" +OK") // another connection of a pool may have cached it
+	})
+}
+
+// The feed of a server that is cut off reports nothing, although its successor accepts writes.
+func TestInvalidationsPrecedeRepliesAfterFailover(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startPartitionedRing(t, 3)
+		enter := openAll(t, r.servers)
+		stored, err := r.servers[0].Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte("{t}n"), Value: []byte("0")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		owner := slices.IndexFunc(r.servers, func(p *doortest.Process) bool { return p.Core.Addr() == stored.Owner.Addr })
+		c := enter[(owner+1)%3]().tracking("")
+		c.say("get {t}n", "$1 0")
+		r.cut.Store(new(func(low, high int) bool { return low == owner || high == owner }))
+		defer time.Sleep(time.Minute) // lets the blocked dials end
+		defer r.cut.Store(nil)
+		// The other two replicas can answer this read at once, but nobody can vouch for the cached key.
+		c.say("get {t}flag", allInvalidated+" _")
+	})
+}
+
+func TestCommandsThatChangeNothingInvalidateNothing(t *testing.T) {
+	inBothDatabases(t, "", func(c, other listener) {
+		other.say("set {t}k v\r\nsadd {t}s m", "+OK :1")
+		time.Sleep(time.Second)
+		c.say("exists {t}k {t}s {t}none", ":2")
+		for _, step := range [][2]string{
+			{"setnx {t}k w", ":0"},
+			{"del {t}none", ":0"},
+			{"unlink {t}none {t}other", ":0"},
+			{"expire {t}none 5", ":0"},
+			{"persist {t}k", ":0"},
+			{"getex {t}k", "$1 v"},
+			{"getex {t}k persist", "$1 v"},
+			{"delex {t}k ifeq w", ":0"},
+			{"incr {t}k", "-ERR value is not an integer or out of range"},
+			{"sadd {t}s m", ":0"},
+			{"srem {t}s x", ":0"},
+			{"renamenx {t}k {t}s", ":0"},
+			{"sinterstore {t}none {t}other", ":0"},
+			{`eval "return redis.call('setnx', KEYS[1], 'w')" 1 {t}k`, ":0"},
+			{"copy {t}k {t}copy replace", ":1"},
+		} {
+			other.say(step[0], step[1])
+			c.say(step[0], step[1])
+		}
+		c.hearsNothing()
+	})
+}
+
+func TestNoLoop(t *testing.T) {
+	inBothDatabases(t, "optout noloop", func(c, other listener) {
+		c.say("mget {t}a {t}b", "*2 _ _")
+		for _, step := range [][2]string{
+			{"set {t}a 1", "+OK"},
+			{"incr {t}a", ":2"},
+			{"del {t}a", ":1"},
+			{"rpush {t}a x", ":1"},
+			{"rename {t}a {t}b", "+OK"},
+			{"multi\r\nset {t}a 1\r\ndel {t}b\r\nexec", "+OK +QUEUED +QUEUED *2 +OK :1"},
+			{`eval "return redis.call('pexpire', KEYS[1], 90000)" 1 {t}a`, ":1"},
+		} {
+			c.say(step[0], step[1])
+		}
+		c.hearsNothing()
+		c.say(`eval "return redis.call('del', KEYS[1])" 1 {t}a`, invalidated("{t}a")+" :1 "+invalidated("{t}a"))
+
+		other.tracking("noloop").say("get {t}b", "_")
+		c.say("set {t}b 1", "+OK")
+		other.hears("a write with NOLOOP", invalidated("{t}b"))
+		other.say("del {t}b", ":1")
+		c.hears("another client's write", invalidated("{t}b"))
+	})
+}
+
+// Writes that wait for the owner together share a record, which must not count as the write of either client alone.
+func TestNoLoopWithSharedCommit(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		enter := openAll(t, startSlowRing(t, 3, 10*time.Millisecond))[0]
+		for _, writes := range [][2]string{{"set {t}x v", "set {t}k v"}, {"hmset {t}y f v", "hmset {t}h f v"}} {
+			key := strings.Fields(writes[1])[1]
+			clients := []listener{enter().tracking("noloop"), enter().tracking("noloop")}
+			for _, c := range clients {
+				c.say("exists "+key, ":0")
+			}
+			fmt.Fprintf(enter(), "%s\r\n", writes[0]) // occupies the tag's queue
+			for _, c := range clients {
+				time.Sleep(time.Millisecond)
+				fmt.Fprintf(c, "%s\r\n", writes[1])
+			}
+			for _, c := range clients {
+				c.hears(writes[1], invalidated(key)+" +OK")
+			}
+		}
+	})
+}
+
+// The owner rewrites the head of a large collection when it removes the log, some time after the last change.
+func TestCheckpointInvalidatesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		enter := openAll(t, []*doortest.Process{doortest.New(t)})[0]
+		c, writer := enter().tracking(""), enter()
+		writer.say(`eval "for i = 1, 5000 do redis.call('hset', KEYS[1], i, string.rep('v', 100)) end return 1" 1 h`, ":1")
+		for i := range 50 {
+			writer.say(fmt.Sprint("hset h 1 ", i), ":0")
+		}
+		c.say("hlen h", ":5000")
+		time.Sleep(time.Minute)
+		c.hearsNothing()
+	})
+}
