@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"time"
 
@@ -120,7 +121,7 @@ const unreplicated = 1
 // writes too, which may have had other owners or fewer acknowledgments.
 func (s *session) noteAcks(acks int) {
 	if s.fewestAcks == 0 || acks < int(s.fewestAcks) {
-		s.fewestAcks = int16(acks)
+		s.fewestAcks = uint8(min(acks, math.MaxUint8))
 	}
 	s.acks = s.fewestAcks
 }

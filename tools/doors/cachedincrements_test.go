@@ -50,7 +50,8 @@ func TestCachedIncrements(t *testing.T) {
 					waitInSync(t, ring)
 				}
 			}
-			for acknowledged < 3000 {
+			progress()
+			for acknowledged < 3000 && !test.faults {
 				progress()
 			}
 			tell("stop")

@@ -11,8 +11,12 @@ import (
 	"github.com/chordkv/chord/tools/doors/servers"
 )
 
-// claim creates a consumer before it runs a command, because servers do not replicate a consumer that claims nothing.
-const claim = "eval redis.call('xgroup','createconsumer',KEYS[1],ARGV[2],ARGV[3]);redis.call(ARGV[1],KEYS[1],unpack(ARGV,2)) 1 X "
+// These scripts create their consumer first, because some servers do not replicate a consumer that gets no entry.
+const (
+	withConsumer = "eval redis.call('xgroup','createconsumer',KEYS[1],ARGV[2],ARGV[3]);"
+	claim        = withConsumer + "redis.call(ARGV[1],KEYS[1],unpack(ARGV,2)) 1 X "
+	readGroup    = withConsumer + "redis.call(ARGV[1],'group',ARGV[2],ARGV[3],'count',2,'streams',KEYS[1],'>') 1 X xreadgroup N E"
+)
 
 // rewrittenCommands add the options that change how a command is replicated. runRandom explains the notation.
 var rewrittenCommands = strings.Split(strings.ReplaceAll(`xadd X maxlen ~ 5 limit 3 I E E|xadd X nomkstream minid ~ O I E E
@@ -44,6 +48,7 @@ func TestReplicationStreams(t *testing.T) {
 			}
 			m.control.do("FLUSHALL")
 			supported := slices.DeleteFunc(slices.Concat(snapshotCommands, rewrittenCommands), func(c string) bool { return strings.HasPrefix(c, "move ") })
+			supported[slices.Index(supported, "xreadgroup group N E count 2 streams X >")] = readGroup
 			runRandom(t, m.source, rand.New(rand.NewPCG(*firstSeed, 6)), 3000, supported)
 			m.forward(t)
 			sameContents(t, m.target, m.source)
