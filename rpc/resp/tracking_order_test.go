@@ -128,6 +128,19 @@ func TestCommandsThatChangeNothingInvalidateNothing(t *testing.T) {
 	})
 }
 
+// The delete of a Go client writes a tombstone even if the key is missing.
+func TestNeedlessTombstoneInvalidatesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		c := open(t, p, Config{Channels: p.Channels})().tracking("")
+		c.say("get k", "_")
+		if _, err := p.Do(t.Context(), node.Op{Kind: node.OpDelete, Key: []byte("k")}); err != nil {
+			t.Fatal(err)
+		}
+		c.hearsNothing()
+	})
+}
+
 func TestNoLoop(t *testing.T) {
 	inBothDatabases(t, "optout noloop", func(c, other listener) {
 		c.say("mget {t}a {t}b", "*2 _ _")
