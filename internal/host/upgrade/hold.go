@@ -50,10 +50,14 @@ func (t *Tracker) hold(ctx context.Context) error {
 		err = t.raise(step.NextOf(dataformat.Current, dataformat.Held))
 	}
 	t.saving.Unlock()
-	if err == nil {
-		t.exchangeSteps(ctx, reached) // the hold must outlive this server
+	if err != nil {
+		return err
 	}
-	return err
+	told := t.exchangeSteps(ctx, reached) // the hold must outlive this server
+	if got, all := 1+len(told), 1+len(members); 2*got <= all {
+		return fmt.Errorf("only %d of %d servers have learned of the hold so far; keep this server running until the others report it", got, all)
+	}
+	return nil
 }
 
 // exchangeSteps performs handshakes, which leave both sides with the later step. It returns the addresses of the members
