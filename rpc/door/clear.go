@@ -36,6 +36,11 @@ func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 
 // ClearRanges is like [Keys.Clear], but visits only the given key ranges.
 func (k *Keys) ClearRanges(ctx context.Context, arcs []ring.Arc, match func(key []byte) bool) error {
+	return k.ClearRangesAcked(ctx, arcs, match, func(int) {})
+}
+
+// ClearRangesAcked is like [Keys.ClearRanges], and calls acked with the [node.Result.Acks] of each deletion in turn.
+func (k *Keys) ClearRangesAcked(ctx context.Context, arcs []ring.Arc, match func(key []byte) bool, acked func(replicas int)) error {
 	began := time.Now()
 	if k.clearing != nil { // nil if k does not come from NewKeys
 		select {
@@ -63,6 +68,7 @@ func (k *Keys) ClearRanges(ctx context.Context, arcs []ring.Arc, match func(key 
 			if a.Err != nil {
 				return a.Err
 			}
+			acked(a.Result.Acks)
 		}
 		batch = nil
 		return nil

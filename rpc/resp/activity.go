@@ -16,7 +16,7 @@ import (
 func (s *session) finish(cmd *command, args [][]byte, took time.Duration, how door.Failure, reply []byte) {
 	s.door.stats.count(cmd, took, how, reply)
 	if isErrorReply(reply) && cmd.countsAsWrite() {
-		s.acks = unreplicated
+		s.noteFailedWrite(how, reply)
 	}
 	now := time.Now()
 	batch := s.door.activity.Finished(activity.Redis, activity.One(cmd.countsAsWrite(), isErrorReply(reply)), took, now)

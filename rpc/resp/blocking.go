@@ -28,6 +28,7 @@ type blockedCommand struct {
 	began   time.Time
 	arrived moment        // before the first attempt
 	busy    time.Duration // spent on attempts, as opposed to waiting
+	acks    fewestAcks    // of its attempts, which another session may make
 
 	together bool       // it has several keys, and one program can use them all
 	claimed  bool       // its first attempt has made a claim on each key that had no waiting clients
@@ -98,6 +99,9 @@ func (s *session) replyToBlocked(c *blockedCommand, reply []byte, err error) {
 		s.Append(reply)
 	default:
 		s.NullArray()
+	}
+	if c.cmd.countsAsWrite() {
+		s.noteAcks(int(c.acks))
 	}
 	s.finish(c.cmd, c.args, c.busy, door.FailureOf(err), s.Out)
 	s.endReply(0)
@@ -321,6 +325,9 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	for i, c := range commands {
 		if i == 0 || c != commands[i-1] { // a command may have several steps
 			c.busy += time.Since(began)
+		}
+		if g.err == nil && g.result.Modified {
+			c.acks.add(g.acks)
 		}
 		if c.Move != nil && g.err == nil && len(g.result.Replies[i]) > 0 {
 			s.door.waitQueues.noteMove(c)

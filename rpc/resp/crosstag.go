@@ -39,7 +39,10 @@ func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
 		if put.Key = key; !replace {
 			put.If = node.IfAbsent
 		}
-		_, err := s.door.keys.Do(ctx, put)
+		r, err := s.door.keys.Do(ctx, put)
+		if err == nil {
+			s.noteAcks(r.Acks)
+		}
 		return err
 	})
 	if err != nil && door.FailureOf(err) != door.Refused {

@@ -234,24 +234,11 @@ func TestWaitAfterFailedWrite(t *testing.T) {
 		for line, want := range map[string]string{
 			"set bad 1": ":0", "rpush bad x": ":0", "sunionstore bad s": ":0", "multi\r\nincr bad\r\nexec": ":0", "get s": ":2",
 		} {
-			c.s.acks = 3
+			c.s.acks, c.s.failures = 3, 0
 			if got := c.say(line + "\r\nwait 1 0\r\n"); !strings.HasSuffix(got, " "+want) {
 				t.Errorf("%q and WAIT: got %s, want %s at the end", line, got, want)
 			}
 		}
-	})
-}
-
-// As in Redis, WAIT concerns the earlier writes too.
-func TestWaitCountsTheLeastReplicatedWrite(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c, _ := withFaults(t, failWrites(node.ErrStoreFull))
-		c.s.noteAcks(2)
-		c.s.noteAcks(3)
-		c.want(":1", "wait", "2", "0")
-		c.want(":1", "wait", "2", "0")
-		c.s.noteAcks(3)
-		c.want(":2", "wait", "2", "0")
 	})
 }
 

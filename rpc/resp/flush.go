@@ -93,7 +93,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 		if g.err != nil {
 			continue
 		}
-		if g.result.Modified && g.acks > 0 {
+		if g.result.Modified {
 			s.noteAcks(g.acks)
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
@@ -155,7 +155,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			commands.Add(c.cmd.countsAsWrite(), isErrorReply(w.Out[from:]))
 		}
 		if p.failed != 0 && c.cmd != nil && c.cmd.countsAsWrite() {
-			s.acks = unreplicated
+			s.noteFailedWrite(p.failed, w.Out[from:])
 		}
 		p.failed = 0
 		if s.silent != replies || s.tracker != nil {

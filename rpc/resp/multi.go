@@ -175,6 +175,7 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		s.Fail(redis.ErrCrossSlot)
 		return
 	}
+	defer s.invalidateWatched(args[1:])
 	var gets []node.Op
 	seen := make(map[string]bool, len(all))
 	for i, key := range all {

@@ -55,6 +55,8 @@ type renaming struct {
 	written node.Version // of the copy; zero unless the copy is known to have been written
 	before  node.Result  // what the copy replaced
 	blind   bool         // the copy may have replaced a later value than before
+
+	acks fewestAcks // of the writes whose responses this server has received
 }
 
 func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
@@ -96,6 +98,7 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		} else {
 			err = r.run(forward, s, args)
 		}
+		s.noteAcks(int(r.acks))
 		if err == nil || errors.Is(err, node.ErrUnknown) {
 			return err
 		}
@@ -129,7 +132,10 @@ func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
 	}
 	op := node.Op{Kind: node.OpDelete, Key: r.from, If: node.IfVersion, Version: r.version}
 	feed.Label(&op, feed.RenameFrom)
-	_, err = r.keys.Do(ctx, op)
+	deleted, err := r.keys.Do(ctx, op)
+	if err == nil {
+		r.acks.add(deleted.Acks)
+	}
 	if door.FailureOf(err) == door.Refused {
 		return errBusySource
 	}
@@ -161,6 +167,7 @@ func (r *renaming) write(ctx context.Context, key []byte, put node.Op) error {
 	})
 	if err == nil {
 		r.written = result.Version
+		r.acks.add(result.Acks)
 	}
 	return err
 }

@@ -89,7 +89,9 @@ func (r *renaming) runAtOwner(ctx, forward context.Context, prefix string, attem
 	}
 	cryptorand.Read(q.Request[:]) // never fails
 	sent := time.Now()
-	if err = q.send(forward, r.keys); err == nil {
+	acks, err := q.send(forward, r.keys)
+	if err == nil {
+		r.acks.add(acks)
 		return nil
 	}
 	result, failed := q.copyOutcome(ctx, r.keys, sent)
@@ -155,20 +157,20 @@ func (r *renaming) prepare(ctx context.Context, prefix string, attempt int) (*re
 }
 
 // send runs the program. After any error but node.ErrUnknown, the program has not deleted the source.
-func (q *renameRequest) send(ctx context.Context, keys *door.Keys) error {
+func (q *renameRequest) send(ctx context.Context, keys *door.Keys) (acks int, err error) {
 	encoded, err := json.Marshal(q)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	r, err := keys.Do(ctx, door.Program(q.From, append([]byte(renamePrefix), encoded...), true))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if text, failed := bytes.CutPrefix(r.Value, []byte(renamePrefix)); failed {
-		return redis.Error(text)
+		return 0, redis.Error(text)
 	}
 	_, err = decodeResult(r.Value, 1)
-	return err
+	return r.Acks, err
 }
 
 // awaitTurn returns once the earlier writes of a key have either committed or failed for good.

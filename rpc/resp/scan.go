@@ -326,13 +326,13 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 	}
 	ctx = census.WithFilter(ctx, census.Filter{Databases: wanted})
 	var found atomic.Bool // a key to delete
-	err := s.door.keys.ClearRanges(ctx, s.flushed(name == "FLUSHALL"), func(key []byte) bool {
+	err := s.door.keys.ClearRangesAcked(ctx, s.flushed(name == "FLUSHALL"), func(key []byte) bool {
 		if !wanted.HasKey(key) {
 			return false
 		}
 		found.Store(true)
 		return true
-	})
+	}, s.noteAcks)
 	switch is := door.FailureOf(err); {
 	case err == nil:
 		s.OK()

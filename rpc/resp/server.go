@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"math"
 	"strconv"
 	"time"
 
@@ -48,7 +47,7 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "returns immediately. The reply is the lowest number of replicas that acknowledged a write since the previous `WAIT`, not counting the server that owns the key. It is 0 if the last write has failed. Before the first write, it is 1 if any replica is in sync",
+			Differs: "returns immediately. The reply is the lowest number of replicas that acknowledged any successful write of the connection, not counting the server that owns the key. It is 0 if the last write has failed, or if any write since the previous `WAIT` had an unknown outcome. Before the first write, it is 1 if any replica is in sync",
 		},
 		serve: wait,
 	},
@@ -113,33 +112,3 @@ func writeTime(w *redis.Reply, t time.Time) {
 const errNoSnapshot redis.Error = "ERR Chord writes no RDB file; use 'chord snapshot save' or 'chord export dump.rdb', with --single-shard for those databases"
 
 func save(_ context.Context, s *session, _ [][]byte) { s.Fail(errNoSnapshot) }
-
-// unreplicated is the value of session.acks after a write has failed. A pipelined WAIT must not vouch for that write.
-const unreplicated = 1
-
-// noteAcks records how many replicas, including the owner, have acknowledged a write. WAIT vouches for the earlier
-// writes too, which may have had other owners or fewer acknowledgments.
-func (s *session) noteAcks(acks int) {
-	if s.fewestAcks == 0 || acks < int(s.fewestAcks) {
-		s.fewestAcks = uint8(min(acks, math.MaxUint8))
-	}
-	s.acks = s.fewestAcks
-}
-
-func wait(_ context.Context, s *session, args [][]byte) {
-	_, ok := redis.ParseInt(args[1])
-	timeout, ok2 := redis.ParseInt(args[2])
-	switch {
-	case !ok:
-		s.Fail(redis.ErrInteger)
-	case !ok2:
-		s.Fail(redis.Error("ERR timeout is not an integer or out of range"))
-	case timeout < 0:
-		s.Fail(redis.Error("ERR timeout is negative"))
-	case s.acks == 0: // a client that sees connected_slaves takes 0 for a failure, even if its script has written nothing
-		s.Integer(int64(min(s.door.inSyncReplicas(), 1)))
-	default:
-		s.Integer(int64(s.acks - 1))
-		s.fewestAcks = 0
-	}
-}

@@ -28,9 +28,9 @@ type session struct {
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	acks       uint8      // the replicas that WAIT counts, including the owner; 0 before the first write
-	fewestAcks uint8      // the lowest acks of a successful write since the last WAIT; 0 if there was none
-	level      node.Level // of reads
+	acks       fewestAcks    // for WAIT
+	failures   writeFailures // for WAIT
+	level      node.Level    // of reads
 	silent     silence
 	cluster    bool // the connection is on the cluster port
 	standalone bool // the connection is on the stand-alone port

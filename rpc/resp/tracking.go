@@ -139,13 +139,14 @@ func (s *session) trackKeys(cmd *command, args [][]byte, runs bool) {
 		t.Follow(s.db) // during the handshake, because lock packages allow their first script very little time
 	}
 	readOnly, script := cmd.Flags&redis.ReadOnly != 0, cmd.Group == "scripting"
-	mayWrite := cmd.Flags&redis.Write != 0 || script && !readOnly
+	mayWrite := cmd.Flags&redis.Write != 0 || strings.HasPrefix(cmd.Name, "eval") && !readOnly
+	strict := mayWrite || cmd.ParseStreamRead != nil || cmd.Name == "watch" // all other blocking commands write
 	tracks := (readOnly || script) && t.tracksReads()
-	if !tracks && !t.Follows(s.db) && cmd.Name != "watch" {
+	if !tracks && !t.Follows(s.db) {
 		return
 	}
-	if s.singleShard() && cmd.Name != "multi" && !strings.HasPrefix(cmd.Name, "client|") {
-		t.Use(s.db, []byte(s.prefix()), mayWrite) // also for commands without keys, such as DBSIZE
+	if s.singleShard() && (readOnly || strict || cmd.Name == "exec") {
+		t.Use(s.db, []byte(s.prefix()), strict) // also for commands without keys, such as DBSIZE
 	}
 	rights, longest := s.visitor.Rights(), s.door.tracked.Server.MaxKeyBytes
 	for _, name := range cmd.keysIn(args) {
@@ -153,16 +154,25 @@ func (s *session) trackKeys(cmd *command, args [][]byte, runs bool) {
 			continue
 		}
 		key := append([]byte(s.prefix()), name...)
-		if cmd.Name == "watch" {
-			// WATCH can read a version from the replicas before the owner has acknowledged or reported it. Waiting for the
-			// feed would therefore not keep the client from building on an older value.
-			t.InvalidateShared(s.db, key)
-		}
 		if !s.singleShard() {
-			t.Use(s.db, key, mayWrite)
+			t.Use(s.db, key, strict)
 		}
 		if tracks && (rights == nil || rights.MayRead(key)) {
 			t.Track(s.db, key, s.replyIndex())
+		}
+	}
+}
+
+// invalidateWatched makes a tracking client read the keys of a WATCH again. Waiting for the feed is not enough, because
+// WATCH can read a version from the replicas before the owner has reported it. The call must follow that read, or another
+// connection could put an older value back into a shared cache.
+func (s *session) invalidateWatched(names [][]byte) {
+	if s.tracker == nil {
+		return
+	}
+	for _, name := range names {
+		if len(name) <= s.door.tracked.Server.MaxKeyBytes && s.checkKey(name) == nil {
+			s.tracker.InvalidateShared(s.db, append([]byte(s.prefix()), name...))
 		}
 	}
 }

@@ -1,15 +1,23 @@
 package resp
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/internal/follow"
 )
 
 // inBothDatabases runs a test for a tracking client on each of three servers, in an ordinary and in a single-shard
@@ -68,6 +76,64 @@ func TestInvalidationsPrecedeLaterReplies(t *testing.T) {
 		other.say("set {t}n 2", "+OK")
 		other.say("rpush {t}tokens y", ":1")
 		c.hears("a blocked pop", invalidated("{t}n")+" *2 $9 {t}tokens $1 y")
+	})
+}
+
+// Nothing in the tag is cached before the pipeline.
+func TestPipelinedReadIsInvalidatedFirst(t *testing.T) {
+	inBothDatabases(t, "optin", func(c, other listener) {
+		c.say("client caching yes\r\nget {t}n\r\nxread block 0 streams {t}s 0", "+OK _")
+		other.delayFeed()
+		other.say("set {t}n 1", "+OK")
+		other.say("xadd {t}s 1 f v", "$3 1-0")
+		c.hears("a blocked read", invalidated("{t}n")+" %1 $4 {t}s *1 *2 $3 1-0 *2 $1 f $1 v")
+	})
+	duringWatch(t, "get {t}n\r\nwatch {t}guard", invalidated("{t}guard")+" "+invalidated("{t}n")+" _ "+invalidated("{t}n")+" +OK",
+		func(_, other listener) {
+			other.delayFeed()
+			other.say("set {t}n 1", "+OK")
+		})
+}
+
+// duringWatch sends a tracking client's request, and calls meanwhile just before WATCH reads {t}guard.
+func duringWatch(t *testing.T, request, want string, meanwhile func(c, other listener)) {
+	inBubble(t, func(t *testing.T) {
+		p, step := doortest.New(t), make(chan struct{})
+		enter := open(t, p, Config{Channels: p.Channels, Keys: localKeys(faulty{p, func(op *node.Op) error {
+			if string(op.Key) == "{t}guard" {
+				step <- struct{}{}
+				<-step
+			}
+			return nil
+		}})})
+		c := enter().tracking("")
+		fmt.Fprintf(c, "%s\r\n", request)
+		<-step
+		func() {
+			defer close(step)
+			meanwhile(c, enter())
+		}()
+		c.hears(request, want)
+	})
+}
+
+// After an earlier invalidation, another connection could fill a shared cache with a value older than the watched one.
+func TestWatchInvalidatesAfterItsRead(t *testing.T) {
+	duringWatch(t, "get marker\r\nwatch {t}guard", invalidated("{t}guard")+" _ "+invalidated("marker")+" +OK", func(c, other listener) {
+		other.say("set marker v", "+OK")
+		c.hears("before the read", invalidated("marker"))
+	})
+}
+
+func TestCommandsWithoutDataAwaitNoInvalidations(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := openAll(t, startSlowRing(t, 3, 10*time.Millisecond))[0]().tracking("")
+		c.say("select 16\r\nget k", "+OK _")
+		began := time.Now()
+		c.say("ping\r\necho x\r\nunwatch", "+PONG $1 x +OK")
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the replies took %v, so they have waited for another server", took)
+		}
 	})
 }
 
@@ -191,14 +257,82 @@ func TestNoLoopWithSharedCommit(t *testing.T) {
 // The owner rewrites the head of a large collection when it removes the log, some time after the last change.
 func TestCheckpointInvalidatesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		enter := openAll(t, []*doortest.Process{doortest.New(t)})[0]
+		records := store.NewMemory()
+		p := doortest.NewWithStore(t, records)
+		enter := open(t, p, Config{Channels: p.Channels})
 		c, writer := enter().tracking(""), enter()
 		writer.say(`eval "for i = 1, 5000 do redis.call('hset', KEYS[1], i, string.rep('v', 100)) end return 1" 1 h`, ":1")
 		for i := range 50 {
 			writer.say(fmt.Sprint("hset h 1 ", i), ":0")
 		}
 		c.say("hlen h", ":5000")
+		hasLog := func() bool {
+			head, _, err := records.GetAt(p.Core.Placement().Of([]byte("h")), []byte("h")) // a get would force the checkpoint
+			if err != nil {
+				t.Fatal(err)
+			}
+			return redo.HasLog(head.Value)
+		}
+		before := hasLog()
 		time.Sleep(time.Minute)
+		if after := hasLog(); !before || after {
+			t.Fatalf("no checkpoint followed the read; log before: %v, after: %v", before, after)
+		}
 		c.hearsNothing()
+	})
+}
+
+// hurriedOwner has time for only one batch of expired keys in each call of ReportExpired.
+type hurriedOwner struct {
+	feed.Owner
+	timeUp   atomic.Pointer[context.CancelFunc]
+	cutShort atomic.Int32
+}
+
+func (o *hurriedOwner) SetSink(sink *feed.Sink) {
+	if sink != nil {
+		pass := sink.Append
+		sink.Append = func(changes ...feed.Change) {
+			pass(changes...)
+			if cancel := o.timeUp.Load(); cancel != nil {
+				(*cancel)()
+			}
+		}
+	}
+	o.Owner.SetSink(sink)
+}
+
+func (o *hurriedOwner) ReportExpired(ctx context.Context, arc ring.Arc) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	o.timeUp.Store(&cancel)
+	works := o.Owner.ReportExpired(ctx, arc)
+	if ctx.Err() != nil {
+		o.cutShort.Add(1)
+	}
+	return works
+}
+
+// When more keys expire than one call can remove, the clients must keep their other keys.
+func TestExpiryBacklogInvalidatesOnlyExpiredKeys(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p, keys := doortest.New(t), 2*node.DefaultConfig().BatchRecords+1
+		for i := range keys {
+			if _, err := p.Do(t.Context(), node.Op{Kind: node.OpPut, Key: fmt.Append(nil, i), TTL: time.Second}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		owner, addr := &hurriedOwner{Owner: p.Core.Internal(contract.InModule{}).Feed()}, p.Core.Addr()
+		server := &follow.Server{Addr: addr, Log: follow.NewLog(addr, owner), Context: t.Context(), Go: func(task func()) { go task() }}
+		var reported, lost atomic.Int32
+		f := server.Follow(0, follow.Handler{
+			Changes: func(changes []feed.Change) { reported.Add(int32(len(changes))) },
+			Lost:    func([]ring.Arc) { lost.Add(1) },
+		})
+		defer f.Stop()
+		time.Sleep(10 * time.Second)
+		if owner.cutShort.Load() < 2 || int(reported.Load()) != keys || lost.Load() != 0 {
+			t.Errorf("%d calls reported %d of %d keys, and %d leases ended", owner.cutShort.Load(), reported.Load(), keys, lost.Load())
+		}
 	})
 }

@@ -43,6 +43,7 @@ type pair struct {
 	*Follower
 	fakeOwner
 	denies              atomic.Bool
+	old                 atomic.Bool // the owner ignores Urgent, and no change or later call wakes a waiting call
 	denials             atomic.Int32
 	deaf                atomic.Bool // responses get lost
 	wasLost, wasResumed atomic.Bool // Handler.Lost and Handler.Resumed have been called
@@ -62,7 +63,13 @@ func inPair(t *testing.T, test func(t *testing.T, p *pair)) {
 				p.denials.Add(1)
 				return nil, access.ErrDenied
 			}
+			var wait time.Duration
+			if p.old.Load() {
+				wait = time.Duration(q.GetWaitMs()) * time.Millisecond
+				q = &chordv1.ReadFeedRequest{Reader: q.GetReader(), Received: q.GetReceived(), Subject: q.GetSubject(), Confirm: q.GetConfirm()}
+			}
 			response, err := remote.ReadFeed(ctx, q)
+			time.Sleep(wait)
 			if p.deaf.Load() {
 				return nil, errors.New("lost")
 			}
@@ -195,4 +202,23 @@ func TestSync(t *testing.T) {
 			})
 		})
 	}
+}
+
+// At an owner that runs commit 271a8bd2, an abandoned call keeps waiting, and can take the signal of the current call.
+func TestSyncWithOldOwner(t *testing.T) {
+	inPair(t, func(t *testing.T, p *pair) {
+		p.old.Store(true)
+		time.Sleep(heartbeat)
+		for i := range 10 {
+			time.Sleep(heartbeat / 7)
+			p.sink.Load().Append(feed.Change{Key: []byte("k"), Event: feed.Set})
+			began := time.Now()
+			p.Sync([]ring.ID{{1}})
+			p.received.Lock()
+			if took := time.Since(began); len(p.keys) != i+1 || took > 0 || p.wasLost.Load() {
+				t.Errorf("got %d of %d changes after %v; lost: %v", len(p.keys), i+1, took, p.wasLost.Load())
+			}
+			p.received.Unlock()
+		}
+	})
 }

@@ -45,9 +45,11 @@ func (c *Client) countTag(e *entry, change int) {
 }
 
 // Use must be called before a command uses a stored key, and before Track. If the client has cached that key or another
-// with its hash tag, the replies of the run must wait for Sync. A read need not wait on account of the other reads of its
-// run, because those were sent before any of them had a reply.
-func (c *Client) Use(db int, key []byte, mayWrite bool) {
+// with its hash tag, the replies of the run must wait for Sync.
+//
+// Unless strict is set, keys that were first cached in this run do not count, so the reply may overtake their
+// invalidations. That is for plain reads: libraries pipeline GET with PTTL, and every cache miss would otherwise wait.
+func (c *Client) Use(db int, key []byte, strict bool) {
 	if !c.Follows(db) {
 		return
 	}
@@ -63,7 +65,7 @@ func (c *Client) Use(db int, key []byte, mayWrite bool) {
 			place, use.since = e.place, latest.run
 		}
 	}
-	if !cached || use.since == c.run && !mayWrite {
+	if !cached || use.since == c.run && !strict {
 		return
 	}
 	c.mu.Lock()
