@@ -189,6 +189,7 @@ func (c *Checker) readBack() {
 func (c *Checker) readOne(k *keyHistory, from *Host) {
 	var r node.Result
 	var err error
+	surely, _ := c.gone(&k.acked) // A key that expires during the get may still be found.
 	ended := from.Call(func() {
 		ctx, cancel := c.w.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -198,7 +199,7 @@ func (c *Checker) readOne(k *keyHistory, from *Host) {
 			r, err = from.Process().Do(ctx, op)
 		}
 	})
-	surely, maybe := c.gone(&k.acked)
+	_, maybe := c.gone(&k.acked)
 	switch err = errors.Join(ended, err); {
 	case err != nil:
 		c.report(CheckReadBack, fmt.Sprintf("after the ring had recovered, a get of %q from %s failed: %v", k.key, from.Addr(), err), append(c.groupHosts(k), from.Number())...)

@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,15 @@ var errDamaged = errlike.New(kv.ErrNotFilled, "the replica has lost records to c
 
 // errUnprepared means that the candidate's own store cannot take the records of a span yet.
 var errUnprepared = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: its store is removing corrupt data")
+
+// asTransient gives an error another cause if it reports corruption. Clients see the errors of elections, and would
+// otherwise conclude that their data is broken.
+func asTransient(err, cause error) error {
+	if errors.Is(err, kv.ErrCorrupt) {
+		return errlike.New(cause, "%v", err)
+	}
+	return err
+}
 
 // intact is like usable, but also returns nil if the voter's records are damaged.
 func (span *Span) intact(holdings []kv.Holding) *kv.Holding {

@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/chordkv/chord/internal/base/errlike"
@@ -175,7 +174,7 @@ func (e *Election) checkVoter(ctx context.Context, v *Voter, span *Span) error {
 		case h.Deed.Promised != e.Ballot:
 			return errlike.New(kv.ErrConsistency, "%s has lost its promise for key range %v during the election", v.Addr, span.Arc)
 		case h.Damaged && !e.reportsDamage(span, v.Member) && !mutant.DamagedMerged.On():
-			return fmt.Errorf("%s: %w", v.Addr, errDamaged)
+			return errlike.New(errUnprepared, "%s: %v", v.Addr, errDamaged)
 		}
 	}
 	return nil

@@ -149,7 +149,7 @@ func (e *Election) pull(ctx context.Context, r *reconcile.Comparison, arc ring.A
 	if err != nil || r.Received > 0 || r.Direction == reconcile.TakeAll { // TakeAll also deletes records
 		e.keepsRecords = false
 	}
-	return err
+	return asTransient(err, errUnprepared)
 }
 
 // track runs a comparison, and counts its progress for the server that is behind.

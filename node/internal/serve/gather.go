@@ -329,6 +329,8 @@ func (p *poll) add(i int, err error) (enough bool) {
 			part, first = part+1, j
 		}
 		switch got := &p.got[i][part]; {
+		case errors.Is(got.Err, kv.ErrCorrupt): // The replica is about to refill itself, so the read is worth a retry.
+			q.fail(p.members[i], errlike.New(kv.ErrNotFilled, "%v", got.Err))
 		case got.Err != nil:
 			q.fail(p.members[i], got.Err)
 		case j-first < len(got.Found):
