@@ -260,6 +260,8 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 			waitingSince = p.env.Steady()
 		}
 		s.turns = int(p.env.Steady().Sub(waitingSince) / resumeTurn)
+		stranded := j.stranded(s, patience.Err() != nil)
+		p.stranded.is.Store(stranded)
 		switch {
 		case len(s.members) > 0:
 			if _, known := j.Around.Cluster(); !known {
@@ -282,7 +284,11 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 			if err = p.Join(ctx, s.shuffledAddrs(p.env.Runtime)); err == nil {
 				return nil
 			}
+		case stranded && p.stranded.orders.Load() > 0:
+			p.stranded.resumed.Store(true)
+			return j.begin()
 		case j.mayBegin(l, s), j.mayResume(s, patience.Err() != nil):
+			p.stranded.is.Store(false)
 			return j.begin()
 		case len(l.Addrs) == 0:
 			err = l.Nobody

@@ -66,6 +66,7 @@ type operatorClient interface {
 	chordv1.AccessServiceClient
 	chordv1.FormatServiceClient
 	chordv1.SetAsideServiceClient
+	chordv1.LossServiceClient
 }
 
 // globals are the flags that every command has.

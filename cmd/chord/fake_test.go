@@ -257,6 +257,7 @@ func (f *fakeRing) Close() error { return nil }
 // fakeAdmin answers as a process would.
 type fakeAdmin struct {
 	chordv1.SetAsideServiceClient
+	chordv1.LossServiceClient
 
 	chordv1.AccessServiceClient // of an encrypted ring, which this is not
 	status                      chordv1.StatusResponse

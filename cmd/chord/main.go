@@ -51,7 +51,11 @@ func dialAdmin(addr string, pass *access.Pass) (operatorClient, io.Closer, error
 		chordv1.AccessServiceClient
 		chordv1.FormatServiceClient
 		chordv1.SetAsideServiceClient
-	}{chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn), chordv1.NewFormatServiceClient(conn), chordv1.NewSetAsideServiceClient(conn)}, conn, nil
+		chordv1.LossServiceClient
+	}{
+		chordv1.NewAdminServiceClient(conn), chordv1.NewAccessServiceClient(conn), chordv1.NewFormatServiceClient(conn),
+		chordv1.NewSetAsideServiceClient(conn), chordv1.NewLossServiceClient(conn),
+	}, conn, nil
 }
 
 // run executes one command line and returns the exit code.

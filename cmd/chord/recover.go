@@ -24,6 +24,7 @@ func newRecover(a *app) *cobra.Command {
 	var (
 		arc          string
 		yes, discard bool
+		acknowledge  bool
 		wait         time.Duration
 	)
 	cmd := &cobra.Command{
@@ -37,6 +38,8 @@ newest data on the surviving replicas. Keys without any surviving replica start 
 ACKNOWLEDGED WRITES. Any write that reached only the missing servers is lost. If the missing servers
 are in fact still running on the other side of a network partition, any writes that they acknowledge
 during the partition are lost too.
+
+"chord doctor" then reports the possible loss until you run this command with --acknowledge-loss.
 
 A missing server that returns later sets its records of those keys aside. "chord export --set-aside"
 exports them, and --discard-set-aside deletes them.
@@ -69,6 +72,12 @@ cannot be reached by the others. Otherwise it shows the affected keys and asks f
 			if discard && arc != "" {
 				return cli.Usagef("--discard-set-aside and --arc cannot be used together")
 			}
+			if acknowledge && (discard || arc != "") {
+				return cli.Usagef("--acknowledge-loss cannot be used with --arc or --discard-set-aside")
+			}
+			if acknowledge {
+				return a.acknowledgeLoss(cmd.Context(), yes)
+			}
 			if discard {
 				return a.discardSetAside(cmd.Context(), yes, wait)
 			}
@@ -77,6 +86,7 @@ cannot be reached by the others. Otherwise it shows the affected keys and asks f
 	}
 	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`, which excludes the ring position AFTER and includes THROUGH. Positions are hexadecimal, and trailing zeros can be omitted, as in 00..80")
 	cmd.Flags().BoolVar(&discard, "discard-set-aside", false, "recover nothing, and delete the records that the server at --server has set aside")
+	cmd.Flags().BoolVar(&acknowledge, "acknowledge-loss", false, "recover nothing, and stop reporting the writes that the ring may have lost so far")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for copying records to the surviving servers")
 	return cmd

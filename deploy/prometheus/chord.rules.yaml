@@ -43,7 +43,7 @@ groups:
         labels: {severity: now}
         annotations:
           summary: '{{ $labels.instance }} discarded corrupt records that have not been restored'
-          description: 'Start any servers that are down. With --replicas 1, restore a backup. See https://github.com/chordkv/chord/blob/main/docs/operations.md#damaged-disk'
+          description: 'Start any servers that are down. If keys stay unavailable, chord doctor shows how to recover them. See https://github.com/chordkv/chord/blob/main/docs/operations.md#damaged-disk'
       - alert: ChordWrongAnswer
         expr: 'increase(chord_wrong_answers_total[1h]) > 0'
         labels: {severity: now}
@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has hit a bug or a malicious peer'
           description: 'Report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#alerts'
+      - alert: ChordOtherRing
+        expr: 'chord_other_ring_servers > 0'
+        for: 1m
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.instance }} is in contact with servers of a different ring'
+          description: 'Run chord doctor to see the addresses. Keep clients away from a second ring, and restart its servers with empty data directories and --join. See https://github.com/chordkv/chord/blob/main/docs/operations.md#a-second-ring'
       - alert: ChordProcessAway
         expr: 'max by (job) (chord_gossip_dead unless chord_peer_to_peer == 1) > 0'
         for: 1m
@@ -125,7 +132,7 @@ groups:
           summary: 'Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})'
           description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
       - alert: ChordReplicaSetSmall
-        expr: 'min by (job) (chord_replica_set_min_size < chord_replicas)'
+        expr: 'min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas)'
         for: 5m
         labels: {severity: soon}
         annotations:
@@ -138,6 +145,13 @@ groups:
         annotations:
           summary: 'One server failure can lose a write that {{ $labels.instance }} acknowledged'
           description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/configuration.md'
+      - alert: ChordSettingsDiffer
+        expr: 'count by (job, flag) (count by (job, flag, value) (chord_setting_info)) > 1'
+        for: 15m
+        labels: {severity: soon}
+        annotations:
+          summary: 'The servers have {{ $value }} different values of --{{ $labels.flag }}'
+          description: 'Run chord doctor to see the values. Restart the servers that have the wrong value, one at a time. See https://github.com/chordkv/chord/blob/main/docs/configuration.md#settings-that-must-match'
       - alert: ChordRepairStuck
         expr: 'min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0 unless on (job) chord_replica_left_seconds > 0'
         for: 10m
@@ -198,6 +212,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is close to its memory limit'
           description: 'Free up or add space, or add a server. See https://github.com/chordkv/chord/blob/main/docs/operations.md#full-disk'
+      - alert: ChordLossUnacknowledged
+        expr: 'max by (job) (chord_unacknowledged_losses) > 0'
+        labels: {severity: soon}
+        annotations:
+          summary: 'The ring has given up on some replicas, and may have lost writes'
+          description: 'Write the affected keys again if you need them, and then run chord recover --acknowledge-loss. See https://github.com/chordkv/chord/blob/main/docs/operations.md#past-losses'
       - alert: ChordDraining
         expr: 'chord_draining == 1'
         for: 1h
@@ -217,7 +237,7 @@ groups:
         labels: {severity: note}
         annotations:
           summary: 'The ring is running {{ $value }} different versions'
-          description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/upgrading.md'
+          description: 'Restart the servers that differ, one at a time, with the same version. See https://github.com/chordkv/chord/blob/main/docs/upgrading.md'
       - alert: ChordSnapshotOverdue
         expr: 'time() - (max by (job) (chord_last_snapshot_timestamp_seconds) > 0) > 30 * 3600'
         for: 5m

@@ -224,7 +224,10 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
 		return &encryptionError{addr + ` has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server
 with --join and a new token from "chordd token"`}
-	case other != nil || !rpc.SpeaksPlaintext(ctx, addr):
+	case other != nil:
+		e.otherRing.reached(addr)
+		return err
+	case !rpc.SpeaksPlaintext(ctx, addr):
 		return err
 	case !member:
 		return plaintextRing(addr)

@@ -68,6 +68,9 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.Fatal, opts.BeforeReceipts = func(err error) { d.user.Load().fail(err) }, d.dir.AllowReceipts
 	opts.BeforeRedo = func() error { return d.dir.RaiseFormat(0) }
 	opts.FS = faults.Disk()
+	if e.options.TuneStore != nil {
+		e.options.TuneStore(&opts)
+	}
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {
 		err = fmt.Errorf("%w; move the directory %s elsewhere and restart this server, so that the other servers can refill its store; if there are no other servers, restore a backup", err, d.dir.RecordsPath())

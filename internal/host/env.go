@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/host/evict"
 	"github.com/chordkv/chord/internal/host/frontend"
+	"github.com/chordkv/chord/internal/host/losses"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/node"
@@ -37,6 +38,9 @@ type env struct {
 
 	upgrade *upgrade.Tracker // whether all servers run a current release; nil until the data is open
 	fence   *restoring.Fence
+
+	losses    *losses.Ledger // nil until the data is open
+	otherRing otherRing
 
 	activity *activity.Tracker   // what clients are doing, for chord top
 	counted  *telemetry.Counters // nil until the data is open

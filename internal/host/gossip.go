@@ -209,6 +209,7 @@ func (c *gossiper) events() gossip.Events {
 			said(m).Msg("gossip: a server is alive")
 			c.witness.Hear(eventlog.Alive, m)
 			c.counted.Back(m.Addr)
+			c.otherRing.forget(m.Addr)
 			c.upgrade.Gossiped(m.Addr, m.Identity.String(), m.Programs)
 			c.core.HearAlive(ctx, m.Nodes())
 		},

@@ -20,6 +20,12 @@ func (m *member) Hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	if err != nil {
 		err = m.encryption.explainHello(ctx, addr, excuseStaleAddress(addr, err))
 	}
+	switch {
+	case err == nil:
+		m.otherRing.forget(addr)
+	case errors.Is(err, node.ErrWrongCluster):
+		m.otherRing.reached(addr)
+	}
 	return h, err
 }
 

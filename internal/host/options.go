@@ -41,6 +41,12 @@ type Options struct {
 
 	RenewCertificates time.Duration // interval in an encrypted ring; 0 means daily
 
+	// For tests that inject faults; both may be nil. TuneStore changes the options of a store on disk. Running receives a
+	// function that stops the server without notifying its peers, and the store if it is on disk. It is called again if
+	// the server changes its ID or starts over.
+	TuneStore func(*store.PebbleOptions)
+	Running   func(kill func(), records *store.Pebble)
+
 	Lab       *Lab            // the Lab that contains the server, if any
 	capacity  *store.Capacity // shared by all in-memory servers of a Ring
 	processes int             // servers that share this program's memory and open files

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
@@ -24,6 +25,15 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 	if life := p.member.life.Load(); life != nil {
 		defer context.AfterFunc(*life, cancel)() // the server cannot stop while its snapshots are in use
 	}
+	if core := p.core.Internal(contract.InModule{}); len(core.Stranded()) > 0 {
+		if err := core.Resume(ctx); err != nil {
+			return nil, err
+		}
+		if len(unavailableRanges(p.core.Status())) == 0 { // the server is a quorum by itself
+			return new(chordv1.RecoverResponse), nil
+		}
+	}
+	defer func() { err = errors.Join(err, p.losses.Flush()) }()
 	response := new(chordv1.RecoverResponse)
 	p.fallbacks.with(func(snapshots []*store.Snapshot) {
 		emptied := p.forced.emptiedShare()

@@ -78,6 +78,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	life, end := context.WithCancel(stop)
 	defer end()
 	p.member.life.Store(&life)
+	if p.options.Running != nil {
+		p.options.Running(p.kill, p.data.onDisk())
+	}
 	var tasks sync.WaitGroup
 	if records := p.data.onDisk(); records != nil {
 		p.fallbacks.keep(records.Snapshot()) // before the server joins and starts to catch up
@@ -91,6 +94,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.watchMemory(life) })
 	tasks.Go(func() { p.admin.witness.Run(life) })
 	tasks.Go(func() { p.selfCheck.Run(life) })
+	tasks.Go(func() { p.keepLosses(life) })
 	tasks.Go(func() { p.sweepPages(life) })
 	if p.cache != nil {
 		tasks.Go(func() { p.cache.Run(life) })
@@ -185,7 +189,11 @@ func (p *process) leaveForOperator(context.Context) error {
 func (p *process) release() error {
 	p.gossiper.close()
 	p.halt()
-	err := p.data.close(p.core)
+	var err error
+	if p.losses != nil {
+		err = p.losses.Flush()
+	}
+	err = errors.Join(err, p.data.close(p.core))
 	for _, l := range []net.Listener{p.listener, p.admin.listener} {
 		if l != nil {
 			_ = l.Close() // unless its server was faster

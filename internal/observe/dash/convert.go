@@ -64,6 +64,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	t := s.GetTombstones()
 	p.Tombstones = doctor.Tombstones{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs(), ConfiguredGraceMS: t.GetConfiguredGraceMs()}
 	p.Evict, p.Group = s.GetEvict(), int(m.GetGroup())
+	p.Settings = m.GetSettings()
 	p.Gossip = nil
 	if g := s.GetGossip(); g != nil {
 		p.Gossip = &doctor.Gossip{}
@@ -80,7 +81,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Connections = doctor.Connections{Open: int(conns.GetOpen()), Limit: int(conns.GetLimit()), Refusing: conns.GetRefusing()}
 	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
 	for _, e := range m.GetForced().GetElections() {
-		p.Forced = append(p.Forced, doctor.ForcedElection{At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed()})
+		p.Forced = append(p.Forced, doctor.ForcedElection{ID: e.GetId(), At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed()})
 	}
 	p.Closed = []doctor.Closed{}
 	for _, c := range s.GetClosed() {

@@ -185,9 +185,12 @@ func (x *exam) refusing() bool {
 // missing summarizes the effect of unresponsive servers. Every acknowledged write is on at least a write quorum of
 // servers, so no data is lost while fewer than that are down.
 func (x *exam) missing() (sentence, detail string) {
-	quorum := x.members[0].WriteQuorum
+	quorum := slices.MinFunc(x.members, func(a, b *Process) int { return a.WriteQuorum - b.WriteQuorum }).WriteQuorum
 	sentence = fmt.Sprintf("%s %s not responding.", capital(count(len(x.away), "server")), isOrAre(len(x.away)))
-	const safe = " No data has been lost."
+	safe := " No data has been lost."
+	if len(ForcedElections(x.View)) > 0 {
+		safe = ""
+	}
 	switch {
 	case x.members[0].Alone:
 		return sentence, "Each key has only one replica until " + x.back() + " or new servers join."
@@ -214,10 +217,10 @@ func (x *exam) back() string {
 // until says how long keys stay under-replicated.
 func (x *exam) until() string {
 	if size := x.replicas.smallest; size > 0 {
-		return capital(DescribeShortSet(size, x.members[0].Replicas)) + ". A server that returns or joins needs a full copy of those keys."
+		return capital(DescribeShortSet(size, x.wantedReplicas())) + ". A server that returns or joins needs a full copy of those keys."
 	}
 	held := x.held()
-	if held > 0 && len(x.members) >= x.members[0].Replicas { // otherwise no server can take the missing replicas
+	if held > 0 && len(x.members) >= x.wantedReplicas() { // otherwise no server can take the missing replicas
 		return fmt.Sprintf("Some keys are under-replicated until %s or re-replication starts in %s.", x.back(), about(held))
 	}
 	if held > 0 || slices.ContainsFunc(x.members, func(p *Process) bool { return p.group() < p.Replicas }) {

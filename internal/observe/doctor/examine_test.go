@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 const now = Time(1766375531042)
@@ -198,7 +200,7 @@ func TestExamine(t *testing.T) {
 			"set aside", func(v *View) { v.Processes[0].SetAside = 12 }, "The ring is healthy.",
 			"set-aside note id1: chord export set-aside-id1.jsonl --set-aside --server 10.0.0.1:7400; chord recover --discard-set-aside --server 10.0.0.1:7400", "does not merge",
 		},
-		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 key ranges"},
+		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ; ", "2 key ranges"},
 		{
 			"wrong answer", func(v *View) {
 				v.Processes[2].Run = Run{Command: "sudo systemctl restart chordd.service"}
@@ -241,7 +243,7 @@ func TestExamine(t *testing.T) {
 		}, "Keys are not linearizable, and one server failure can lose an acknowledged write.", "small-quorums soon : ", "10.0.0.1:7400 and 4 more the write quorum is 2 and the read quorum is 2, but a majority of 5 replicas is 3"},
 		{"reads of one", func(v *View) {
 			v.Processes[1].ReadQuorum = 1
-		}, "Keys are not linearizable: reads may miss the latest write.", "small-quorums soon : \nmixed note : ", "on 10.0.0.2:7400 the write quorum is 2 and the read quorum is 1"},
+		}, "Keys are not linearizable: reads may miss the latest write.", "small-quorums soon : \nsettings soon : ", "on 10.0.0.2:7400 the write quorum is 2 and the read quorum is 1"},
 		{"busy", func(v *View) { v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(time.Minute)} }, "10.0.0.1:7400 has one key range out of sync.", "behind soon id1: ", "earlier version"},
 		{"one-way cut", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: "10.0.0.2:7400", Text: "timeout", Count: 3, Last: ago(2 * time.Second)}}
@@ -265,8 +267,22 @@ func TestExamine(t *testing.T) {
 			p.DiskBytes, p.FreeBytes, p.MemoryBytes, p.MemoryLimit = 0, 0, 95<<20, 100<<20
 		}, "10.0.0.3:7400 is close to its memory limit.", "space soon id3: ", "95 MiB of 100 MiB"},
 		{"draining", func(v *View) { v.Processes[2].Draining = true }, "The ring is healthy.", "draining note id3: chord drain --undo --server 10.0.0.3:7400", ""},
-		{"mixed", func(v *View) { v.Processes[2].Version, v.Processes[4].WriteQuorum = "2", 3 }, "The ring is healthy.", "mixed note : \nmixed note : ", "10.0.0.1:7400 has 1, 10.0.0.3:7400 has 2"},
-		{"mixed eviction", func(v *View) { v.Processes[2].Evict = "1=4GiB,allkeys-lru" }, "The ring is healthy.", "mixed note : ", "has no --evict, 10.0.0.3:7400 has --evict 1=4GiB,allkeys-lru"},
+		{"mixed", func(v *View) { v.Processes[2].Version = "2" }, "The ring is healthy.", "mixed note : ", "10.0.0.1:7400 has 1, 10.0.0.3:7400 has 2"},
+		{"mixed eviction", func(v *View) { v.Processes[2].Evict = "1=4GiB,allkeys-lru" }, "Servers have different values of --evict.", "settings soon : ", "1=4GiB,allkeys-lru on 10.0.0.3:7400, but not set on 10.0.0.1:7400"},
+		{"a setting that earlier versions do not report", func(v *View) {
+			v.Processes[2].Settings = map[string]string{"sync": "always", "replicas": "3"}
+		}, "The ring is healthy.", "", ""},
+		{"one server wants one replica", func(v *View) {
+			p := &v.Processes[0]
+			p.Replicas, p.WriteQuorum, p.ReadQuorum, p.Group, p.Replication = 1, 1, 1, 1, &replication.Status{SmallestSet: 1}
+		}, "Some keys have one replica instead of 3.", "few-copies soon : \nsettings soon : ", "10.0.0.1:7400 is configured for fewer"},
+		{"one loss on two servers", func(v *View) {
+			v.Processes[1].Forced = []ForcedElection{{ID: 1, At: ago(100 * time.Hour), Share: 0.1}}
+			v.Processes[2].Forced = v.Processes[1].Forced
+		}, "One forced election may have lost writes to 10.0% of keys.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "100 hours ago"},
+		{"stranded beside a running ring", func(v *View) {
+			v.Processes[1].Ready, v.Processes[1].Closed = false, []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.1:7400"}}}
+		}, "10.0.0.2:7400 has not joined the ring.", "not-joined now id2: ", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := five()
@@ -369,5 +385,14 @@ func TestReplacementNeedsSpareServer(t *testing.T) {
 		if got := Examine(v).Detail; !strings.Contains(got, want) {
 			t.Errorf("one of %d servers is down: got %q, want %q", servers, got, want)
 		}
+	}
+}
+
+// chord recover must refuse to give up a running ring for a server that cannot reach it.
+func TestStrandedServerIsCutOff(t *testing.T) {
+	v, missed := five(), []string{"10.0.0.1:7400"}
+	v.Processes[1].Ready, v.Processes[1].Closed = false, []Closed{{Share: 1, Missed: missed}}
+	if got := Unreached(v, "id2", missed); !slices.Equal(got, missed) {
+		t.Errorf("got %v, want %v", got, missed)
 	}
 }

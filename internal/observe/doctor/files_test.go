@@ -47,7 +47,16 @@ func table() string {
 	return strings.ReplaceAll(b.String(), "("+findingsPage+"#", "(#")
 }
 
-// The alert rules and the documentation's table match the rules.
+func settingsTable() string {
+	var b strings.Builder
+	b.WriteString("| Flag | While the servers differ |\n|---|---|\n")
+	for _, s := range SharedSettings() {
+		fmt.Fprintf(&b, "| `--%s` | %s. |\n", s.Flag, strings.Replace(capital(s.Risk), "Memcached", "memcached", 1))
+	}
+	return b.String()
+}
+
+// The alert rules and the documentation's tables match the rules.
 func TestFiles(t *testing.T) {
 	for _, c := range []struct {
 		path, want string
@@ -55,6 +64,7 @@ func TestFiles(t *testing.T) {
 	}{
 		{"../../../deploy/prometheus/chord.rules.yaml", rulesFile(), regexp.MustCompile(`(?s)^.*$`)},
 		{"../../../deploy/chart/files/chord.rules.yaml", rulesFile(), regexp.MustCompile(`(?s)^.*$`)},
+		{docsDir + "configuration.md", settingsTable(), regexp.MustCompile(`(?m)^\| Flag \| While .*\n(\|.*\n)+`)},
 		{docsDir + findingsPage, table(), regexp.MustCompile(`(?mi)^\| finding \|.*\n(\|.*\n)+`)},
 	} {
 		text, err := os.ReadFile(c.path)
@@ -63,7 +73,7 @@ func TestFiles(t *testing.T) {
 		}
 		at := c.part.FindIndex(text)
 		if at == nil {
-			t.Fatalf("%s has no table of findings", c.path)
+			t.Fatalf("%s lacks its generated table", c.path)
 		}
 		if string(text[at[0]:at[1]]) == c.want {
 			continue

@@ -68,8 +68,9 @@ func notJoined(x *exam) []Finding {
 	}
 	return x.each(func(p *Process) (Finding, bool) {
 		outside := !p.Ready && !p.Draining && p.Repair.Comparing == 0 && x.At.Sub(p.Started) > patience
+		outside = outside && len(x.unavailable(p)) == 0 // otherwise the rule "closed" reports this server
 		return p.found("has not joined the ring", "it has been running for "+about(x.At.Sub(p.Started))+" and is not a member yet",
-			p.readLog("read its log, which lists the servers it tried to reach and what to do if they are permanently lost")), outside
+			p.readLog("read its log, which lists the servers it tried to reach and why it is waiting")), outside
 	})
 }
 
@@ -101,7 +102,7 @@ func away(x *exam) (all []Finding) {
 			f.Why += "; requests for some keys are rejected because --write-quorum or --read-quorum requires more replicas than are up"
 		}
 		switch {
-		case len(x.members) < x.members[0].Replicas:
+		case len(x.members) < x.wantedReplicas():
 			f.Do = append(f.Do, x.more(x.members[0], 1)...)
 			last := &f.Do[len(f.Do)-1]
 			last.Text = "if the server is permanently lost, " + last.Text
@@ -173,10 +174,10 @@ func fewCopies(x *exam) []Finding {
 		if x.replicas.smallest == 0 || filling { // the rule "behind" reports the new replica
 			return nil
 		}
-		if x.replicas.smallest >= least.Replicas {
+		if fewest := slices.MinFunc(x.members, func(a, b *Process) int { return a.Replicas - b.Replicas }); x.replicas.smallest >= fewest.Replicas {
 			most := slices.MaxFunc(x.members, func(a, b *Process) int { return a.Replicas - b.Replicas })
 			return []Finding{{
-				What: DescribeShortSet(x.replicas.smallest, most.Replicas), Why: least.Addr + " is configured for fewer replicas than " + most.Addr,
+				What: DescribeShortSet(x.replicas.smallest, most.Replicas), Why: fewest.Addr + " is configured for fewer replicas than " + most.Addr,
 				Do: []Step{{Text: "give all servers the same --replicas and --peer-to-peer"}},
 			}}
 		}
@@ -244,7 +245,8 @@ func corrupt(x *exam) []Finding {
 		}
 		return p.found("has read corrupt data from its disk",
 			count(int(p.Counts.CorruptReads), "failed read")+" since the server started",
-			Step{On: p.machine(), Text: "if it happens again, replace the disk"}), p.Counts.CorruptReads > 0
+			Step{On: p.machine(), Text: "if it happens again, replace the disk"},
+			Step{On: p.machine(), Text: "otherwise restart the server to clear this finding, once all replicas are in sync"}), p.Counts.CorruptReads > 0
 	})
 }
 
@@ -291,37 +293,4 @@ func draining(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		return p.found("is drained", "an operator told it to reject clients", p.chord("accept clients again", "drain --undo")), p.Draining && p.Ready
 	})
-}
-
-func mixed(x *exam) (all []Finding) {
-	for _, kind := range []struct {
-		name string
-		of   func(p *Process) string
-	}{
-		{"versions", func(p *Process) string { return p.Version }},
-		{"replication settings", func(p *Process) string {
-			return fmt.Sprintf("--replicas %d --write-quorum %d --read-quorum %d", p.Replicas, p.WriteQuorum, p.ReadQuorum)
-		}},
-		{"size limits", func(p *Process) string {
-			return fmt.Sprintf("--max-key-bytes %d --max-value-bytes %d", p.MaxKeyBytes, p.MaxValueBytes)
-		}},
-		{"eviction settings", func(p *Process) string {
-			if p.Evict == "" {
-				return "no --evict"
-			}
-			return "--evict " + EvictText(p.Evict)
-		}},
-	} {
-		for _, p := range x.members {
-			if first := x.members[0]; kind.of(p) != kind.of(first) {
-				all = append(all, Finding{
-					What: "servers have different " + kind.name,
-					Why:  fmt.Sprintf("%s has %s, %s has %s", first.Addr, kind.of(first), p.Addr, kind.of(p)),
-					Do:   []Step{{Text: "restart the servers that differ, one at a time, with the same version and settings"}},
-				})
-				break
-			}
-		}
-	}
-	return all
 }

@@ -62,6 +62,12 @@ func closed(x *exam) []Finding {
 			f.Do = append(f.Do, x.restore(addr))
 		}
 	}
+	for _, p := range x.members {
+		if p.stranded() {
+			f.Why += "; " + p.Addr + " has restarted, and finds no other server of its ring"
+			f.Do = append(f.Do, Step{On: p.machine(), Text: "if the other servers have new addresses, restart " + p.Addr + " with those in --join"})
+		}
+	}
 	if len(missed) == 0 {
 		for _, p := range x.away {
 			f.Do = append(f.Do, p.restart(p.Addr))
@@ -84,12 +90,15 @@ func closed(x *exam) []Finding {
 	return []Finding{f}
 }
 
+// stranded reports whether p is a former member that waits for the other servers of its ring.
+func (p *Process) stranded() bool { return !p.Ready && !p.Draining && len(p.Closed) > 0 }
+
 // unavailable returns the key ranges for which p has no quorum, except those that other servers are presumably serving.
 // A server that is cut off claims the whole ring, and then lacks a quorum for all keys, but that affects only its own
 // clients. The findings about the network report it.
 func (x *exam) unavailable(p *Process) []Closed {
 	own := x.net.groupOf(p.Addr)
-	if x.cutOffViewpoint() || slices.Contains(x.net.isolated(), p.Addr) {
+	if x.cutOffViewpoint() || slices.Contains(x.net.isolated(), p.Addr) || p.stranded() && x.serving() {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.Closed), func(c Closed) bool {
@@ -156,6 +165,9 @@ func (x *exam) unreached(p *Process, addrs []string) []string {
 	return slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
 		if !x.net.running[addr] {
 			return true
+		}
+		if other := x.server(addr); p.stranded() && other != p && (other.Ready || other.stranded()) { // p would have found that server
+			return false
 		}
 		if slices.ContainsFunc(p.Links, func(l Link) bool { return l.Peer == addr && l.State != Bridged }) {
 			return false

@@ -15,7 +15,7 @@ const (
 // separateDeparted moves the servers that the ring no longer needs from away to departed, if there are many. Under
 // churn, they would otherwise share the blame for every new failure.
 func (x *exam) separateDeparted() {
-	if len(x.members) == 0 || len(x.members) < x.members[0].Replicas {
+	if len(x.members) == 0 || len(x.members) < x.wantedReplicas() {
 		return
 	}
 	departed := slices.DeleteFunc(slices.Clone(x.away), x.needed)

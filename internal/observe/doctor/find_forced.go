@@ -5,33 +5,51 @@ import (
 	"slices"
 )
 
-// forcedElections reports all recent forced elections in one finding, however many servers have left.
-func forcedElections(x *exam) []Finding {
-	var all []ForcedElection
-	var at []*Process
-	for _, p := range x.members {
-		if len(p.Forced) > 0 {
-			all, at = append(all, p.Forced...), append(at, p)
+// ForcedElections returns the forced elections that the live servers report, each once.
+func ForcedElections(v View) (all []ForcedElection) {
+	seen := map[uint64]bool{}
+	for _, p := range v.Processes {
+		for _, e := range p.Forced {
+			if p.State == Alive && !seen[e.ID] {
+				all, seen[e.ID] = append(all, e), e.Lasting()
+			}
 		}
 	}
-	if len(all) == 0 {
-		return nil
-	}
+	return all
+}
+
+// DescribeForced says what forced elections may have lost.
+func DescribeForced(all []ForcedElection) string {
 	var share, empty float64
 	for _, e := range all {
 		share, empty = share+e.Share, empty+e.EmptyShare
 	}
+	text := fmt.Sprintf("%s may have lost writes to %s", count(len(all), "forced election"), part(share))
+	if empty > 0 {
+		text += fmt.Sprintf("; %s started empty", part(empty))
+	}
+	return text
+}
+
+// forcedElections reports all forced elections in one finding, however many servers have left.
+func forcedElections(x *exam) []Finding {
+	all := ForcedElections(x.View)
+	if len(all) == 0 {
+		return nil
+	}
 	last := slices.MaxFunc(all, func(a, b ForcedElection) int { return int(a.At - b.At) })
 	f := Finding{
-		What: fmt.Sprintf("%s may have lost writes to %s", count(len(all), "forced election"), part(share)),
+		What: DescribeForced(all),
 		Why:  fmt.Sprintf("--forget-dead or an operator gave up on a majority of the replicas, most recently %s ago", about(max(x.At.Sub(last.At), 0))),
-		Do:   []Step{{Text: fmt.Sprintf("write the affected keys again if you need them; each election is in the log of %s", names(at))}},
-	}
-	if empty > 0 {
-		f.What += fmt.Sprintf("; %s started empty", part(empty))
+		Do:   []Step{{Text: "write the affected keys again if you need them; each election is in the log of the server that won it"}},
 	}
 	if len(last.Missed) > 0 {
 		f.Why += " (" + list(last.Missed) + ")"
+	}
+	if slices.ContainsFunc(all, ForcedElection.Lasting) {
+		f.Do = append(f.Do, x.members[0].chord("then acknowledge the loss to clear this finding", "recover --acknowledge-loss"))
+	} else {
+		f.Severity = Note
 	}
 	return []Finding{f}
 }

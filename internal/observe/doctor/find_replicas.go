@@ -61,7 +61,7 @@ func behind(x *exam) (all []Finding) {
 		case l.State == replication.Unchecked:
 			f.What = l.Addr + " may be behind"
 		case l.State == replication.Filling && x.replicas.smallest > 0:
-			f.Why += "; until the copy ends, " + DescribeShortSet(x.replicas.smallest, x.members[0].Replicas)
+			f.Why += "; until the copy ends, " + DescribeShortSet(x.replicas.smallest, x.wantedReplicas())
 		}
 		all = append(all, f)
 	}

@@ -77,7 +77,7 @@ func TestReplicas(t *testing.T) {
 			s[0].SmallestSet = 2
 		}, "away soon", "2 replicas instead of 3, and need both to stay available. A server that returns or joins needs a full copy"},
 		{"back after the drop", func(_ *View, s reports) { s[0].SmallestSet = 2 }, "few-copies soon", "2 replicas instead of 3"},
-		{"unequal settings", func(v *View, _ reports) { v.Processes[3].Replicas = 4 }, "few-copies soon, small-quorums soon, mixed note", "3 replicas instead of 4"},
+		{"unequal settings", func(v *View, _ reports) { v.Processes[3].Replicas = 4 }, "few-copies soon, small-quorums soon, settings soon, settings soon, settings soon", "3 replicas instead of 4"},
 		{"refilled after the drop", func(_ *View, s reports) {
 			s[0].SmallestSet, s[0].Behind = 2, lag(replication.Filling, 1, 1, 1)
 		}, "behind soon", "until the copy ends, some keys have 2 replicas instead of 3, and need both"},

@@ -20,7 +20,7 @@ type replicas struct {
 
 func (x *exam) newReplicas() (r replicas) {
 	var reports []*replication.Status
-	complete, isolated := true, x.net.isolated()
+	complete, isolated, wanted := true, x.net.isolated(), x.wantedReplicas()
 	for i := range x.Processes {
 		p := &x.Processes[i]
 		switch {
@@ -37,7 +37,7 @@ func (x *exam) newReplicas() (r replicas) {
 			r.owners, reports = append(r.owners, p), append(reports, s)
 			r.behind = append(r.behind, s.Behind...)
 			r.unowned += s.Ownerless
-			if !p.Alone && s.Short(p.Replicas) && (r.smallest == 0 || s.SmallestSet < r.smallest) {
+			if (!p.Alone || len(x.members) > 1) && s.Short(wanted) && (r.smallest == 0 || s.SmallestSet < r.smallest) {
 				r.smallest = s.SmallestSet
 			}
 		}

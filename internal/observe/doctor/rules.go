@@ -203,6 +203,16 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "other-ring", Severity: Soon, find: secondRing,
+			Means:   "A server takes a server of another ring for a member of its own. One of them may have lost its disk and created a second, empty ring.",
+			Do:      "Run `chord doctor` to see the addresses. Keep clients away from a second ring, and restart its servers with empty data directories and `--join`.",
+			Section: "operations.md#a-second-ring",
+			Alerts: []Alert{{
+				Name: "ChordOtherRing", Expr: "chord_other_ring_servers > 0", For: "1m",
+				Summary: "{{ $labels.instance }} is in contact with servers of a different ring",
+			}},
+		},
+		{
 			ID: "away", Severity: Soon, find: away,
 			Means:   "A server is not responding, and its keys are under-replicated.",
 			Do:      "Restart the server, or repair the network. If the server is permanently lost, run `chord repair` on each remaining server to re-replicate now.",
@@ -224,7 +234,7 @@ func Rules() []Rule {
 				Name: "ChordFewCopies", Expr: "min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas", For: "15m",
 				Summary: "Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})",
 			}, {
-				Name: "ChordReplicaSetSmall", Expr: "min by (job) (chord_replica_set_min_size < chord_replicas)", For: "5m",
+				Name: "ChordReplicaSetSmall", Expr: "min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas)", For: "5m",
 				Summary: "Some replica sets are too small (members: {{ $value }}) until a server has returned or joined, and has been filled",
 			}},
 		},
@@ -254,6 +264,16 @@ func Rules() []Rule {
 			Alerts: []Alert{{
 				Name: "ChordSmallQuorum", Expr: "2 * chord_write_quorum <= chord_replicas", For: "1h",
 				Summary: "One server failure can lose a write that {{ $labels.instance }} acknowledged",
+			}},
+		},
+		{
+			ID: "settings", Severity: Soon, find: unequalSettings,
+			Means:   "Servers differ in a setting that must match. That is expected only during a rolling restart that changes the setting.",
+			Do:      "Run `chord doctor` to see the values. Restart the servers that have the wrong value, one at a time.",
+			Section: "configuration.md#settings-that-must-match",
+			Alerts: []Alert{{
+				Name: "ChordSettingsDiffer", Expr: "count by (job, flag) (count by (job, flag, value) (chord_setting_info)) > 1", For: "15m",
+				Summary: "The servers have {{ $value }} different values of --{{ $labels.flag }}",
 			}},
 		},
 		{
@@ -346,10 +366,14 @@ func Rules() []Rule {
 			}},
 		},
 		{
-			ID: "forced", Severity: Note, find: forcedElections,
-			Means:   "The ring has given up on a majority of some keys' replicas, which can lose writes. The finding disappears after a day, or when the keys' new owner stops.",
-			Do:      "Write the affected keys again if you need them.",
-			Section: "operations.md#closed-keys",
+			ID: "forced", Severity: Soon, find: forcedElections,
+			Means:   "The ring has given up on a majority of some keys' replicas, which can lose writes. The finding stays until you acknowledge it. In a cache, it is only a note.",
+			Do:      "Write the affected keys again if you need them, and then run `chord recover --acknowledge-loss`.",
+			Section: "operations.md#past-losses",
+			Alerts: []Alert{{
+				Name: "ChordLossUnacknowledged", Expr: "max by (job) (chord_unacknowledged_losses) > 0",
+				Summary: "The ring has given up on some replicas, and may have lost writes",
+			}},
 		},
 		{
 			ID: "set-aside", Severity: Note, find: setAside,
@@ -384,9 +408,9 @@ func Rules() []Rule {
 			Section: "upgrading.md",
 		},
 		{
-			ID: "mixed", Severity: Note, find: mixed,
-			Means:   "Servers have different versions, replication settings, size limits or eviction settings.",
-			Do:      "Restart the servers that differ, one at a time, with the same version and settings.",
+			ID: "mixed", Severity: Note, find: mixedVersions,
+			Means:   "Servers have different versions.",
+			Do:      "Restart the servers that differ, one at a time, with the same version.",
 			Section: "upgrading.md",
 			Alerts: []Alert{{
 				Name: "ChordVersionsDiffer", Expr: "count by (job) (count by (job, version) (chord_build_info)) > 1", For: "1h",

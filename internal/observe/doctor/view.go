@@ -73,6 +73,8 @@ type Process struct {
 	MaxValueBytes int    `json:"max_value_bytes"`
 	Evict         string `json:"evict,omitempty"` // the --evict setting, in canonical form
 
+	Settings map[string]string `json:"settings,omitempty"` // the SharedSettings that apply to it, by flag; empty for an earlier version
+
 	Store            string `json:"store"`        // pebble or memory
 	StoreError       string `json:"store_error"`  // why writes are refused, if they are
 	SlowStore        string `json:"slow_store"`   // how slow the disk is, if others are to own the keys because of that
@@ -91,7 +93,7 @@ type Process struct {
 
 	Replication *replication.Status `json:"replication"` // nil for an earlier version
 
-	Forced   []ForcedElection `json:"forced,omitempty"`           // that it has won in the last day
+	Forced   []ForcedElection `json:"forced,omitempty"`           // see chordv1.ForcedStatus
 	SetAside int64            `json:"set_aside,string,omitempty"` // records
 
 	Group    int       `json:"group"`  // processes known for each of its keys, at least
@@ -115,11 +117,15 @@ type Connections struct {
 
 // ForcedElection is an election that gave up on a majority of the replicas.
 type ForcedElection struct {
+	ID         uint64   `json:"id,string,omitempty"` // 0 unless it is Lasting
 	At         Time     `json:"at"`
 	Share      float64  `json:"share"`       // of the ring
 	EmptyShare float64  `json:"empty_share"` // the part of Share that had no surviving replica
 	Missed     []string `json:"missed"`      // addresses of the replicas that were given up
 }
+
+// Lasting reports whether the election is reported until an operator acknowledges it.
+func (e ForcedElection) Lasting() bool { return e.ID != 0 }
 
 // Tombstones describes the tombstones that deleted and expired keys have left in a server's store.
 type Tombstones struct {
@@ -209,7 +215,7 @@ const SalvageTrouble = "salvage"
 
 // Trouble is what has failed at a process, of one kind and with one peer.
 type Trouble struct {
-	Kind  string `json:"kind"` // unreachable, clock, violation, compared or salvage
+	Kind  string `json:"kind"` // unreachable, clock, violation, compared, salvage, CalledByOtherRing or ReachedOtherRing
 	Addr  string `json:"addr"` // of the peer; empty: it has none
 	Text  string `json:"text"` // the last error
 	Count int    `json:"count"`

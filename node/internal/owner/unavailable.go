@@ -85,6 +85,11 @@ func (n *Node) closed() error {
 	return current.err
 }
 
+// ElectionTried reports whether the node owns its whole key range, or its elections have been failing for some time.
+func (n *Node) ElectionTried() bool {
+	return n.closed() != nil || len(n.owner.Ranges.Unowned(n, n.Snap.Load().Arc)) == 0
+}
+
 // servedBy removes from the node's last error the key ranges that the given owners are serving. Those ranges have a
 // quorum again, so they must not be reported as unavailable while the running election copies their records.
 func (n *Node) servedBy(owners []kv.Promise) {

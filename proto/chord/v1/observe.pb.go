@@ -117,16 +117,17 @@ type ObserveResponse struct {
 	CorruptReads     int64                  `protobuf:"varint,8,opt,name=corrupt_reads,json=corruptReads,proto3" json:"corrupt_reads,omitempty"`
 	TreeErrors       int64                  `protobuf:"varint,9,opt,name=tree_errors,json=treeErrors,proto3" json:"tree_errors,omitempty"`
 	RefusedByClock   int64                  `protobuf:"varint,10,opt,name=refused_by_clock,json=refusedByClock,proto3" json:"refused_by_clock,omitempty"`
-	LostStretches    int64                  `protobuf:"varint,11,opt,name=lost_stretches,json=lostStretches,proto3" json:"lost_stretches,omitempty"` // key ranges currently discarded because of disk corruption
-	Events           []*Happening           `protobuf:"bytes,12,rep,name=events,proto3" json:"events,omitempty"`                                     // oldest first
-	Samples          []*Sample              `protobuf:"bytes,13,rep,name=samples,proto3" json:"samples,omitempty"`                                   // oldest first
-	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                 // from the last ten minutes, newest first
-	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other servers
-	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                               // unset unless requested, and for older versions
-	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                 // only if requested
-	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                       // unset for older versions
-	Forced           *ForcedStatus          `protobuf:"bytes,50,opt,name=forced,proto3" json:"forced,omitempty"`                                     // unset for older versions
-	Connections      *ConnectionStatus      `protobuf:"bytes,60,opt,name=connections,proto3" json:"connections,omitempty"`                           // unset for older versions
+	LostStretches    int64                  `protobuf:"varint,11,opt,name=lost_stretches,json=lostStretches,proto3" json:"lost_stretches,omitempty"`                                           // key ranges currently discarded because of disk corruption
+	Events           []*Happening           `protobuf:"bytes,12,rep,name=events,proto3" json:"events,omitempty"`                                                                               // oldest first
+	Samples          []*Sample              `protobuf:"bytes,13,rep,name=samples,proto3" json:"samples,omitempty"`                                                                             // oldest first
+	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                                                           // from the last ten minutes, newest first
+	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                                                                 // other servers
+	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                                                                         // unset unless requested, and for older versions
+	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                                                           // only if requested
+	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                                                                 // unset for older versions
+	Forced           *ForcedStatus          `protobuf:"bytes,50,opt,name=forced,proto3" json:"forced,omitempty"`                                                                               // unset for older versions
+	Connections      *ConnectionStatus      `protobuf:"bytes,60,opt,name=connections,proto3" json:"connections,omitempty"`                                                                     // unset for older versions
+	Settings         map[string]string      `protobuf:"bytes,70,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // those that must be the same on all servers, by flag; empty for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -301,6 +302,13 @@ func (x *ObserveResponse) GetConnections() *ConnectionStatus {
 	return nil
 }
 
+func (x *ObserveResponse) GetSettings() map[string]string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 // ConnectionStatus describes the budget of client connections that all ports of a server share.
 type ConnectionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -362,11 +370,11 @@ func (x *ConnectionStatus) GetRefusing() bool {
 	return false
 }
 
-// ForcedStatus describes the forced elections that a server has won in the last day, and the records that it has set
-// aside after those of other servers.
+// ForcedStatus describes the ring's unacknowledged forced elections, and the records that a server has set aside after
+// such elections. A cache or an older version reports the elections that it has won itself in the last day.
 type ForcedStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Elections     []*ForcedElection      `protobuf:"bytes,1,rep,name=elections,proto3" json:"elections,omitempty"`                // the oldest first; at most 64
+	Elections     []*ForcedElection      `protobuf:"bytes,1,rep,name=elections,proto3" json:"elections,omitempty"`                // only the latest, if there are many
 	SetAside      int64                  `protobuf:"varint,2,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"` // number of records
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -418,6 +426,7 @@ func (x *ForcedStatus) GetSetAside() int64 {
 
 type ForcedElection struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
+	Id         uint64                 `protobuf:"fixed64,10,opt,name=id,proto3" json:"id,omitempty"` // for LossService; 0 if the election needs no acknowledgement
 	AtMs       int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Share      float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`                             // fraction of the ring for which a majority of the replicas was given up
 	EmptyShare float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // the part of share that started empty
@@ -457,6 +466,13 @@ func (x *ForcedElection) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ForcedElection.ProtoReflect.Descriptor instead.
 func (*ForcedElection) Descriptor() ([]byte, []int) {
 	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ForcedElection) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
 }
 
 func (x *ForcedElection) GetAtMs() int64 {
@@ -1371,7 +1387,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\xe3\x06\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xe5\a\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1394,15 +1410,21 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\x12)\n" +
 	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\x12.\n" +
 	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\x12<\n" +
-	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\"X\n" +
+	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\x12C\n" +
+	"\bsettings\x18F \x03(\v2'.chord.v1.ObserveResponse.SettingsEntryR\bsettings\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +
 	"\x10ConnectionStatus\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\rR\x04open\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
 	"\brefusing\x18\x03 \x01(\bR\brefusing\"c\n" +
 	"\fForcedStatus\x126\n" +
 	"\telections\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\telections\x12\x1b\n" +
-	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"\xb5\x01\n" +
-	"\x0eForcedElection\x12\x13\n" +
+	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\"\xc5\x01\n" +
+	"\x0eForcedElection\x12\x0e\n" +
+	"\x02id\x18\n" +
+	" \x01(\x06R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x1f\n" +
 	"\vempty_share\x18\x03 \x01(\x01R\n" +
@@ -1506,7 +1528,7 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
@@ -1522,36 +1544,38 @@ var file_chord_v1_observe_proto_goTypes = []any{
 	(*Sample)(nil),           // 11: chord.v1.Sample
 	(*Trouble)(nil),          // 12: chord.v1.Trouble
 	(*Acquaintance)(nil),     // 13: chord.v1.Acquaintance
-	nil,                      // 14: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 15: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 16: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 17: chord.v1.Inventory
+	nil,                      // 14: chord.v1.ObserveResponse.SettingsEntry
+	nil,                      // 15: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 16: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 17: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 18: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	15, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	16, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	16, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	17, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
 	10, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
 	11, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
 	12, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
 	13, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	17, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	18, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
 	7,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
 	5,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
 	3,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
 	2,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
-	4,  // 11: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
-	6,  // 12: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	14, // 13: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	8,  // 14: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	8,  // 15: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	9,  // 16: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 17: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 18: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	18, // [18:19] is the sub-list for method output_type
-	17, // [17:18] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	14, // 11: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
+	4,  // 12: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
+	6,  // 13: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	15, // 14: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	8,  // 15: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	8,  // 16: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	9,  // 17: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 18: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 19: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	19, // [19:20] is the sub-list for method output_type
+	18, // [18:19] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1567,7 +1591,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -82,6 +82,9 @@ var rights = map[string]roles{
 	chordv1.SetAsideService_ReadSetAside_FullMethodName:    operators,
 	chordv1.SetAsideService_DiscardSetAside_FullMethodName: operators | audited,
 
+	chordv1.LossService_ShareLosses_FullMethodName:       processes,
+	chordv1.LossService_AcknowledgeLosses_FullMethodName: operators | audited,
+
 	chordv1.SnapshotService_Snapshot_FullMethodName: operators | audited,
 
 	chordv1.RestoreService_CheckRestore_FullMethodName:   operators,

@@ -47,7 +47,14 @@ func (f formatService) DataFormat(_ context.Context, request *chordv1.DataFormat
 
 // admitRing refuses an RPC from another cluster, or from a server whose data format does not suit this ring.
 func (s *Server) admitRing(ctx context.Context, method string) error {
-	if err := self.Admit(ctx, s.local); err != nil || !s.fromServer(ctx) {
+	err := self.Admit(ctx, s.local)
+	if !s.fromServer(ctx) {
+		return err
+	}
+	if err != nil {
+		if addr := s.callerAddr(ctx); addr != "" && s.otherRing != nil {
+			s.otherRing(wire.Clip(addr))
+		}
 		return err
 	}
 	return self.AdmitServer(ctx, s.local, method)

@@ -24,3 +24,12 @@ func (i internals) SetScripts(cache chordv1.ScriptServiceServer) { i.s.scripts.c
 
 // Fence returns the state of the ring's restore, or nil if the server cannot restore a snapshot.
 func (i internals) Fence() *restoring.Fence { return self.FenceOf(i.s.local) }
+
+// EnableLosses enables LossService. Call it before Serve.
+func (i internals) EnableLosses(service chordv1.LossServiceServer) {
+	chordv1.RegisterLossServiceServer(i.s.grpc, service)
+}
+
+// OnOtherRing makes the Server call f for each RPC that it refuses because the calling server belongs to another ring.
+// Call it before Serve.
+func (i internals) OnOtherRing(f func(addr string)) { i.s.otherRing = f }

@@ -1,0 +1,92 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/chordkv/chord/internal/host/losses"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+)
+
+// lossesName is the file in the data directory that holds the record of package losses.
+const lossesName = "losses.json"
+
+// isCache reports whether the operator has accepted in advance that the ring loses keys.
+func (c Config) isCache() bool { return c.Store == StoreMemory || c.ForgetDead > 0 && !c.PeerToPeer }
+
+// recallLosses creates the server's ledger.
+func (p *process) recallLosses(registry *prometheus.Registry) error {
+	saved, err := p.savedLosses()
+	if err != nil {
+		return fmt.Errorf("read %s, which records that the ring may have lost writes: %w; to start without that record, delete the file",
+			filepath.Join(p.cfg.Data, lossesName), err)
+	}
+	p.losses = losses.New(ledgerServer{p}, saved)
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chord_unacknowledged_losses",
+		Help: "Forced elections in the whole ring that may have lost writes, and that no operator has acknowledged. Those of a cache do not count.",
+	}, func() float64 { return float64(len(p.losses.Open())) }))
+	return nil
+}
+
+func (p *process) savedLosses() (*chordv1.LossRecord, error) {
+	if p.data.dir == nil {
+		return nil, nil
+	}
+	text, err := os.ReadFile(filepath.Join(p.cfg.Data, lossesName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	saved := new(chordv1.LossRecord)
+	err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, saved)
+	if cluster, _ := p.data.dir.Cluster(); !bytes.Equal(saved.GetCluster(), cluster[:]) { // the server has started over
+		return nil, err
+	}
+	return saved, err
+}
+
+func (p *process) keepLosses(ctx context.Context) {
+	p.losses.Run(ctx, func(err error) {
+		p.logThrottle.Do("losses", func() { p.log.Error().Err(err).Msg("cannot write to the data directory; retrying") })
+	})
+}
+
+// ledgerServer implements losses.Server.
+type ledgerServer struct{ p *process }
+
+func (s ledgerServer) Save(r *chordv1.LossRecord) error {
+	cluster, _ := s.p.local.Cluster()
+	text, err := protojson.Marshal(&chordv1.LossRecord{Open: r.GetOpen(), Acknowledged: r.GetAcknowledged(), Cluster: cluster[:]})
+	if err != nil {
+		return err
+	}
+	return s.p.data.keep(lossesName, append(text, '\n'))
+}
+
+// Peers returns the successors, because those are members of this ring, and lead to all other members.
+func (s ledgerServer) Peers() (addrs []string) {
+	for _, n := range s.p.core.Status().Nodes {
+		for _, next := range n.View.Succs {
+			if next.Addr != s.p.local.Addr && !slices.Contains(addrs, next.Addr) {
+				addrs = append(addrs, next.Addr)
+			}
+		}
+	}
+	return addrs
+}
+
+func (s ledgerServer) Share(ctx context.Context, addr string, r *chordv1.LossRecord) (*chordv1.LossRecord, error) {
+	return s.p.member.peers.ShareLosses(ctx, addr, r)
+}
