@@ -1,0 +1,63 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/cryptotest"
+	"time"
+
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
+)
+
+var (
+	drillFirst = flag.Int("drill.first", 1, "seed of the first operator's drill")
+	drillCount = flag.Int("drill.count", 0, "number of drills; 0 selects the default of the test tier")
+	drillFlips = flag.Bool("drill.flips", true, "include corrupt disks among the incidents")
+	drillLogs  = flag.Bool("drill.logs", false, "print the logs of the drill's servers")
+)
+
+// TestDrill is the operator's drill. Each seed draws a ring of whole servers on Pebble, and two or three incidents.
+// Two properties are checked against the disks (drill_truth_test.go):
+//
+//   - If chord doctor says "healthy", every acknowledged write has all its replicas, or its loss has been reported.
+//   - An operator who does only what chord doctor says (drill_operator_test.go) reaches a healthy ring, with every
+//     write of which a copy has survived the incidents.
+//
+// A seed fixes the random choices but not the order of goroutines, so a failure may need -count to recur.
+func TestDrill(t *testing.T) {
+	count := *drillCount
+	if count == 0 {
+		count = testtier.Pick(3, 60)
+	}
+	for seed := *drillFirst; seed < *drillFirst+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, uint64(seed)) // for the server IDs
+			memnet.Bubble(t, func(t *testing.T) { newDrill(t, uint64(seed)).run() })
+		})
+	}
+}
+
+func (d *drill) run() {
+	d.build(oneOf(d.rand, 1, 2, 3, 3, 3, 5), d.rand.IntN(2) == 0)
+	for i := range 2 + d.rand.IntN(2) {
+		d.strike(i == 0)
+		// The next incident meets a failover, a recovery, or a ring that has come to rest.
+		time.Sleep(oneOf(d.rand, 0, 0, 100*time.Millisecond, 2*time.Second, 5*time.Second, 20*time.Second))
+		if d.rand.IntN(2) == 0 {
+			d.write(drillKeys / 4)
+		}
+		switch d.rand.IntN(6) {
+		case 0:
+			d.operate()
+		case 1, 2:
+			d.examine()
+		}
+	}
+	d.operate()
+	d.checkService()
+}
+
+func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
