@@ -119,6 +119,7 @@ func (d *drill) rollBack(m *machine) bool {
 		d.keys[i].rolledBack = d.keys[i].rolledBack || had[i] && !has[i]
 	}
 	m.data, m.image, m.lostData = m.image, "", true
+	d.lastRollback = time.Now()
 	d.mayReturn(m)
 	return true
 }
@@ -146,7 +147,7 @@ func (d *drill) flipBit(m *machine) bool {
 				continue
 			}
 			d.logf("INCIDENT: a bit of %s flips on %v", drillKeyName(i), m)
-			text[at], m.flipped = text[at]^1, true
+			text[at] ^= 1
 			d.damage(func() { d.must(os.WriteFile(table, text, 0o600)) })
 			return true
 		}

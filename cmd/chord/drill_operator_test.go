@@ -52,7 +52,7 @@ var remedies = []struct {
 		return d.lost(missing) && d.runCommand(a)
 	}},
 	{`^if the other servers have new addresses, restart (\S+) with`, (*drill).updateJoin},
-	{`^(then acknowledge the loss|then discard them|run a repair now)`, (*drill).runCommand},
+	{`^(continue with the best surviving copy|then acknowledge the loss|then discard them|run a repair now)`, (*drill).runCommand},
 	{`^export the records if you need them`, (*drill).exportSetAside},
 	{`^free up space on the data disk`, func(d *drill, a advice) bool { return d.named(a.Addr)[0].full.Swap(false) }},
 	{`^(?:restart the servers that have the wrong|give all servers the same) (--[a-z-]+)`, (*drill).correctFlag},

@@ -43,6 +43,7 @@ type drill struct {
 
 	keys         [drillKeys]drillKey
 	lossReported bool
+	lastRollback time.Time
 }
 
 // machine is the place of one server.
@@ -55,7 +56,6 @@ type machine struct {
 	noJoin    bool
 	destroyed bool // it can never be started again
 	lostData  bool // its disk has been replaced or rolled back
-	flipped   bool // a bit has flipped since the server started
 	full      atomic.Bool
 
 	join    []string // at the last start
@@ -155,7 +155,7 @@ func (d *drill) config(m *machine) host.Config {
 func (d *drill) start(m *machine) {
 	cfg := d.config(m)
 	d.must(cfg.Validate())
-	m.join, m.flipped = cfg.Join, false
+	m.join = cfg.Join
 	o := host.Options{
 		TuneStore: func(o *store.PebbleOptions) {
 			o.FS, o.BallastBytes, o.MemTableBytes = drillDisk{vfs.Default, &m.full}, 0, 64<<10 // so that a few keys fill tables

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -137,6 +138,13 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(servers, func(c adminConn) bool { return !c.status.GetReady() }) {
+		moreEmpty, moreSalvaged, err := a.recoverJoiners(ctx, entry, within, wait)
+		if err != nil {
+			return err
+		}
+		empty, salvaged = empty+moreEmpty, salvaged+moreSalvaged
+	}
 	share := shareWithin(closed, within)
 	if a.JSON() {
 		return a.PrintJSON(map[string]any{"addr": entry.status.GetAddr(), "state": "recovered", "share": share, "empty_share": empty, "salvaged_share": salvaged})
@@ -150,6 +158,39 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
 	}
 	return nil
+}
+
+// quorumLossDelay is how long a server may need to report that its keys have no quorum.
+const quorumLossDelay = 3 * time.Second
+
+// recoverJoiners completes the recovery of a survivor that had to restart its ring first. Empty servers that were
+// waiting for that ring may have joined it, and taken over key ranges, before the survivor recovered those.
+func (a *app) recoverJoiners(ctx context.Context, entry adminConn, within ring.Arc, wait time.Duration) (empty, salvaged float64, err error) {
+	select {
+	case <-time.After(quorumLossDelay):
+	case <-ctx.Done():
+		return 0, 0, context.Cause(ctx)
+	}
+	view := a.examineRing(ctx, entry)
+	var servers []adminConn
+	for _, p := range view.Processes {
+		if len(p.Closed) == 0 || !p.Ready {
+			continue
+		}
+		c, err := a.openAdmin(ctx, p.Addr)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer c.Close()
+		own := closedWithin(c, within)
+		if err := refuseIfRunning(view, c, own); err != nil {
+			return 0, 0, errors.New(`recover: only some keys were recovered, because a missing server is running again; run "chord doctor"`)
+		}
+		if len(own) > 0 {
+			servers = append(servers, c)
+		}
+	}
+	return a.recoverOn(ctx, servers, within, wait)
 }
 
 // recoverOn recovers the keys of each server, even if another one fails. It returns the shares that have started

@@ -81,7 +81,10 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Connections = doctor.Connections{Open: int(conns.GetOpen()), Limit: int(conns.GetLimit()), Refusing: conns.GetRefusing()}
 	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
 	for _, e := range m.GetForced().GetElections() {
-		p.Forced = append(p.Forced, doctor.ForcedElection{ID: e.GetId(), At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed()})
+		p.Forced = append(p.Forced, doctor.ForcedElection{
+			ID: e.GetId(), At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed(),
+			Damaged: e.GetDamaged(), SalvagedShare: e.GetSalvagedShare(),
+		})
 	}
 	p.Closed = []doctor.Closed{}
 	for _, c := range s.GetClosed() {

@@ -20,13 +20,16 @@ func ForcedElections(v View) (all []ForcedElection) {
 
 // DescribeForced says what forced elections may have lost.
 func DescribeForced(all []ForcedElection) string {
-	var share, empty float64
+	var share, empty, salvaged float64
 	for _, e := range all {
-		share, empty = share+e.Share, empty+e.EmptyShare
+		share, empty, salvaged = share+e.Share, empty+e.EmptyShare, salvaged+e.SalvagedShare
 	}
 	text := fmt.Sprintf("%s may have lost writes to %s", count(len(all), "forced election"), part(share))
 	if empty > 0 {
 		text += fmt.Sprintf("; %s started empty", part(empty))
+	}
+	if salvaged > 0 {
+		text += fmt.Sprintf("; %s had no intact replica", part(salvaged))
 	}
 	return text
 }
@@ -45,6 +48,13 @@ func forcedElections(x *exam) []Finding {
 	}
 	if len(last.Missed) > 0 {
 		f.Why += " (" + list(last.Missed) + ")"
+	}
+	var damaged []string
+	for _, e := range all {
+		damaged = append(damaged, e.Damaged...)
+	}
+	if len(damaged) > 0 {
+		f.Why += "; corrupt records on " + list(distinct(damaged)) + " were given up"
 	}
 	if slices.ContainsFunc(all, ForcedElection.Lasting) {
 		f.Do = append(f.Do, x.members[0].chord("then acknowledge the loss to clear this finding", "recover --acknowledge-loss"))

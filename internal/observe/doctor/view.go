@@ -122,6 +122,9 @@ type ForcedElection struct {
 	Share      float64  `json:"share"`       // of the ring
 	EmptyShare float64  `json:"empty_share"` // the part of Share that had no surviving replica
 	Missed     []string `json:"missed"`      // addresses of the replicas that were given up
+
+	Damaged       []string `json:"damaged,omitempty"`        // addresses of the replicas whose corrupt records were given up
+	SalvagedShare float64  `json:"salvaged_share,omitempty"` // the part of Share that had no intact replica
 }
 
 // Lasting reports whether the election is reported until an operator acknowledges it.
