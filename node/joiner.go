@@ -260,7 +260,7 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 			waitingSince = p.env.Steady()
 		}
 		s.turns = int(p.env.Steady().Sub(waitingSince) / resumeTurn)
-		stranded := j.stranded(s, patience.Err() != nil)
+		stranded := j.stranded(s, patience.Err() != nil) && !j.mayBegin(l, s)
 		p.stranded.is.Store(stranded)
 		switch {
 		case len(s.members) > 0:
@@ -288,7 +288,6 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 			p.stranded.resumed.Store(true)
 			return j.begin()
 		case j.mayBegin(l, s), j.mayResume(s, patience.Err() != nil):
-			p.stranded.is.Store(false)
 			return j.begin()
 		case len(l.Addrs) == 0:
 			err = l.Nobody

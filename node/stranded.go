@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -29,7 +30,7 @@ type strandedState struct {
 func (j *Joiner) stranded(s survey, waited bool) bool {
 	own, known := j.Around.Cluster()
 	found := len(s.members) + len(s.waiting) + s.founders + s.tlsMismatch
-	return known && !own.IsZero() && len(j.Seeds) > 0 && waited && found == 0
+	return known && !own.IsZero() && len(j.Seeds) > 0 && waited && found == 0 && !j.Process.Alone()
 }
 
 // Stranded returns nil unless the server is stranded. It then returns all key ranges, with the replica sets that the
@@ -46,7 +47,18 @@ func (i internals) Stranded() (closed []*ClosedError) {
 				missed = append(missed, Member{Addr: addr})
 			}
 		}
-		closed = append(closed, &ClosedError{Arc: promise.Arc, Keep: promise.Group, Missed: missed, Err: ErrNotReady})
+		intact := []ring.Arc{promise.Arc}
+		for _, lost := range p.replica.Store.Lost() {
+			for _, part := range intact {
+				for _, arc := range part.Overlap(lost) {
+					closed = append(closed, &ClosedError{Arc: arc, Keep: promise.Group, Missed: missed, Damaged: []Member{p.replica.Self()}, Err: ErrNotReady})
+				}
+			}
+			intact = arcset.Without(intact, lost)
+		}
+		for _, arc := range intact {
+			closed = append(closed, &ClosedError{Arc: arc, Keep: promise.Group, Missed: missed, Err: ErrNotReady})
+		}
 	}
 	return closed
 }

@@ -158,6 +158,8 @@ func (d *drill) flipBit(m *machine) bool {
 func (d *drill) move(m *machine) bool {
 	d.crash(m)
 	m.former, m.addr = append(m.former, m.addr), d.newAddr()
+	// An empty server without --join at an address that no peer knows would simply be an unrelated ring.
+	m.noJoin = len(d.machines) == 1
 	d.logf("INCIDENT: %v moves to %v", m.former, m)
 	d.mayReturn(m)
 	return true

@@ -64,7 +64,7 @@ var remedies = []struct {
 
 	// The network is intact, the disks fail only once, and lost keys have no other source.
 	{`^(wait|check|read|repair the network|if no copy makes progress|if it happens again, replace the disk)`, nil},
-	{`^(write the affected keys again|if the rings are meant to be separate|a machine that does not respond)`, nil},
+	{`^(fix the cause of the error|write the affected keys again|if the rings are meant to be separate|a machine that does not respond)`, nil},
 	{`is running, but is partitioned from the other servers or has lost its data`, nil},
 }
 
@@ -118,6 +118,7 @@ func (d *drill) follow(a advice) (acted bool) {
 
 // examine runs chord doctor against every running server, and verifies any claim that the ring is healthy.
 func (d *drill) examine() (steps []advice, healthy bool) {
+	time.Sleep(100 * time.Millisecond) // a write is acknowledged while it is still in flight to its last replica
 	running := d.where((*machine).running)
 	healthy = len(running) > 0
 	scrubbed, checked := false, false

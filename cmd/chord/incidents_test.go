@@ -60,6 +60,9 @@ func TestRecoverRestartedSurvivor(t *testing.T) {
 			wantContains(t, d.wantExit(cli.ExitUnhealthy, last, "doctor"), "Quorum lost: all keys", "chord recover --server "+last.addr)
 			d.wantExit(cli.ExitOK, last, "recover")
 			d.checkService()
+			d.restart(last) // it must not wait for the lost servers again
+			time.Sleep(20 * time.Second)
+			d.checkService()
 		})
 	}
 }
@@ -82,6 +85,36 @@ func TestRecoverYieldsToReturningServer(t *testing.T) {
 	})
 }
 
+// A forced election lists a server once, although it knows the server by its old and by its new address.
+func TestRecoverWithMovedSurvivor(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		d := newDrill(t, 1)
+		d.build(3, true)
+		d.crash(d.machines...)
+		d.machines[0].addr = d.newAddr()
+		d.loseDisk(d.machines[1])
+		d.loseDisk(d.machines[2])
+		d.startAny(d.machines)
+		time.Sleep(30 * time.Second)
+		d.wantExit(cli.ExitOK, d.machines[0], "recover")
+		d.checkService()
+	})
+}
+
+// An election that fails for lack of space is retried after a pause. Without one, virtual time stops and the test hangs.
+func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		d := newDrill(t, 1)
+		d.build(3, true)
+		d.fillDisk(d.machines[2])
+		time.Sleep(2 * time.Second)
+		d.write(drillKeys)
+		d.crash(d.machines[0])
+		time.Sleep(3 * time.Second)
+		d.operate()
+	})
+}
+
 // A loss is reported until it is acknowledged, whatever happens to the server that has recorded it.
 func TestPastLoss(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -92,11 +125,10 @@ func TestPastLoss(t *testing.T) {
 		d.wantExit(cli.ExitOK, first, "recover")
 		d.crash(first)
 		time.Sleep(48 * time.Hour)
-		first.noJoin, d.bootstrap = true, 0
 		d.start(first)
 		second, third := d.newMachine(), d.newMachine()
 		d.startAny(d.machines)
-		time.Sleep(25 * time.Second)
+		time.Sleep(40 * time.Second)
 		d.crash(first)
 		time.Sleep(3 * time.Second)
 		d.wantFinding(second, "forced", doctor.Soon)

@@ -153,7 +153,7 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	switch damaged := strings.Join(damagedIn(closed), ", "); {
 	case salvaged > 0:
 		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Keys there may be missing or have older values.\n",
-			damaged, shareOfKeys(salvaged))
+			cmp.Or(damaged, "the surviving servers"), shareOfKeys(salvaged))
 	case damaged != "":
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
 	}
