@@ -89,14 +89,15 @@ func TestRecoverYieldsToReturningServer(t *testing.T) {
 func TestRecoverWithMovedSurvivor(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 1)
-		d.build(3, true)
+		d.configure = func(c *host.Config) { c.Replicas = 4 }
+		d.build(4, true)
 		d.crash(d.machines...)
 		d.machines[0].addr = d.newAddr()
-		d.loseDisk(d.machines[1])
-		d.loseDisk(d.machines[2])
+		d.destroy(d.machines[2])
+		d.destroy(d.machines[3])
 		d.startAny(d.machines)
-		time.Sleep(30 * time.Second)
-		d.wantExit(cli.ExitOK, d.machines[0], "recover")
+		time.Sleep(20 * time.Second)
+		d.wantExit(cli.ExitOK, d.machines[1], "recover")
 		d.checkService()
 	})
 }
@@ -109,8 +110,9 @@ func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
 		d.fillDisk(d.machines[2])
 		time.Sleep(2 * time.Second)
 		d.write(drillKeys)
-		d.crash(d.machines[0])
-		time.Sleep(3 * time.Second)
+		d.crash(d.machines...)
+		d.startAny(d.machines[1:])
+		time.Sleep(15 * time.Second)
 		d.operate()
 	})
 }
