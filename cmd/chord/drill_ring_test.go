@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -72,6 +73,7 @@ type machine struct {
 func newDrill(t *testing.T, seed uint64) *drill {
 	// Pebble backs off after a failed compaction only if virtual time, which starts in 2000, is ahead of real time.
 	time.Sleep(100 * 365 * 24 * time.Hour)
+	cryptotest.SetGlobalRandom(t, seed) // for the server IDs
 	d := &drill{t: t, rand: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), began: time.Now()}
 	t.Chdir(d.dir) // chord doctor advises exports to relative paths
 	t.Cleanup(func() { d.crash(d.machines...) })

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"testing/cryptotest"
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
@@ -33,10 +32,7 @@ func TestDrill(t *testing.T) {
 		count = testtier.Pick(3, 60)
 	}
 	for seed := *drillFirst; seed < *drillFirst+count; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, uint64(seed)) // for the server IDs
-			memnet.Bubble(t, func(t *testing.T) { newDrill(t, uint64(seed)).run() })
-		})
+		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) { newDrill(t, uint64(seed)).run() })
 	}
 }
 

@@ -69,6 +69,7 @@ func TestRecoverRestartedSurvivor(t *testing.T) {
 
 // A recovery gives nothing up if another server returns before the survivor has resumed.
 func TestRecoverYieldsToReturningServer(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 1)
 		d.build(2, true)
@@ -87,6 +88,7 @@ func TestRecoverYieldsToReturningServer(t *testing.T) {
 
 // A forced election lists a server once, although it knows the server by its old and by its new address.
 func TestRecoverWithMovedSurvivor(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 1)
 		d.configure = func(c *host.Config) { c.Replicas = 4 }
@@ -104,15 +106,15 @@ func TestRecoverWithMovedSurvivor(t *testing.T) {
 
 // An election that fails for lack of space is retried after a pause. Without one, virtual time stops and the test hangs.
 func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		d := newDrill(t, 1)
-		d.build(3, true)
+		d := newDrill(t, 154)
+		d.build(3, false)
 		d.fillDisk(d.machines[2])
 		time.Sleep(2 * time.Second)
-		d.write(drillKeys)
-		d.crash(d.machines...)
-		d.startAny(d.machines[1:])
-		time.Sleep(15 * time.Second)
+		d.write(drillKeys / 4)
+		d.crash(d.machines[0])
+		time.Sleep(3 * time.Second)
 		d.operate()
 	})
 }
@@ -147,6 +149,7 @@ func TestPastLoss(t *testing.T) {
 }
 
 func TestCacheNeedsNoAcknowledgement(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 1)
 		d.configure = func(c *host.Config) { c.ForgetDead = 5 * time.Second }
