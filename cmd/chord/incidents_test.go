@@ -104,7 +104,8 @@ func TestRecoverWithMovedSurvivor(t *testing.T) {
 	})
 }
 
-// An election that fails for lack of space is retried after a pause. Without one, virtual time stops and the test hangs.
+// An election that fails for lack of space is retried after a pause. Without one, the elections sync the disk
+// in a tight loop, which can also stop virtual time.
 func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
@@ -113,8 +114,13 @@ func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
 		d.fillDisk(d.machines[2])
 		time.Sleep(2 * time.Second)
 		d.write(drillKeys / 4)
+		syncs := func() int { return int(d.machines[1].records.Metrics().WALSyncs.Count) }
+		before := syncs()
 		d.crash(d.machines[0])
-		time.Sleep(3 * time.Second)
+		time.Sleep(10 * time.Second)
+		if got := syncs() - before; got > 500 { // about 125 are normal
+			t.Fatalf("the candidate has synced its disk %d times in 10 s", got)
+		}
 		d.operate()
 	})
 }

@@ -15,7 +15,7 @@ func TestSharedSettings(t *testing.T) { memnet.Bubble(t, testSharedSettings) }
 func testSharedSettings(t *testing.T) {
 	w := &ward{t: t}
 	usual, odd, cache := onDisk(t), onDisk(t), inMemory()
-	usual.Listen = "127.0.0.1:7400"
+	usual.Listen, usual.Sync = "127.0.0.1:7400", "always"
 	odd.Join, cache.Join = []string{usual.Listen}, []string{usual.Listen}
 	odd.Replicas, odd.WriteQuorum, odd.ReadQuorum, odd.Sync, odd.PeerToPeer = 4, 4, 4, "never", true
 	odd.ForgetDead, odd.TombstoneGrace, odd.GossipPace = time.Hour, time.Hour, 3*time.Second
