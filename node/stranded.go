@@ -30,7 +30,7 @@ type strandedState struct {
 func (j *Joiner) stranded(s survey, waited bool) bool {
 	own, known := j.Around.Cluster()
 	found := len(s.members) + len(s.waiting) + s.founders + s.tlsMismatch
-	return known && !own.IsZero() && len(j.Seeds) > 0 && waited && found == 0 && !j.Process.Alone()
+	return known && !own.IsZero() && len(j.Seeds) > 0 && waited && found == 0 && !j.Process.soleSurvivor()
 }
 
 // Stranded returns nil unless the server is stranded. It then returns all key ranges, with the replica sets that the
@@ -89,4 +89,10 @@ func (p *Process) electionsTried() bool {
 		}
 	}
 	return true
+}
+
+// soleSurvivor reports whether a forced election has left this server as the only replica of all keys. Being the only
+// replica is not enough, because an early image of the first server's disk says so too.
+func (p *Process) soleSurvivor() bool {
+	return p.Alone() && slices.ContainsFunc(p.replica.Promises.Within(ring.FullArc()), func(d Promise) bool { return d.Lineage.Forced != 0 })
 }

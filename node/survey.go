@@ -132,9 +132,9 @@ func (j *Joiner) mayResume(s survey, waited bool) bool {
 	}
 	// A server with configured seeds must have found another waiting server, because otherwise a network fault may be
 	// the reason that nobody responds. A server that is still bootstrapping counts too. In that case, this server was
-	// the first to learn that all founders agreed, and crashed before it told any of them. The only replica of all keys,
-	// such as the survivor of a recovery, has no server to wait for.
-	if len(j.Seeds) > 0 && len(s.waiting)+s.founders == 0 && !j.Process.Alone() {
+	// the first to learn that all founders agreed, and crashed before it told any of them. A sole survivor has no server
+	// to wait for.
+	if len(j.Seeds) > 0 && len(s.waiting)+s.founders == 0 && !j.Process.soleSurvivor() {
 		return false
 	}
 	ahead := 0

@@ -129,14 +129,17 @@ func (d *drill) examine() (steps []advice, healthy bool) {
 			r, scrubbed = d.doctor(m), true
 		}
 		for _, f := range r.Findings {
-			d.lossReported = d.lossReported || strings.Contains(f.What, "lost writes")
+			for i, k := range d.keys {
+				d.keys[i].reported = k.reported || k.destroyed && strings.Contains(f.What, "lost writes")
+			}
 			for _, s := range f.Do {
 				steps = append(steps, advice{Finding: f, Step: s, from: m})
 			}
 		}
 		setAside := slices.ContainsFunc(r.Findings, func(f doctor.Finding) bool { return f.ID == "set-aside" })
+		healthy = healthy && !setAside // the operator follows that note too
 		switch {
-		case r.Sentence != healthySentence || setAside:
+		case r.Sentence != healthySentence:
 			healthy = false
 		case d.inSecondRing(m):
 			healthy = false

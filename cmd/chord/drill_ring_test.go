@@ -43,7 +43,6 @@ type drill struct {
 	snapshot  []byte             // of a restore that has yet to succeed
 
 	keys         [drillKeys]drillKey
-	lossReported bool
 	lastRollback time.Time
 }
 

@@ -29,6 +29,7 @@ type drillKey struct {
 
 	// The rest describes the last acknowledged write.
 	destroyed  bool // an incident has taken its last copy
+	reported   bool // chord doctor has reported a loss since then
 	rolledBack bool // a disk has forgotten it
 	exempt     bool // no server could notice that rollback; see docs/known-issues.md
 }
@@ -129,9 +130,13 @@ func (d *drill) damage(change func()) {
 
 // exemptRollbacks exempts the writes that a disk has forgotten, unless a majority of three replicas still serves them.
 func (d *drill) exemptRollbacks() {
+	needed := 2
+	if len(d.machines) == 2 { // every quorum includes the other server
+		needed = 1
+	}
 	copies := sync.OnceValue(func() [drillKeys]int { return d.copies(d.where((*machine).running)) })
 	for i := range d.keys {
-		if k := &d.keys[i]; k.rolledBack && copies()[i] < 2 {
+		if k := &d.keys[i]; k.rolledBack && copies()[i] < needed {
 			k.exempt = true
 		}
 	}
@@ -170,7 +175,7 @@ func (d *drill) checkHealthy(members []*machine) {
 			problem = fmt.Sprintf("have %d of %d replicas", n, replicas)
 		case !k.destroyed:
 			problem = "are lost, although a copy had survived"
-		case !d.lossReported:
+		case !k.reported:
 			problem = "are lost, and no finding has said so"
 		}
 		if problem != "" {

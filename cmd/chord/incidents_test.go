@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
 // These tests spell out single incidents, on the drill's servers.
@@ -77,9 +80,11 @@ func TestRecoverYieldsToReturningServer(t *testing.T) {
 		d.start(d.machines[0])
 		time.Sleep(time.Minute)
 		d.start(d.machines[1])
-		if exit, out, _ := d.chord("recover", "--server", d.machines[0].addr); exit == cli.ExitOK {
-			t.Errorf("the command has succeeded: %s", out)
-		}
+		admin, conn, err := dialAdmin(d.machines[0].addr, nil) // the command might refuse before the server can
+		d.must(err)
+		defer conn.Close()
+		_, err = admin.Recover(t.Context(), new(chordv1.RecoverRequest))
+		wantContains(t, fmt.Sprint(err), "has found another server")
 		time.Sleep(20 * time.Second)
 		d.wantFinding(d.machines[0], "forced", doctor.OK)
 		d.checkService()
@@ -163,6 +168,15 @@ func TestCacheNeedsNoAcknowledgement(t *testing.T) {
 		d.crash(d.machines[1])
 		time.Sleep(15 * time.Second)
 		d.wantFinding(d.machines[0], "forced", doctor.Note)
+
+		d.configure = nil // the flag was a mistake
+		d.restart(d.machines[0])
+		d.wantFinding(d.machines[0], "forced", doctor.Soon)
+
+		d.shutDown(d.machines[0])
+		d.must(os.WriteFile(filepath.Join(d.machines[0].data, "losses.json"), []byte("corrupt"), 0o600))
+		d.start(d.machines[0])
+		d.wantFinding(d.machines[0], "forced", doctor.Soon)
 	})
 }
 
@@ -211,4 +225,18 @@ func TestSecondRing(t *testing.T) {
 			d.operate()
 		})
 	}
+}
+
+// The second ring keeps its finding although the original ring's server has called only once, and has then exited.
+func TestSecondRingOutlastsItsCaller(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		d := newDrill(t, 1)
+		d.build(2, false)
+		d.crash(d.machines...)
+		d.loseDisk(d.machines[0])
+		d.startAny(d.machines)
+		time.Sleep(6 * time.Minute)
+		d.wantFinding(d.machines[0], "other-ring", doctor.Soon)
+	})
 }

@@ -166,12 +166,17 @@ const quorumLossDelay = 3 * time.Second
 // recoverJoiners completes the recovery of a survivor that had to restart its ring first. Empty servers that were
 // waiting for that ring may have joined it, and taken over key ranges, before the survivor recovered those.
 func (a *app) recoverJoiners(ctx context.Context, entry adminConn, within ring.Arc, wait time.Duration) (empty, salvaged float64, err error) {
-	select {
-	case <-time.After(quorumLossDelay):
-	case <-ctx.Done():
-		return 0, 0, context.Cause(ctx)
+	var view doctor.View
+	electing := func(p doctor.Process) bool { return p.Ready && p.Replication != nil && p.Replication.Ownerless > 0 }
+	for deadline, again := time.Now().Add(wait), true; again; {
+		select {
+		case <-time.After(quorumLossDelay):
+		case <-ctx.Done():
+			return 0, 0, context.Cause(ctx)
+		}
+		view = a.examineRing(ctx, entry)
+		again = slices.ContainsFunc(view.Processes, electing) && time.Now().Before(deadline)
 	}
-	view := a.examineRing(ctx, entry)
 	var servers []adminConn
 	for _, p := range view.Processes {
 		if len(p.Closed) == 0 || !p.Ready {

@@ -19,8 +19,9 @@ import (
 type fallbacks struct {
 	peerFailed atomic.Bool // since the last tick
 
-	mu   sync.Mutex
-	kept []fallback // oldest first
+	once sync.Once
+	held chan struct{} // see lock
+	kept []fallback    // oldest first
 }
 
 type fallback struct {
@@ -38,6 +39,14 @@ const (
 	fallbackRoom = 256 << 20
 	crampedHold  = 3 * time.Second // replaces fallbackHold below fallbackRoom; long enough to notice a lost quorum
 )
+
+// lock guards kept. It is not a mutex, because a recovery sleeps while it holds the lock, and waiting for a mutex would
+// stop the virtual time of tests.
+func (f *fallbacks) lock() (unlock func()) {
+	f.once.Do(func() { f.held = make(chan struct{}, 1) })
+	f.held <- struct{}{}
+	return func() { <-f.held }
+}
 
 // watch subscribes to the failures of peers.
 func (f *fallbacks) watch(events *node.Events) {
@@ -86,8 +95,7 @@ func (f *fallbacks) run(ctx context.Context, records *store.Pebble, status func(
 }
 
 func (f *fallbacks) keep(snapshot *store.Snapshot) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	defer f.lock()()
 	if len(f.kept) == maxFallbacks {
 		_ = f.kept[0].Close() // it never fails
 		f.kept = f.kept[1:]
@@ -96,8 +104,7 @@ func (f *fallbacks) keep(snapshot *store.Snapshot) {
 }
 
 func (f *fallbacks) release(over func(fallback) bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	defer f.lock()()
 	f.kept = slices.DeleteFunc(f.kept, func(k fallback) bool {
 		if !over(k) {
 			return false
@@ -109,8 +116,7 @@ func (f *fallbacks) release(over func(fallback) bool) {
 
 // with calls use with the snapshots, newest first. They are not released until use returns.
 func (f *fallbacks) with(use func([]*store.Snapshot)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	defer f.lock()()
 	var snapshots []*store.Snapshot
 	for _, k := range slices.Backward(f.kept) {
 		snapshots = append(snapshots, k.Snapshot)

@@ -22,6 +22,10 @@ const (
 // otherRing remembers the contacts that were refused because the peer belongs to another ring. They are the only sign
 // that a server has lost its data directory and created a second ring. The zero value is ready for use.
 type otherRing struct {
+	// suspect, if set, reports whether this server may be the second ring. Contacts do not expire meanwhile, because
+	// servers that find another ring at a seed exit, and never call again.
+	suspect func() bool
+
 	mu       sync.Mutex
 	contacts map[string]refusedContact // by the peer's address
 }
@@ -64,6 +68,9 @@ func (o *otherRing) forget(addr string) {
 
 // expire requires the lock.
 func (o *otherRing) expire() {
+	if len(o.contacts) > 0 && o.suspect != nil && o.suspect() {
+		return
+	}
 	maps.DeleteFunc(o.contacts, func(_ string, c refusedContact) bool { return time.Since(c.last) > otherRingAge })
 }
 

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -23,19 +23,27 @@ const lossesName = "losses.json"
 // isCache reports whether the operator has accepted in advance that the ring loses keys.
 func (c Config) isCache() bool { return c.Store == StoreMemory || c.ForgetDead > 0 && !c.PeerToPeer }
 
-// recallLosses creates the server's ledger.
-func (p *process) recallLosses(registry *prometheus.Registry) error {
-	saved, err := p.savedLosses()
-	if err != nil {
-		return fmt.Errorf("read %s, which records that the ring may have lost writes: %w; to start without that record, delete the file",
-			filepath.Join(p.cfg.Data, lossesName), err)
+// openLosses returns the losses that await an acknowledgement. A cache on disk keeps its ledger to itself until it
+// restarts without --forget-dead.
+func (e *env) openLosses() []*chordv1.ForcedElection {
+	if e.cfg.isCache() && e.cfg.Store != StoreMemory {
+		return nil
 	}
+	return e.losses.Open()
+}
+
+// recallLosses creates the server's ledger.
+func (p *process) recallLosses(registry *prometheus.Registry) {
+	saved, err := p.savedLosses()
 	p.losses = losses.New(ledgerServer{p}, saved)
+	if err != nil {
+		p.log.Error().Err(err).Str("file", lossesName).Msg("cannot read the record of past losses; reporting that any key may have lost writes")
+		p.losses.Add(&chordv1.ForcedElection{AtMs: time.Now().UnixMilli(), Share: 1})
+	}
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chord_unacknowledged_losses",
 		Help: "Forced elections in the whole ring that may have lost writes, and that no operator has acknowledged. Those of a cache do not count.",
-	}, func() float64 { return float64(len(p.losses.Open())) }))
-	return nil
+	}, func() float64 { return float64(len(p.openLosses())) }))
 }
 
 func (p *process) savedLosses() (*chordv1.LossRecord, error) {
@@ -55,6 +63,13 @@ func (p *process) savedLosses() (*chordv1.LossRecord, error) {
 		return nil, err
 	}
 	return saved, err
+}
+
+// flushLosses only logs a failure, so that a full disk fails neither a recovery nor a shutdown.
+func (p *process) flushLosses() {
+	if err := p.losses.Flush(); err != nil {
+		p.log.Error().Err(err).Msg("cannot write to the data directory")
+	}
 }
 
 func (p *process) keepLosses(ctx context.Context) {
@@ -77,6 +92,9 @@ func (s ledgerServer) Save(r *chordv1.LossRecord) error {
 
 // Peers returns the successors, because those are members of this ring, and lead to all other members.
 func (s ledgerServer) Peers() (addrs []string) {
+	if len(s.p.openLosses()) == 0 {
+		return nil
+	}
 	for _, n := range s.p.core.Status().Nodes {
 		for _, next := range n.View.Succs {
 			if next.Addr != s.p.local.Addr && !slices.Contains(addrs, next.Addr) {

@@ -33,7 +33,7 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 			return new(chordv1.RecoverResponse), nil
 		}
 	}
-	defer func() { err = errors.Join(err, p.losses.Flush()) }()
+	defer p.flushLosses()
 	response := new(chordv1.RecoverResponse)
 	p.fallbacks.with(func(snapshots []*store.Snapshot) {
 		emptied := p.forced.emptiedShare()

@@ -189,11 +189,10 @@ func (p *process) leaveForOperator(context.Context) error {
 func (p *process) release() error {
 	p.gossiper.close()
 	p.halt()
-	var err error
 	if p.losses != nil {
-		err = p.losses.Flush()
+		p.flushLosses()
 	}
-	err = errors.Join(err, p.data.close(p.core))
+	err := p.data.close(p.core)
 	for _, l := range []net.Listener{p.listener, p.admin.listener} {
 		if l != nil {
 			_ = l.Close() // unless its server was faster

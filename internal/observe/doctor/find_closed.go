@@ -66,6 +66,9 @@ func closed(x *exam) []Finding {
 		if p.stranded() {
 			f.Why += "; " + p.Addr + " has restarted, and finds no other server of its ring"
 			f.Do = append(f.Do, Step{On: p.machine(), Text: "if the other servers have new addresses, restart " + p.Addr + " with those in --join"})
+			if p.Alone {
+				f.Do = append(f.Do, p.chord("only if the missing servers are permanently lost or have left the ring, continue with this server alone", "recover"))
+			}
 		}
 	}
 	if len(missed) == 0 {

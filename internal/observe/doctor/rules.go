@@ -204,7 +204,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "other-ring", Severity: Soon, find: secondRing,
-			Means:   "A server takes a server of another ring for a member of its own. One of them may have lost its disk and created a second, empty ring.",
+			Means:   "A server mistakes a server of another ring for a member of its own ring. One of them may have lost its disk and created a second, empty ring.",
 			Do:      "Run `chord doctor` to see the addresses. Keep clients away from a second ring, and restart its servers with empty data directories and `--join`.",
 			Section: "operations.md#a-second-ring",
 			Alerts: []Alert{{
