@@ -255,6 +255,10 @@ func TestDamagedJournalClosesItsTag(t *testing.T) {
 			_, err := p.Do(r.t.Context(), node.Op{Kind: node.OpGet, Key: []byte(r.keys[0])})
 			wantIs(r.t, "a get through "+p.addr, err, node.ErrKeysClosed)
 		}
+		rest := ring.Arc{After: journal, Through: r.servers[0].Nodes()[0].ID}
+		if l, err := r.servers[2].ListKept(r.t.Context(), rest, node.Cursor{}, 100); err != nil || l.Deed.Filled.IsZero() {
+			r.t.Errorf("a listing after the damage: got %v, %v; want one that counts", l.Deed, err)
+		}
 	})
 }
 

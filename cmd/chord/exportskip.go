@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/forced"
@@ -32,12 +33,13 @@ func (c skippingClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor,
 	whole, progress := ring.FullArc(), opts.Progress
 	opts.Progress = nil
 	done, retried := whole.After, false
-	// Bound: each iteration passes a key range, or is the only retry for that range.
+	var tags []ring.Arc // that cannot be read, because their journals are unavailable
+	// Bound: each iteration passes a key range, adds a tag, or is the only retry for that range.
 	for {
 		if after.Key != nil {
 			done = c.placement.Of(after.Key).Prev()
 		}
-		arc, available, err := c.next(ctx, done)
+		arc, available, err := c.next(ctx, done, tags)
 		if err != nil {
 			return err
 		}
@@ -47,6 +49,10 @@ func (c skippingClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor,
 				stopped, after = fn(r), node.Cursor{Key: append([]byte(nil), r.Key...)}
 				return stopped
 			})
+			if tag, blocked := c.blockedTag(err, arc); blocked && stopped == nil {
+				tags = append(tags, tag)
+				continue
+			}
 			if errors.Is(err, node.ErrConsistency) && stopped == nil && !retried { // The range may just have lost its quorum.
 				retried = true
 				continue
@@ -64,8 +70,28 @@ func (c skippingClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor,
 	}
 }
 
+// blockedTag returns the key range of the hash tag that has failed the scan of arc, if the cause is a damaged range
+// next to arc that divides the tag.
+func (c skippingClient) blockedTag(err error, arc ring.Arc) (tag ring.Arc, blocked bool) {
+	const tagBytes = 6 // of a position; see ring.Placement.Of
+	var closed *node.ClosedError
+	if !errors.As(err, &closed) || len(closed.Damaged) == 0 || len(closed.Arc.Overlap(arc)) > 0 || c.placement != ring.BySlot {
+		return tag, false
+	}
+	for _, end := range []ring.ID{closed.Arc.After, closed.Arc.Through} {
+		tag = ring.Arc{After: end, Through: end}
+		for i := tagBytes; i < len(end); i++ {
+			tag.After[i], tag.Through[i] = 0, 0xff
+		}
+		if len(tag.Overlap(arc)) > 0 {
+			return tag, true
+		}
+	}
+	return tag, false
+}
+
 // next returns a key range that starts after a position, and whose keys are either all available or all unavailable.
-func (c skippingClient) next(ctx context.Context, after ring.ID) (arc ring.Arc, available bool, err error) {
+func (c skippingClient) next(ctx context.Context, after ring.ID, tags []ring.Arc) (arc ring.Arc, available bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	trace, err := c.Lookup(ctx, after.Next(), nil)
@@ -78,8 +104,11 @@ func (c skippingClient) next(ctx context.Context, after ring.ID) (arc ring.Arc, 
 		return arc, false, err
 	}
 	ends, available := []ring.ID{owner.ID}, true
+	unavailable := slices.Clone(tags)
 	for _, closed := range report.GetStatus().GetClosed() {
-		part := arcOfWire(closed.GetArc())
+		unavailable = append(unavailable, arcOfWire(closed.GetArc()))
+	}
+	for _, part := range unavailable {
 		ends, available = append(ends, part.After, part.Through), available && !part.Contains(after.Next())
 	}
 	arc = ring.Arc{After: after, Through: ring.FullArc().Through}

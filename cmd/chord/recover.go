@@ -149,16 +149,21 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	if a.JSON() {
 		return a.PrintJSON(map[string]any{"addr": entry.status.GetAddr(), "state": "recovered", "share": share, "empty_share": empty, "salvaged_share": salvaged})
 	}
-	a.Printf("Recovered %s; %s started empty\n", shareOfKeys(share), shareOfKeys(empty))
+	if salvaged == 0 || empty > 0 {
+		a.Printf("Recovered %s; %s started empty\n", shareOfKeys(share), shareOfKeys(empty))
+	}
 	switch damaged := strings.Join(damagedIn(closed), ", "); {
 	case salvaged > 0:
-		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Keys there may be missing or have older values.\n",
-			cmp.Or(damaged, "the surviving servers"), shareOfKeys(salvaged))
+		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Those keys are available again, "+
+			"but any of them may be missing or have an older value. %s\n",
+			cmp.Or(damaged, "the surviving servers"), shareOfKeys(salvaged), damagedShareNote)
 	case damaged != "":
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
 	}
 	return nil
 }
+
+const damagedShareNote = "The share is that of the ring, so the share of one hash tag or single-shard database can be much larger."
 
 // quorumLossDelay is how long a server may need to report that its keys have no quorum.
 const quorumLossDelay = 3 * time.Second
@@ -290,8 +295,9 @@ func (a *app) confirmRecovery(closed []*chordv1.ClosedArc, within ring.Arc) erro
 	lost := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetMissed()) < len(c.GetKeep()) })
 	damaged := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetDamaged()) == 0 })
 	if len(damaged) > 0 {
-		a.Note("Corrupt blocks on %s affect %s. Writes that no running replica can read will be lost.",
-			strings.Join(damagedIn(damaged), ", "), shareOfKeys(shareWithin(damaged, within)))
+		a.Note("Corrupt blocks on %s affect %s. Writes that no running replica can read will be lost. %s\n"+
+			"If the index of a file is corrupt, its intact records are discarded too. Without another replica, prefer a backup.",
+			strings.Join(damagedIn(damaged), ", "), shareOfKeys(shareWithin(damaged, within)), damagedShareNote)
 	}
 	question := "Continue? [y/N] "
 	if len(damaged) < len(closed) || len(missedIn(closed)) > 0 {

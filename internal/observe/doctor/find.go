@@ -26,12 +26,12 @@ func (x *exam) each(f func(p *Process) (Finding, bool)) (all []Finding) {
 
 func lost(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		why := fmt.Sprintf("it discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range"))
+		why := fmt.Sprintf("the server discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range"))
 		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "compared" }); i >= 0 {
 			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
 		}
 		return p.found("has lost records that no other replica has restored yet", why,
-			Step{Text: "start any servers that are down; the records are then restored, unless another finding reports a lost quorum"}), p.Counts.LostStretches > 0
+			Step{Text: "start any servers that are down; if too few intact replicas remain, this command reports a lost quorum and its remedy within seconds"}), p.Counts.LostStretches > 0
 	})
 }
 

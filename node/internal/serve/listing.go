@@ -162,7 +162,10 @@ func (s *Server) journalsOf(p *keyPage) (journals []kv.Entry, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p.damaged = p.damaged || s.replica.DamagedAt(place)
+		// Under another ballot, the journal has no owner. Reads of its tag then fail, and the other keys can be listed.
+		if promises := &s.replica.Promises; s.replica.DamagedAt(place) && promises.At(place).Filled == promises.At(p.arc.After.Next()).Filled {
+			p.damaged = true
+		}
 		if !version.IsZero() && bytes.Equal(key, kv.JournalOf(key)) {
 			journals = append(journals, kv.Entry{Place: place, Key: key, Version: version})
 		}

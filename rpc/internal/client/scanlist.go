@@ -68,6 +68,9 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 			ask(m.Addr)
 		}
 	}
+	if len(errs) == 0 {
+		return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but too few are in sync and free of corruption", node.ErrConsistency, piece.After.Short())
+	}
 	return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but only %d of %d servers responded: %w", node.ErrConsistency, piece.After.Short(), len(responses), len(asked), errors.Join(errs...))
 }
 
