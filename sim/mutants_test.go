@@ -82,16 +82,16 @@ var mutants = []mutant{
 
 	{node: "retry-anew", scenario: "rough", seed: 1, check: sim.CheckAnswers},
 	{node: "version-below", scenario: "rough", seed: 2, check: sim.CheckAnswers},
-	{node: "ack-early", scenario: "rough", seed: 1, check: sim.CheckAnswers},
+	{node: "ack-early", scenario: "rough", seed: 2, check: sim.CheckAnswers},
 	{node: "read-alone", scenario: "rough", seed: 4, check: sim.CheckAnswers},
-	{node: "read-unrepaired", scenario: "rough", seed: 4, check: sim.CheckAnswers},
+	{node: "read-unrepaired", scenario: "rough", seed: 8, check: sim.CheckAnswers},
 	{node: "requests-left", scenario: "rough", seed: 2, check: sim.CheckAnswers},
 	{node: "newcomers-witness", scenario: "rough", seed: 10, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
 	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
 	{sender: "sender-resends-anew", scenario: "commands", seed: 3, check: sim.CheckOnce},
-	{node: "deadline-ignored", scenario: "late-requests", seed: 11, check: sim.CheckLate},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 18, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
 	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
@@ -110,21 +110,21 @@ var mutants = []mutant{
 	{node: "snapshot-unpaused", scenario: "snapshots", seed: 1, check: "Snapshot"},
 
 	// Corrupt disks.
-	{node: "damaged-owner-reads", scenario: "corruption", seed: 43, check: sim.CheckAnswers},
+	{node: "damaged-owner-reads", scenario: "corruption", seed: 270, check: sim.CheckAnswers},
 	{node: "damaged-certifies", scenario: "corruption-early", seed: 51, check: sim.CheckCopies},
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 55, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 108, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
 	// Journals. A simulated message delivers all records of a commit or none, so the mutants that show only when a
 	// replica has a part of them are left to the tests of package node.
 	{node: "unjournaled", scenario: "mid-commit", seed: 8, check: sim.CheckStale},
-	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
+	{node: "journal-missed", scenario: "commands", seed: 4, check: sim.CheckCount},
 	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
 
 	// Programs.
@@ -133,7 +133,7 @@ var mutants = []mutant{
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "messages-overlap", scenario: "commands", seed: 6, check: sim.CheckOnce},
-	{node: "canceled-unwritten", scenario: "busy-tag", seed: 12, check: sim.CheckOnce},
+	{node: "canceled-unwritten", scenario: "busy-tag", seed: 23, check: sim.CheckOnce},
 	{node: "program-reads-underway", scenario: "commands", seed: 8, check: sim.CheckQueue},
 	{node: "retry-unrecorded", scenario: "late-pops", seed: 7, check: sim.CheckOnce},
 	{node: "abort-keeps-receipts", scenario: "filling", seed: 2, check: sim.CheckOnce},
