@@ -16,6 +16,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
@@ -203,6 +204,34 @@ func TestTokenCannotForgeCollectionHeads(t *testing.T) {
 			if _, err := c.Do(t.Context(), op); err != nil {
 				t.Errorf("put of %q as %v: %v", op.Value, op.Form, err)
 			}
+		}
+	}
+}
+
+// A token for a prefix reads the large collections under it, and no others, even if the client knows their heads.
+func TestTokenReadsLargeCollections(t *testing.T) {
+	f := newRing(1 << 20)
+	c := serveEncrypted(t, f)
+	var items [][]byte
+	for i := range 10000 {
+		items = append(items, fmt.Appendf(nil, "%0100d", i))
+	}
+	list := collection.Append(nil, items)
+	for _, key := range []string{"news/x", "app/x", "secret", "secret{app/x}"} {
+		put, err := chunk.Spread(t.Context(), f, node.Op{Kind: node.OpPut, Key: []byte(key), Form: node.List, Value: list})
+		if err != nil || len(put.Value) > len(list)/2 {
+			t.Fatalf("the head has %d of %d bytes: %v", len(put.Value), len(list), err)
+		}
+		if _, err := f.Do(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
+		head := node.Result{Found: true, Form: node.List, Value: put.Value, Version: node.Version{Time: 1}}
+		got, err := chunk.Whole(t.Context(), c, put.Key, head)
+		switch secret := strings.HasPrefix(key, "secret"); {
+		case secret && !errors.Is(err, access.ErrDenied):
+			t.Errorf("%s: got %v, want it denied", key, err)
+		case !secret && (err != nil || !bytes.Equal(got.Value, list)):
+			t.Errorf("%s: got %d bytes and %v, want %d bytes", key, len(got.Value), err, len(list))
 		}
 	}
 }

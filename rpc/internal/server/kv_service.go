@@ -34,6 +34,9 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		s.count.EndOp(&op, direct, start, end, err)
 		s.track(ctx, by, &op, start, end, err)
 	}()
+	if readsPage(by, &op) {
+		return s.readPage(ctx, by, op)
+	}
 	if err := s.checkOp(by, op, valueKey); err != nil {
 		return node.Result{}, err
 	}
@@ -55,11 +58,6 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		return node.Result{}, node.ErrNotReady
 	}
 	return p.Do(ctx, op)
-}
-
-// deletesPage reports whether op must pass collection.CheckDelete. A server that forwards op has already checked it.
-func deletesPage(by *access.Grant, op *node.Op) bool {
-	return collection.NeedsCheck(op) && gate.IsClient(by)
 }
 
 // checkOp rejects an operation that exceeds the size limits, or that the caller is not allowed to perform.
