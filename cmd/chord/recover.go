@@ -49,7 +49,8 @@ A missing server that returns later sets its records of those keys aside. "chord
 exports them, and --discard-set-aside deletes them.
 
 Disk corruption can also leave some keys with too few intact replicas. Those keys continue with the best
-surviving copy. If there is none, the command gives up the unreadable records, and says so.
+surviving copy. If there is none, the command gives up the unreadable records, and says so. Deleted keys
+can then reappear.
 
 A large Redis collection (a hash, list, set, sorted set or stream) is stored in pieces, called pages. The
 surviving server may lack some pages if it had fallen behind and was still catching up when the
@@ -162,7 +163,7 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	switch damaged := strings.Join(damagedIn(closed), ", "); {
 	case lost.salvaged > 0:
 		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Those keys are available again, "+
-			"but any of them may be missing or have an older value. %s\n",
+			"but any of them may be missing or have an older value, and deleted keys may have reappeared. %s\n",
 			cmp.Or(damaged, "the surviving servers"), shareOfKeys(lost.salvaged), damagedShareNote)
 	case damaged != "":
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
@@ -314,7 +315,7 @@ func (a *app) confirmRecovery(closed []*chordv1.ClosedArc, within ring.Arc) erro
 	lost := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetMissed()) < len(c.GetKeep()) })
 	damaged := slices.DeleteFunc(slices.Clone(closed), func(c *chordv1.ClosedArc) bool { return len(c.GetDamaged()) == 0 })
 	if len(damaged) > 0 {
-		a.Note("Corrupt blocks on %s affect %s. Writes that no running replica can read will be lost. %s\n"+
+		a.Note("Corrupt blocks on %s affect %s. Writes that no running replica can read will be lost, and deleted keys can reappear. %s\n"+
 			"If the index of a file is corrupt, its intact records are discarded too. Without another replica, prefer a backup.",
 			strings.Join(damagedIn(damaged), ", "), shareOfKeys(shareWithin(damaged, within)), damagedShareNote)
 	}

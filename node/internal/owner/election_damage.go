@@ -107,11 +107,10 @@ func (e *Election) salvage(ctx context.Context, span *Span, damaged []*Voter) er
 			sources = append(sources, v)
 		}
 	}
-	// A replica that has missed a purge of tombstones would bring deleted keys back. It is used only if no other
-	// source is intact, because it may then have the last copy of a write.
-	intact := func(v *Voter) bool { return span.intact(v.granted) != nil }
+	// A replica that has missed a purge of tombstones would bring deleted keys back. But it may have the last copy of
+	// a write, so it is used wherever older copies are wanted, and otherwise as the last resort.
 	missedPurge := func(v *Voter) bool { return span.newest.Synced.Newer(span.usable(v.granted).Deed.Filled) }
-	if current := slices.DeleteFunc(slices.Clone(sources), missedPurge); slices.ContainsFunc(current, intact) {
+	if current := slices.DeleteFunc(slices.Clone(sources), missedPurge); len(current) > 0 && !e.wantsOlderCopies() {
 		sources = current
 	}
 	if !slices.Contains(sources, e.Voters[0]) {

@@ -41,12 +41,16 @@ func (e *Election) awaitsData(span *Span) bool {
 	return len(replicas) == 0 || slices.ContainsFunc(replicas, func(m kv.Member) bool { return slices.Contains(awaited, m.Addr) })
 }
 
+// wantsOlderCopies reports whether the election would rather bring deleted keys back than lose a write. A cache would not.
+func (e *Election) wantsOlderCopies() bool {
+	return e.Node.owner.Config.PeerToPeer || e.force == ordered
+}
+
 // olderCopy returns the ballot of the records with which a span continues although it has lost all its replicas. They
 // are the newest that any voter has kept, usually from before a handoff. The result is zero if the span has a replica,
 // or has to start empty (mutant OlderIgnored). An operator's recovery takes such a copy in every mode.
 func (e *Election) olderCopy(span *Span) kv.Ballot {
-	wanted := e.Node.owner.Config.PeerToPeer || e.force == ordered
-	if !wanted || !e.givesUpAll(span) || mutant.OlderIgnored.On() {
+	if !e.wantsOlderCopies() || !e.givesUpAll(span) || mutant.OlderIgnored.On() {
 		return kv.Ballot{}
 	}
 	return e.newestIntact(span, surveyed)
