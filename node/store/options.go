@@ -108,6 +108,7 @@ const filterBits = 10
 const (
 	usualMemTables = 2
 	maxMemTables   = 4
+	stallSublevels = 100 // of level 0
 )
 
 // blockCacheBytes returns the usual size of the block cache. In addition to its share of CacheBytes, it gets the memory
@@ -129,7 +130,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		MemTableSize:                uint64(p.opts.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
 		MaxOpenFiles:                p.opts.OpenTables,
-		L0StopWritesThreshold:       100,
+		L0StopWritesThreshold:       stallSublevels,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  p.compactionConcurrency,
 		MaxManifestFileSize:         2 << 20, // by default, two manifests grow to 128 MiB each, however small the store is

@@ -47,9 +47,12 @@ func (p *Pebble) shrinkLogs(ctx context.Context) error {
 	return nil
 }
 
-// mayFlush reports whether the store can afford a flush that no write requires.
+// mayFlush reports whether the store can afford a flush that no write requires. During a write stall, even the
+// request for a flush blocks, and would keep the store from closing.
 func (p *Pebble) mayFlush() bool {
-	return p.usable() == nil && p.space.hasFree(p.opts.MemTableBytes)
+	m := p.db.Metrics()
+	nearStall := int64(m.MemTable.Size) >= (maxMemTables-1)*p.opts.MemTableBytes || m.Levels[0].Sublevels >= stallSublevels-maxMemTables
+	return !nearStall && p.usable() == nil && p.space.hasFree(p.opts.MemTableBytes)
 }
 
 // flush is like DB.Flush, but stops waiting when ctx ends. Pebble retries a failed flush forever.
