@@ -1,0 +1,71 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// Drop implements kv.Store. It frees space, so it works even when the disk is too full for Apply, as long as the log
+// has space.
+func (p *Pebble) Drop(entries []kv.Entry) (int, error) {
+	if err := p.usable(); err != nil {
+		return 0, err
+	}
+	if err := p.space.admitDrop(); err != nil {
+		return 0, err
+	}
+	whole, err := p.dropRange(entries)
+	if err != nil {
+		return 0, storeError(fmt.Sprintf("drop %d records", len(entries)), err)
+	}
+	if whole {
+		return len(entries), nil
+	}
+	dropped := 0
+	var changes []*change
+	var failed error
+	for chunk := range slices.Chunk(entries, chunkRecords) {
+		c, err := p.dropChunk(chunk)
+		if err != nil {
+			failed = err
+			break
+		}
+		dropped += len(c.deltas)
+		changes = append(changes, c)
+	}
+	if err := errors.Join(failed, p.awaitSync(changes)); err != nil {
+		return dropped, storeError(fmt.Sprintf("drop %d records", len(entries)), err)
+	}
+	return dropped, nil
+}
+
+// dropChunk commits the deletion of each record that still has the version in its entry.
+func (p *Pebble) dropChunk(entries []kv.Entry) (*change, error) {
+	ids := make([]ring.ID, len(entries))
+	for i := range entries {
+		ids[i] = placeOf(entries[i].Place, entries[i].Key)
+	}
+	c := p.lockStripes(ids)
+	c.batch = p.db.NewIndexedBatch()
+	var diskKey []byte
+	for i, e := range entries {
+		diskKey = appendDiskKey(diskKey[:0], ids[i], e.Key)
+		stored, err := p.headIn(c.batch, diskKey)
+		if err == nil && !stored.version.IsZero() && stored.version == e.Version {
+			c.wrote(keyWrite{prefix: digitsOf(ids[i]), key: e.Key, old: stored.version})
+			err = errors.Join(c.batch.Delete(diskKey, nil), c.index(diskKey, stored, head{}))
+		}
+		if err != nil {
+			unlock(c.stripes)
+			return nil, errors.Join(err, c.batch.Close())
+		}
+	}
+	if err := p.commit(c); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
