@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/snapshot"
@@ -84,7 +83,7 @@ func (a *app) saveToFile(ctx context.Context, c *rpc.Client, path string, keep i
 	if keep > 0 { // with a fixed name, the next command removes the temporary file of one that was killed
 		name = filepath.Join(path, "chord-unfinished")
 	}
-	f, err := outfile.Create(name)
+	f, err := outfile.CreatePrivate(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return cli.Usagef("%v", err)
 	}
@@ -95,7 +94,6 @@ func (a *app) saveToFile(ctx context.Context, c *rpc.Client, path string, keep i
 	if f.Through {
 		return a.saveToStream(ctx, c, f, path)
 	}
-	_ = platform.Restrict(f.File) // some file systems have one mode for all files
 	w, err := a.writeSnapshot(ctx, c, f)
 	for attempt := 1; attempt < saveAttempts && errors.Is(err, take.ErrInterrupted) && ctx.Err() == nil; attempt++ {
 		a.Note("%v; starting over", err)

@@ -90,15 +90,16 @@ func mayWrite(path string) error {
 }
 
 // modeBeside is the mode of a file that is to take the place of the one at path: private until it inherits that one's.
-func modeBeside(path string) fs.FileMode {
+// If there is none, the result is mode.
+func modeBeside(path string, mode fs.FileMode) fs.FileMode {
 	if _, err := os.Stat(path); err == nil {
 		return 0o600
 	}
-	return 0o666
+	return mode
 }
 
 // beside makes a file in the same directory. Its names are few, so what killed commands leave does not grow.
-func beside(path string) (*os.File, error) {
+func beside(path string, mode fs.FileMode) (*os.File, error) {
 	dir, name := filepath.Split(path)
 	name = name[:min(len(name), 200)] // of the 255 bytes that a name may have
 	for i := range most {
@@ -107,7 +108,7 @@ func beside(path string) (*os.File, error) {
 			os.Remove(temp)
 			left.Close()
 		}
-		f, err := hold(temp, os.O_CREATE|os.O_EXCL, modeBeside(path))
+		f, err := hold(temp, os.O_CREATE|os.O_EXCL, modeBeside(path, mode))
 		if !errors.Is(err, errHeld) && !errors.Is(err, fs.ErrExist) {
 			return f, err
 		}

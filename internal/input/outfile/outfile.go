@@ -28,8 +28,13 @@ type File struct {
 }
 
 // Create begins to write the file at path. Like a shell's >, it refuses one that is there and may not be written.
-func Create(path string) (*File, error) {
-	f, err := Replace(path)
+func Create(path string) (*File, error) { return create(path, 0o666) }
+
+// CreatePrivate is like Create, but only the owner can open a new file, from the moment that it exists.
+func CreatePrivate(path string) (*File, error) { return create(path, 0o600) }
+
+func create(path string, mode fs.FileMode) (*File, error) {
+	f, err := replace(path, mode)
 	if err != nil || f.Through {
 		return f, err
 	}
@@ -42,13 +47,15 @@ func Create(path string) (*File, error) {
 
 // Replace is Create for a file that is there to be replaced: one that may not be written, such as a key of mode 0400,
 // gets its new content too.
-func Replace(path string) (*File, error) {
+func Replace(path string) (*File, error) { return replace(path, 0o666) }
+
+func replace(path string, mode fs.FileMode) (*File, error) {
 	real, through, err := locate(path)
 	if err != nil || through != nil {
 		return through, err
 	}
 	f := &File{path: real}
-	f.File, err = beside(real)
+	f.File, err = beside(real, mode)
 	if (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) && mayWrite(real) == nil {
 		f.apart = true
 		f.File, err = platform.CreateTemp(os.TempDir(), "chord-")
@@ -66,7 +73,7 @@ func Resume(path string) (*File, error) {
 	if err != nil || through != nil {
 		return through, err
 	}
-	mode := modeBeside(real)
+	mode := modeBeside(real, 0o666)
 	part, err := hold(real+PartSuffix, os.O_CREATE, mode)
 	if errors.Is(err, errHeld) {
 		return nil, fmt.Errorf("%s: another command is writing to this file", path)
