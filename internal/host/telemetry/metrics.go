@@ -128,7 +128,7 @@ var (
 	descRecords    = desc("store_records", "Records in the store, including tombstones; absent if unknown.")
 	descTombstones = desc("store_tombstones", "Tombstones of deleted and expired keys in the store; absent if unknown.")
 	descExpiring   = desc("store_expiring", "Values in the store that have a TTL; absent if unknown.")
-	descDisk       = desc("store_disk_bytes", "Disk space used by the store; 0 for the memory store.")
+	descDisk       = desc("store_disk_bytes", "Disk space used by the store, without the ballast file; 0 for the memory store.")
 	descFree       = desc("store_free_bytes", "Free space on the store's file system; 0 for the memory store.")
 	descMemory     = desc("store_memory_bytes", "Memory used by records. If several servers run in one process and share a memory limit, as with --dev, the records of all of them count; absent for the disk store.")
 	descLimit      = desc("store_memory_limit_bytes", "Memory that records may use before writes are rejected; absent for the disk store.")
