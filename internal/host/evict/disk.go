@@ -16,9 +16,14 @@ import (
 // A cache on disk bounds its tombstones in proportion to the free space. Each constant is a divisor of that space. The
 // shares are small, because a purged tombstone occupies the disk until it is compacted.
 const (
-	purgeShare = 16 // tombstones are purged early
-	waitShare  = 4  // writes wait
+	purgeShare    = 16 // tombstones are purged early
+	throttleShare = 7  // writes run for one tick in each throttlePeriod
+	waitShare     = 4  // writes wait
 )
+
+// throttlePeriod bounds the wait of a throttled write. Without the throttle, a cache that outpaces its purges would stay
+// at waitShare. Each compaction lowers the free space for a while, and writes would then wait until they time out.
+const throttlePeriod = maxWait / 2
 
 // A server can purge only the tombstones of the cache keys that it owns. Each constant is a divisor of the number of
 // all tombstones, and gives the least number of purgeable ones that justifies a measure.
@@ -37,6 +42,7 @@ const reclaimTime = 30 * time.Second
 type disk struct {
 	store    contract.Store
 	writable time.Time // when sample last found space
+	released time.Time // when sample last let writes pass the throttle
 
 	purge, wait, stuck atomic.Bool
 	purgeHelps         atomic.Bool // set by runDiskPurger
@@ -60,9 +66,13 @@ func (d *disk) sample() {
 		return stats.FreeBytes > 0 && stats.TombstoneBytes > stats.FreeBytes/share
 	}
 	stuck := time.Since(d.writable) > reclaimTime
+	throttled := exceeds(throttleShare) && time.Since(d.released) < throttlePeriod
+	if !throttled {
+		d.released = time.Now()
+	}
 	d.purge.Store(exceeds(purgeShare))
 	d.stuck.Store(stuck)
-	d.wait.Store(!stuck && (full || exceeds(waitShare) && d.purgeHelps.Load()))
+	d.wait.Store(!stuck && (full || (throttled || exceeds(waitShare)) && d.purgeHelps.Load()))
 }
 
 // needsPurge reports whether the tombstones take too much space.

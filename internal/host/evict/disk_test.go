@@ -51,6 +51,30 @@ func TestTombstonesOnDiskAreBounded(t *testing.T) {
 	})
 }
 
+// A cache whose purges lag slows its writes down well before it has to stop them, and none of them times out.
+func TestLaggingPurgesThrottleWrites(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		s := start(t, "1=1MiB", &smallDisk{Store: store.NewMemory()})
+		s.change(func() { s.replicaDown = true })
+		for i := range 160 {
+			if err := s.do(node.Op{Kind: node.OpDelete, Key: keyOf(1, i)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(2 * time.Second)
+		writes := 0
+		for began := time.Now(); time.Since(began) < 100*tick; writes++ {
+			if err := s.do(put(1, 0, 1)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(tick)
+		}
+		if writes < 10 || writes > 40 {
+			t.Errorf("%d writes in 100 ticks, want 10 to 40", writes)
+		}
+	})
+}
+
 // A cache waits for a full disk to be compacted. If the disk stays full, the cache leaves its writes to the store,
 // and does not let them use the reserve.
 func TestCacheWaitsForFullDisk(t *testing.T) {
