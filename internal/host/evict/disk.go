@@ -62,17 +62,19 @@ func (d *disk) sample() {
 	if !full {
 		d.writable = time.Now()
 	}
-	exceeds := func(share int64) bool { // FreeBytes is 0 if the file system does not report it
-		return stats.FreeBytes > 0 && stats.TombstoneBytes > stats.FreeBytes/share
-	}
 	stuck := time.Since(d.writable) > reclaimTime
-	throttled := exceeds(throttleShare) && time.Since(d.released) < throttlePeriod
+	throttled := exceeds(&stats, throttleShare) && time.Since(d.released) < throttlePeriod
 	if !throttled {
 		d.released = time.Now()
 	}
-	d.purge.Store(exceeds(purgeShare))
+	d.purge.Store(exceeds(&stats, purgeShare))
 	d.stuck.Store(stuck)
-	d.wait.Store(!stuck && (full || (throttled || exceeds(waitShare)) && d.purgeHelps.Load()))
+	d.wait.Store(!stuck && (full || (throttled || exceeds(&stats, waitShare)) && d.purgeHelps.Load()))
+}
+
+// exceeds reports whether the tombstones take more than a share of the free space, which is 0 if it is unknown.
+func exceeds(stats *node.StoreStats, share int64) bool {
+	return stats.FreeBytes > 0 && stats.TombstoneBytes > stats.FreeBytes/share
 }
 
 // needsPurge reports whether the tombstones take too much space.
@@ -93,7 +95,12 @@ func (c *Cache) runDiskPurger(ctx context.Context) {
 			pause(ctx, tick, nil) // until the next sample
 			continue
 		}
-		all := c.disk.store.Stats().Tombstones
+		stats := c.disk.store.Stats()
+		if !exceeds(&stats, purgeShare) { // The sample predates the last purge, whose success must not count as a failure.
+			pause(ctx, tick, nil)
+			continue
+		}
+		all := stats.Tombstones
 		purgeable := c.countPurgeable(ctx, all/worthWaiting)
 		c.disk.purgeHelps.Store(purgeable > all/worthWaiting && began.Sub(progress) < reclaimTime)
 		purged := 0
