@@ -194,7 +194,7 @@ func TestLocalReadersFinishJournals(t *testing.T) {
 	p := r[0]
 	put(t, p.Addr(), "key", "v")
 	for name, read := range map[string]func(context.Context) error{
-		"the sweep": (&pageSweeper{process: p}).sweep,
+		"the sweep": newPageSweeper(p).sweep,
 		"the check of recovered collections": func(ctx context.Context) error {
 			return p.eachHead(ctx, ring.FullArc(), func([]byte) error { return nil })
 		},
@@ -217,7 +217,7 @@ func TestJournaledKeysAreEvicted(t *testing.T) {
 	r, _ := startEvicting(t, "1=1MiB")
 	awaitBound(t, r, 1)
 	leaveJournal(t, r, 1, strings.Repeat("x", 200<<10), "{t}a", "{t}b", "{t}c", "{t}d", "{t}e", "{t}f")
-	sweeper := pageSweeper{process: r[0]}
+	sweeper := newPageSweeper(r[0])
 	eventually(t, func() error {
 		err := sweeper.sweep(t.Context())
 		if b, _ := r[0].cache.Bound(1); b.Evicted == 0 || b.Used > b.Bytes {

@@ -64,7 +64,7 @@ func testSweepPages(t *testing.T) {
 	}
 	var sweepers []*pageSweeper
 	for _, server := range r {
-		sweepers = append(sweepers, &pageSweeper{process: server})
+		sweepers = append(sweepers, newPageSweeper(server))
 	}
 	sweepUntil := func(want int) {
 		t.Helper()
@@ -96,6 +96,8 @@ func testSweepPages(t *testing.T) {
 	update("trimmed", func(c *collection.Collection) { c.Cut(0, 50) })
 	must(node.Op{Kind: node.OpDelete, Key: []byte("deleted")})
 	sweepUntil(10)
+	// A cache sweeps single collections, without a periodic sweep before.
+	evictingServer{p: r[0]}.Sweep(t.Context(), collection.PageSets{}.Add([]byte(keyspace.PagePrefix+"{evicted}0123456789abcdef")))
 	key := []byte("trimmed")
 	if whole, err := collection.Whole(do, key, must(node.Op{Kind: node.OpGet, Key: key})); err != nil || !slices.Equal(whole.Value, collection.Append(nil, elements[:10])) {
 		t.Errorf("got %d bytes, %v, want 10 elements", len(whole.Value), err)
@@ -122,7 +124,7 @@ func testSweepFinishesTransactions(t *testing.T) {
 	if _, err := p.data.records.Apply(left); err != nil {
 		t.Fatal(err)
 	}
-	sweeper := pageSweeper{process: p}
+	sweeper := newPageSweeper(p)
 	eventually(t, func() error {
 		if err := sweeper.sweep(t.Context()); err != nil {
 			return err
