@@ -148,6 +148,10 @@ func (p *Pebble) recordDamage(d damage) {
 	if !ok {
 		return
 	}
+	// A bound without a key excludes its position. Otherwise each read of a lost span would extend that span.
+	if len(d.after) == keyOverhead && s.first.Less(s.last) {
+		s.last = s.last.Prev()
+	}
 	p.lost.mu.Lock() // EndRefill either sees this finding, or has already shortened the list
 	p.lost.findings.add(s)
 	listed := p.lost.covers(s)

@@ -63,3 +63,29 @@ func TestScrubLooksPastTheCache(t *testing.T) {
 	noError(t, s.Salvage())
 	wantTree(t, s, 100) // The cached records survive.
 }
+
+// A replica reads its lost spans until they stop changing, and a full disk can keep the corrupt block in place.
+func TestReadingLostSpanDoesNotExtendIt(t *testing.T) {
+	for block := 2; block < 10; block++ { // the first blocks hold metadata
+		opts := inMemory(manualOptions())
+		writeTables(t, opts, sampleRecords(100), 1)
+		path := tablesOf(t, opts.FS)[0]
+		flipBit(t, opts.FS, path, layoutOf(t, opts.FS, path).Data[block].Handle)
+		s := openPebble(t, "records", opts)
+		_, err := s.List(ring.FullArc(), kv.Cursor{}, 1<<20)
+		noError(t, err)
+		lost, _ := arcset.Split(s.Lost(), ring.FullArc())
+		for _, arc := range lost {
+			// The ends of key ranges and of the hash tree's leaves can divide a span anywhere.
+			for bit := range ring.Bits {
+				if from := arc.After.Add(ring.PowerOfTwo(bit)); ring.Between(arc.After, from, arc.Through) {
+					_, err = s.Digest([]ring.Arc{{After: from, Through: arc.Through}})
+					noError(t, err)
+				}
+			}
+		}
+		if got, _ := arcset.Split(s.Lost(), ring.FullArc()); len(lost) == 0 || !slices.Equal(got, lost) {
+			t.Errorf("block %d: the lost ranges %v have grown", block, lost)
+		}
+	}
+}
