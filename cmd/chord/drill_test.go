@@ -41,6 +41,11 @@ func TestDrillOfFormerReplicas(t *testing.T) {
 	memnet.Run(t, "30038", func(t *testing.T) { newDrill(t, 30038).run() })
 }
 
+// One server is lost while another moves, so that a node's key ranges name two addresses of the same replica.
+func TestDrillOfMovedReplica(t *testing.T) {
+	memnet.Run(t, "40176", func(t *testing.T) { newDrill(t, 40176).run() })
+}
+
 func (d *drill) run() {
 	d.build(oneOf(d.rand, 1, 2, 3, 3, 3, 5), d.rand.IntN(2) == 0)
 	for i := range 2 + d.rand.IntN(2) {

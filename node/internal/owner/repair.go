@@ -200,7 +200,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	targets := make([][]kv.Member, len(owned))
 	for i, rng := range owned {
 		var rest time.Duration
-		if targets[i], rest, err = n.target(ctx, snap, rng.Group); err != nil {
+		if targets[i], rest, err = n.target(ctx, snap, n.located(rng.Group)); err != nil {
 			return 0, err
 		}
 		if left == 0 || (rest > 0 && rest < left) {

@@ -27,7 +27,7 @@ func (n *Node) syncReplicas(ctx context.Context, owned []*Range, progress *recon
 	var ranges []*Range
 	var members []kv.Member
 	for _, rng := range owned {
-		for _, m := range rng.Group[1:] {
+		for _, m := range n.located(rng.Group[1:]) {
 			ranges, members = append(ranges, rng), append(members, m)
 		}
 	}

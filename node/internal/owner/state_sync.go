@@ -16,9 +16,10 @@ type syncStatus struct {
 	doubts    atomic.Uint32 // counts the calls of Doubt
 	settled   atomic.Uint32 // the value of doubts at the start of the last repair that completed
 	mu        sync.Mutex
-	equal     state    // the state in which a repair last found the replicas in sync
-	held      bool     // that repair skipped replicas that were down and may return
-	away      []absent // the replicas that are down
+	equal     state       // the state in which a repair last found the replicas in sync
+	held      bool        // that repair skipped replicas that were down and may return
+	away      []absent    // the replicas that are down
+	responded []kv.Member // the addresses at which the replicas have last responded
 }
 
 // state identifies the conditions under which a repair ran. The repair's result is valid until the node's key range,
@@ -88,6 +89,25 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	case !gone && i >= 0:
 		c.away = slices.Delete(c.away, i, i+1)
 	}
+	c.responded = slices.DeleteFunc(c.responded, m.Is)
+	if !gone {
+		c.responded = append(c.responded, m)
+	}
+}
+
+// located returns a replica set with the addresses at which its members have last responded. After a server has moved,
+// some of the node's ranges still name its old address. If repair used that address, the server would count as down in
+// all ranges, which can prevent the very election that would update the address.
+func (n *Node) located(group []kv.Member) []kv.Member {
+	n.syncStatus.mu.Lock()
+	defer n.syncStatus.mu.Unlock()
+	group = slices.Clone(group)
+	for _, m := range n.syncStatus.responded {
+		if i := slices.IndexFunc(group, m.Is); i >= 0 {
+			group[i] = m
+		}
+	}
+	return group
 }
 
 // forgetAbsent forgets the servers that went down before the given time, except for the given ones.
@@ -97,6 +117,7 @@ func (n *Node) forgetAbsent(except []kv.Member, before time.Time) {
 	n.syncStatus.away = slices.DeleteFunc(n.syncStatus.away, func(a absent) bool {
 		return a.since.Before(before) && !kv.Has(except, a.Member)
 	})
+	n.syncStatus.responded = slices.DeleteFunc(n.syncStatus.responded, func(m kv.Member) bool { return !kv.Has(except, m) })
 }
 
 // absent returns how long a replica has been down, or 0 if it is not known to be down.
