@@ -34,7 +34,7 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		s.count.EndOp(&op, direct, start, end, err)
 		s.track(ctx, by, &op, start, end, err)
 	}()
-	if readsPage(by, &op) {
+	if len(valueKey) == 0 && readsPage(by, &op) {
 		return s.readPage(ctx, by, op)
 	}
 	if err := s.checkOp(by, op, valueKey); err != nil {
