@@ -124,6 +124,9 @@ var mutants = []mutant{
 	{node: "damaged-certifies", scenario: "corruption-early", seed: 51, check: sim.CheckCopies},
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
+	// Deltas.
+	{node: "delta-unchecked", scenario: "commands", seed: 1, check: sim.CheckValue},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
