@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -137,7 +138,11 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	// stuck is the error of a replica that is damaged, or is leaving and has no space for the records that it lacks.
 	// That error must not block the change that removes a replica.
 	var stuck error
+	var moved []kv.Member // with their old addresses
 	n.syncReplicas(ctx, owned, progress, func(rng *Range, m kv.Member, err error) {
+		if !slices.Contains(rng.Group, m) {
+			moved = append(moved, rng.Group[slices.IndexFunc(rng.Group, m.Is)])
+		}
 		if errors.Is(err, kv.ErrStoreFull) {
 			leaving := o.isLeaving(ctx, m)
 			if leaving {
@@ -170,7 +175,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			errs = append(errs, err)
 		}
 	})
-	quorumLost := n.markNoQuorum(owned)
+	quorumLost := n.markNoQuorum(owned, moved...)
 	if quorumLost {
 		return 0, ErrElecting
 	}
@@ -221,11 +226,11 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 
 // markNoQuorum marks the ranges in which no majority of the replicas is up, and reports whether there are any. A marked
 // range still serves operations at consistency level one. For all other operations, it is unavailable until enough
-// replicas return for an election.
-func (n *Node) markNoQuorum(owned []*Range) (some bool) {
+// replicas return for an election. A replica that has moved does not count at its old address.
+func (n *Node) markNoQuorum(owned []*Range, moved ...kv.Member) (some bool) {
 	now := n.owner.Steady()
 	for _, rng := range owned {
-		if !kv.Most(rng.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 }) {
+		if !kv.Most(rng.Group, func(m kv.Member) bool { return n.absent(m, now) == 0 && !slices.Contains(moved, m) }) {
 			short := *rng
 			short.lacksQuorum = true
 			some = true

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"errors"
 
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
@@ -21,25 +22,27 @@ func (o *Owner) repairLimit() int {
 	return o.Config.RepairArcs
 }
 
-// syncReplicas calls syncReplica for the other replicas of all given ranges, and passes each result to done on the
+// syncReplicas calls syncLocated for the other replicas of all given ranges, and passes each result to done on the
 // caller's task.
 func (n *Node) syncReplicas(ctx context.Context, owned []*Range, progress *reconcile.Progress, done func(*Range, kv.Member, error)) {
 	var ranges []*Range
 	var members []kv.Member
 	for _, rng := range owned {
-		for _, m := range n.located(rng.Group[1:]) {
+		for _, m := range rng.Group[1:] {
 			ranges, members = append(ranges, rng), append(members, m)
 		}
 	}
 	if !n.owner.Config.PeerToPeer || len(members) <= 1 {
 		for i, m := range members {
-			done(ranges[i], m, n.syncReplica(ctx, ranges[i], m, progress, nil))
+			m, err := n.syncLocated(ctx, ranges[i], m, progress)
+			done(ranges[i], m, err)
 		}
 		return
 	}
 	n.owner.Runtime.Gather(len(members), func(i int) error {
 		own := &reconcile.Progress{Began: progress.Began} // A Progress follows one comparison at a time.
-		err := n.syncReplica(ctx, ranges[i], members[i], own, nil)
+		m, err := n.syncLocated(ctx, ranges[i], members[i], own)
+		members[i] = m
 		progress.Moved.Add(own.Moved.Load())
 		progress.Bytes.Add(own.Bytes.Load())
 		return err
@@ -47,4 +50,15 @@ func (n *Node) syncReplicas(ctx context.Context, owned []*Range, progress *recon
 		done(ranges[i], members[i], err)
 		return false
 	})
+}
+
+// syncLocated is like syncReplica, but also tries the address at which the replica has last responded. It returns the
+// replica with the last address that it has tried.
+func (n *Node) syncLocated(ctx context.Context, rng *Range, m kv.Member, progress *reconcile.Progress) (kv.Member, error) {
+	err := n.syncReplica(ctx, rng, m, progress, nil)
+	gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
+	if moved := n.located([]kv.Member{m})[0]; gone && moved != m {
+		return moved, n.syncReplica(ctx, rng, moved, progress, nil)
+	}
+	return m, err
 }

@@ -89,14 +89,14 @@ func (n *Node) noteAbsent(m kv.Member, gone bool, since time.Time) {
 	case !gone && i >= 0:
 		c.away = slices.Delete(c.away, i, i+1)
 	}
-	c.responded = slices.DeleteFunc(c.responded, m.Is)
+	c.responded = slices.DeleteFunc(c.responded, func(was kv.Member) bool { return was == m || !gone && was.Is(m) })
 	if !gone {
 		c.responded = append(c.responded, m)
 	}
 }
 
 // located returns a replica set with the addresses at which its members have last responded. After a server has moved,
-// some of the node's ranges still name its old address. If repair used that address, the server would count as down in
+// some of the node's ranges still name its old address. If repair used only that address, the server would count as down in
 // all ranges, which can prevent the very election that would update the address.
 func (n *Node) located(group []kv.Member) []kv.Member {
 	n.syncStatus.mu.Lock()
