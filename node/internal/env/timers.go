@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// Jitter returns a random duration within 25% of d, so that the periodic tasks of different servers do not align.
+// Jitter returns a random duration within 25% of d, so that the periodic tasks of different servers do not align. A
+// positive delay stays positive. Otherwise a task that waits for the rest of a period would stop a virtual clock.
 func (e *Env) Jitter(d time.Duration) time.Duration {
-	return d*3/4 + time.Duration(e.Runtime.Uint64()%uint64(d/2+1))
+	return max(d*3/4+time.Duration(e.Runtime.Uint64()%uint64(d/2+1)), min(d, 1))
 }
 
 // Every runs f after an initial delay, and then repeatedly until the server stops. Each call of f returns the delay

@@ -40,3 +40,12 @@ func TestPutOff(t *testing.T) {
 		}
 	})
 }
+
+func TestJitterKeepsDelaysPositive(t *testing.T) {
+	e := &Env{Runtime: seeded{source: rand.NewPCG(1, 2)}}
+	for d := range time.Duration(10) {
+		if got := e.Jitter(d); (got > 0) != (d > 0) {
+			t.Errorf("Jitter(%v) = %v", d, got)
+		}
+	}
+}
