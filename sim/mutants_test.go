@@ -125,7 +125,7 @@ var mutants = []mutant{
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
 	// Deltas.
-	{node: "delta-unchecked", scenario: "commands", seed: 1, check: sim.CheckValue},
+	{node: "delta-unchecked", scenario: "commands", seed: 9, check: sim.CheckValue},
 
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
