@@ -250,7 +250,7 @@ func testWireTrace() *chordv1.TraceResponse {
 	m := testMembers()
 	after, through := m[3].View.Arc().After, m[3].View.Arc().Through
 	arc := &chordv1.Arc{After: after[:], Through: through[:]}
-	id := ring.Hash([]byte("hello"))
+	id := ring.Hash([]byte("k"))
 	return &chordv1.TraceResponse{
 		Id: id[:], Owner: refToWire(m[3].Node), Arc: arc, Group: []*chordv1.Ref{refToWire(m[3].Node), refToWire(m[4].Node)}, ElapsedNs: 612_000,
 		Hops: []*chordv1.Hop{

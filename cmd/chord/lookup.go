@@ -146,7 +146,7 @@ func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bo
 		fmt.Fprintf(a.Page(), "key %s hashes to %s\n", format.QuoteKey(key), t.ID)
 		fmt.Fprintf(a.Page(), "owner    %s  %s  key range %s\n", t.Owner.Self.ID.Short(), t.Owner.Self.Addr, t.Owner.Arc())
 		if !t.Owner.Arc().Contains(t.ID) {
-			fmt.Fprintln(a.Page(), "         unconfirmed: the key belongs to this node only if its predecessor stays down")
+			fmt.Fprintln(a.Page(), "         unconfirmed: it gets the key only if its predecessor stays down")
 		}
 		for _, r := range t.Group[min(1, len(t.Group)):] {
 			fmt.Fprintf(a.Page(), "replica  %s  %s\n", r.ID.Short(), r.Addr)
