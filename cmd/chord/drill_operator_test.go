@@ -54,6 +54,7 @@ var remedies = []struct {
 	{`^if the other servers have new addresses, restart (\S+) with`, (*drill).updateJoin},
 	{`^(continue with the best surviving copy|then acknowledge the loss|then discard them|run a repair now)`, (*drill).runCommand},
 	{`^export the records if you need them`, (*drill).exportSetAside},
+	{`^free up space on the data disk, so that (\S+)`, func(d *drill, a advice) bool { return d.named(a.match[1])[0].full.Swap(false) }},
 	{`^free up space on the data disk`, func(d *drill, a advice) bool { return d.named(a.Addr)[0].full.Swap(false) }},
 	{`^(?:restart the servers that have the wrong|give all servers the same) (--[a-z-]+)`, (*drill).correctFlag},
 	{`^otherwise restart the server to clear this finding, once all replicas are in sync`, func(d *drill, a advice) bool {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,6 +45,35 @@ func TestDrillOfFormerReplicas(t *testing.T) {
 // One server is lost while another moves, so that a node's key ranges name two addresses of the same replica.
 func TestDrillOfMovedReplica(t *testing.T) {
 	memnet.Run(t, "40176", func(t *testing.T) { newDrill(t, 40176).run() })
+}
+
+// A full disk cannot remove a corrupt block. chord recover says so soon, and the doctor asks for space first.
+func TestDrillOfFullCorruptDisk(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		d := newDrill(t, 19)
+		d.build(1, false)
+		m := d.machines[0]
+		d.crash(m)
+		d.startAny(d.machines) // moves all records into tables
+		d.fillDisk(m)
+		d.crash(m)
+		d.flipBit(m)
+		d.startAny(d.machines)
+		for i := range drillKeys {
+			d.chord("get", string(drillKeyName(i)), "--timeout", "100ms", "--server", m.addr)
+		}
+		time.Sleep(10 * time.Second)
+		if steps, _ := d.examine(); len(steps) == 0 || !strings.Contains(steps[0].Text, "can remove its corrupt blocks") {
+			t.Errorf("the first advice is not to free up space:%s", describeAdvice(steps))
+		}
+		began := time.Now()
+		_, _, stderr := d.chord("recover", "--yes", "--server", m.addr)
+		if took := time.Since(began); took > time.Minute || !strings.Contains(stderr, "no space left") {
+			t.Errorf("chord recover says after %v: %s", took, stderr)
+		}
+		d.operate()
+		d.checkService()
+	})
 }
 
 func (d *drill) run() {

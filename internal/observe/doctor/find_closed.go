@@ -63,6 +63,9 @@ func closed(x *exam) []Finding {
 		}
 	}
 	for _, p := range x.members {
+		if p.StoreError != "" && slices.Contains(damaged, p.Addr) {
+			f.Do = append(f.Do, Step{On: p.machine(), Text: "free up space on the data disk, so that " + p.Addr + " can remove its corrupt blocks"})
+		}
 		if p.stranded() {
 			f.Why += "; " + p.Addr + " has restarted, and finds no other server of its ring"
 			f.Do = append(f.Do, Step{On: p.machine(), Text: "if the other servers have new addresses, restart " + p.Addr + " with those in --join"})

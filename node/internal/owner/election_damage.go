@@ -156,9 +156,14 @@ func (e *Election) keepRefilled() (err error) {
 // maxSalvageWait exceeds the longest delay between a store's attempts to remove a corrupt block.
 const maxSalvageWait = time.Minute
 
-// awaitRefillable waits until the store has removed the unreadable data in some key ranges.
+// awaitRefillable waits until the store has removed the unreadable data in some key ranges. A full store may
+// be unable to, so it gets little time.
 func (o *Owner) awaitRefillable(ctx context.Context, arcs []ring.Arc) {
-	ctx, cancel := o.Runtime.WithTimeout(ctx, maxSalvageWait)
+	patience := maxSalvageWait
+	if errors.Is(o.replica.Store.Writable(), kv.ErrStoreFull) {
+		patience = o.Config.RingTimeout
+	}
+	ctx, cancel := o.Runtime.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, arc := range arcs {
 		// Bound: ctx has a deadline.

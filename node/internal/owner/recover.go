@@ -49,6 +49,9 @@ func (n *Node) forceElection(ctx context.Context, arcs []ring.Arc) error {
 	for tries := 1; tries < maxForcedTries && errors.Is(err, errUnprepared) && ctx.Err() == nil; tries++ {
 		err = n.forceOnce(ctx, arcs)
 	}
+	if full := n.owner.replica.Store.Writable(); errors.Is(err, errUnprepared) && errors.Is(full, kv.ErrStoreFull) {
+		return fmt.Errorf("cannot remove the corrupt data: %w", full)
+	}
 	return err
 }
 
