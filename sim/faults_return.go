@@ -33,6 +33,8 @@ func (r *runner) returnEmpty(h *Host, forgiven []node.Member) {
 // dispensable reports whether every current replica set of a host keeps a majority if the host loses its disk.
 func (r *runner) dispensable(h *Host, forgiven []node.Member) bool {
 	self, promises := memberOf(h), r.allPromises()
+	surviving := slices.Clone(promises)
+	surviving[h.Number()] = nil // A change of the replica set is not complete if only the lost disk knows that it is.
 	for _, d := range slices.Concat(promises...) {
 		remains := func(m node.Member) bool {
 			present := m.Is(memberOf(r.w.Host(hostOf(m)))) && !r.goneForGood(hostOf(m)) && !awaitsRefill(m, d, promises)
@@ -40,7 +42,7 @@ func (r *runner) dispensable(h *Host, forgiven []node.Member) bool {
 		}
 		for _, group := range [][]node.Member{d.Group, d.Before} {
 			others := slices.DeleteFunc(slices.Clone(group), func(m node.Member) bool { return !remains(m) })
-			if slices.ContainsFunc(group, self.Is) && !isMajority(group, others) && !r.outdated(d, promises) {
+			if slices.ContainsFunc(group, self.Is) && !isMajority(group, others) && !r.outdated(d, surviving) {
 				return false
 			}
 		}
