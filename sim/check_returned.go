@@ -31,6 +31,7 @@ type forkedKey struct {
 	acked       []node.Record  // a large collection has all its elements as its value
 	given       []node.Note    // the versions that owners have assigned to clients' writes
 	overwritten []node.Version // the records that those owners had at the time
+	stored      []node.Note    // what those owners replaced when they stored the writes
 }
 
 // promisesReturn reports whether the scenario has peers whose disks keep all acknowledged writes.
@@ -66,11 +67,32 @@ func (c *returnedCheck) notes() *node.Notes {
 	}}
 }
 
+// applying records what an owner replaces when it stores a write to which it has assigned the version. A retry keeps
+// that version and causes no note, although an election may have brought the owner a newer record in between.
+func (c *returnedCheck) applying(h *Host, records []node.Record) {
+	for _, r := range records {
+		k := c.keys[string(r.Key)]
+		if k == nil || !slices.ContainsFunc(k.given, func(n node.Note) bool { return n.By == h.addr && n.Version == r.Version }) {
+			continue
+		}
+		found, _ := h.Store().VersionAt(r.Place, r.Key) // a store in memory never fails
+		if r.Version.Newer(found) {
+			k.stored = append(k.stored, node.Note{Version: r.Version, Found: found})
+		}
+	}
+}
+
 // ended records a client's write of a plain value.
 func (c *returnedCheck) ended(op *Operation) {
 	if op.Outcome == Done && (op.Kind == OpPut || op.Kind == OpDelete) {
 		k := c.key(op.Key)
 		k.acked = append(k.acked, node.Record{Version: op.Result.Version, Value: op.Value, Tombstone: op.Kind == OpDelete, Expires: op.Result.Expires})
+		// Only the attempts up to now count. What the write replaces later, in a replay, has lost a conflict.
+		for _, n := range k.stored {
+			if n.Version == op.Result.Version {
+				k.overwritten = append(k.overwritten, n.Found)
+			}
+		}
 	}
 }
 

@@ -83,7 +83,9 @@ type Options struct {
 	// World.Fail, and do anything else that is allowed between two calls of World.Run.
 	AfterStep func(Step)
 
-	started    func(h *Host)      // if not nil, called when a server has been created
+	started func(h *Host) // if not nil, called when a server has been created
+	// applying, if set, is called before a disk applies records.
+	applying   func(*Host, []node.Record)
 	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
 
 	// corrupted receives the records of a corrupt block that a server has found. It is nil unless disks can be corrupt.

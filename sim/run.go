@@ -108,7 +108,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	if s.promisesReturn() {
 		r.returned = &returnedCheck{r: r, keys: make(map[string]*forkedKey)}
-		events.Notes = r.returned.notes()
+		events.Notes, o.applying = r.returned.notes(), r.returned.applying
 	}
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {
