@@ -251,6 +251,8 @@ const (
 	RejoinServing
 	// PauseUnnoticed: a server keeps serving its ranges after a pause that was longer than Config.ForgetDead.
 	PauseUnnoticed
+	// LateSilent: a server counts itself as cut off after one poll to which most of its neighbors respond late.
+	LateSilent
 	// AloneInMajority: a peer that reaches nobody takes refused connections for stopped servers.
 	AloneInMajority
 	// AloneForces: a peer that reaches nobody gives up on a replica that has not announced its exit.

@@ -38,7 +38,7 @@ var names = []string{
 	"witnesses-unasked",
 	"reopen-never", "reopen-survived", "reopen-stale", "guard-never", "survivor-unguarded", "neighbors-forgotten",
 	"restart-forgets", "newcomer-unvouched", "isolation-counts", "refused-counted", "exit-counted", "rejoin-serving", "pause-unnoticed",
-	"alone-in-majority", "alone-forces", "exit-outlasts", "kept-unawaited", "awaited-untold",
+	"late-silent", "alone-in-majority", "alone-forces", "exit-outlasts", "kept-unawaited", "awaited-untold",
 	"older-ignored", "older-swept", "partial-deleted", "lineage-by-epoch",
 	"ballot-outranks", "lineage-uninherited", "lineage-assumed", "abandoned-merged", "abandoned-deleted", "fill-unaligned",
 	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "drop-lowers-quorum", "refill-blocks-purge", "learner-unpurged",

@@ -55,6 +55,7 @@ type poll struct {
 
 type response struct {
 	addr    string
+	pending bool // the server has not been asked yet, or the call has timed out
 	reached bool
 	refused bool // the machine is reachable, and no server runs there
 	inSync  bool // the server owns all its key ranges, and their replicas are in sync
@@ -162,6 +163,26 @@ func (h *neighborhood) beginPoll(now time.Time) (addrs []string) {
 		addrs = append(addrs, n.addr)
 	}
 	return addrs
+}
+
+// inconclusive reports whether the server would lose its majority only because some neighbors are late. A neighbor that
+// the successor lists have dropped is not just late: the other side of a partition may already be giving up.
+func (h *neighborhood) inconclusive(p *poll) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var reached, late, silent int
+	for _, r := range p.responses {
+		switch {
+		case h.find(r.addr) == nil, r.refused:
+		case r.reached:
+			reached++
+		case r.pending && slices.Contains(p.current, r.addr):
+			late++
+		default:
+			silent++
+		}
+	}
+	return h.cutOff.IsZero() && reached <= late+silent && reached+late > silent
 }
 
 // judge derives the verdict from a poll. The known neighbors change only while the server is in the majority. Otherwise
