@@ -127,6 +127,26 @@ func TestClientFollowsHints(t *testing.T) {
 	})
 }
 
+// An operation waits for an election at the server, so it needs neither a backoff nor the retry budget.
+func TestClientWaitsForElectionAtServer(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(func(cfg *rpc.ClientConfig) { cfg.BackoffMin, cfg.BackoffMax = time.Hour, time.Hour })
+		for i := range 100 {
+			mustPut(t, c, i)
+		}
+		candidate := r.all()[1]
+		r.set(func() { candidate.electing = true })
+		if _, err := c.Put(t.Context(), candidate.keyOf(0), nil, node.LevelQuorum); err != nil {
+			t.Fatal(err)
+		}
+		_, err := c.Put(within(t, time.Second), candidate.keyOf(0), nil, node.LevelQuorum)
+		if e := opError(t, err); e.Outcome != rpc.NotApplied || e.Attempts != 2 {
+			t.Errorf("a write without the time to wait: got %v, want two rejected attempts", e)
+		}
+	})
+}
+
 func TestClientIgnoresHintsThatLeadInCircles(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newFakeRing(t, 3)

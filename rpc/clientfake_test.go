@@ -61,6 +61,7 @@ type fakeProcess struct {
 	state        *ring.State
 	data         map[string]node.Record
 	disturb      func(op fakeOp) misbehavior // nil: none
+	electing     bool                        // it rejects the operations that do not wait for the election
 	received     []fakeOp
 	asked        int // Neighbors calls
 	lists        int // List calls
@@ -305,6 +306,9 @@ func (p *fakeProcess) serve(call *chordv1.OpCall) (*chordv1.OpReply, error) {
 	p.ring.mu.Lock()
 	defer p.ring.mu.Unlock()
 	p.received = append(p.received, op)
+	if p.electing && !call.AwaitElection {
+		return itemError(codes.Unavailable, "SUPERSEDED"), nil
+	}
 	var m misbehavior
 	if p.disturb != nil {
 		m = p.disturb(op)

@@ -367,6 +367,35 @@ func TestForgedMessages(t *testing.T) {
 	})
 }
 
+// electingStub is a server whose election ends only for the operations that wait for it.
+type electingStub struct{ stub }
+
+func (*electingStub) ServeAll(_ context.Context, ops []node.Op, answer func([]node.Answer)) {
+	for i := range ops {
+		answer([]node.Answer{{Index: i, Err: &node.SupersededError{}}})
+	}
+}
+
+func TestBatchAwaitsElection(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := serve(t, &electingStub{}, rpc.ServerOptions{})
+		ops, err := chordv1.NewKVServiceClient(dial(t, s.addr)).Batch(within(t, time.Minute))
+		if err != nil {
+			t.Fatal(err)
+		}
+		get := &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: key(1), Direct: true}}
+		for awaits, want := range map[bool]string{false: "SUPERSEDED", true: ""} {
+			if err := ops.Send(&chordv1.OpBatch{Calls: []*chordv1.OpCall{{Seq: 1, Op: get, AwaitElection: awaits}}}); err != nil {
+				t.Fatal(err)
+			}
+			m, err := ops.Recv()
+			if err != nil || m.Replies[0].GetError().GetReason() != want {
+				t.Errorf("await_election = %v: got %v, %v, want the reason %q", awaits, m, err, want)
+			}
+		}
+	})
+}
+
 // TestForgedBatches: a bad call in a batch fails alone; the others in its message are executed.
 func TestForgedBatches(t *testing.T) {
 	bubble(t, func(t *testing.T) {

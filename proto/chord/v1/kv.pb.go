@@ -1391,6 +1391,9 @@ type OpCall struct {
 	// to the user's key, and then checks the token's permissions against the user's key. Older servers ignore the field.
 	LargeValueKey []byte `protobuf:"bytes,8,opt,name=large_value_key,json=largeValueKey,proto3" json:"large_value_key,omitempty"`
 	Writer        uint64 `protobuf:"fixed64,9,opt,name=writer,proto3" json:"writer,omitempty"` // identifies a Redis connection that tracks keys with NOLOOP; older servers ignore the field
+	// A direct operation in a batch fails at once if its key's owner is being elected. With this field, it first waits up
+	// to a second for the election, as a unary call does, and runs apart from its batch. Older servers ignore the field.
+	AwaitElection bool `protobuf:"varint,10,opt,name=await_election,json=awaitElection,proto3" json:"await_election,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1501,6 +1504,13 @@ func (x *OpCall) GetWriter() uint64 {
 		return x.Writer
 	}
 	return 0
+}
+
+func (x *OpCall) GetAwaitElection() bool {
+	if x != nil {
+		return x.AwaitElection
+	}
+	return false
 }
 
 type isOpCall_Op interface {
@@ -1873,7 +1883,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	" \x01(\x06R\x06ticket\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
-	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xda\x02\n" +
+	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\x81\x03\n" +
 	"\x06OpCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\n" +
@@ -1885,7 +1895,9 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\vwant_served\x18\a \x01(\bR\n" +
 	"wantServed\x12&\n" +
 	"\x0flarge_value_key\x18\b \x01(\fR\rlargeValueKey\x12\x16\n" +
-	"\x06writer\x18\t \x01(\x06R\x06writerB\x04\n" +
+	"\x06writer\x18\t \x01(\x06R\x06writer\x12%\n" +
+	"\x0eawait_election\x18\n" +
+	" \x01(\bR\rawaitElectionB\x04\n" +
 	"\x02op\"\x8f\x02\n" +
 	"\aOpReply\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12)\n" +

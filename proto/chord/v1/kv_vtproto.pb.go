@@ -1137,6 +1137,16 @@ func (m *OpCall) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.AwaitElection {
+		i--
+		if m.AwaitElection {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Writer != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Writer))
@@ -1969,6 +1979,9 @@ func (m *OpCall) SizeVT() (n int) {
 	}
 	if m.Writer != 0 {
 		n += 9
+	}
+	if m.AwaitElection {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5292,6 +5305,26 @@ func (m *OpCall) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Writer = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AwaitElection", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AwaitElection = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -72,8 +72,8 @@ func deadServer(err error) bool {
 }
 
 // send makes one attempt of an operation at a server, and gives up at the deadline, or at latest while bytes
-// move. If direct is true, the server does not forward the operation to another owner.
-func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, deadline, latest time.Time) (node.Result, error) {
+// move. For direct and awaitElection, see wire.OpCall.
+func (c *Client) send(ctx context.Context, s *server, op node.Op, direct, awaitElection bool, deadline, latest time.Time) (node.Result, error) {
 	acquired := s.acquire()
 	if !acquired {
 		return node.Result{}, wire.Unreachable(s.addr, "connection closed", false)
@@ -88,7 +88,10 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, d
 		return result, err
 	}
 	left := (time.Until(deadline) + time.Millisecond - 1).Milliseconds()
-	call := &wire.OpCall{Op: op, Direct: direct, LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32))}
+	call := &wire.OpCall{
+		Op: op, Direct: direct, AwaitElection: awaitElection,
+		LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32)),
+	}
 	result, err := s.call(ctx, call, deadline, latest)
 	c.recordHealth(ctx, s, err)
 	return result, err

@@ -19,6 +19,10 @@ import (
 // nodes may each name the other as the owner.
 const maxRedirects = 4
 
+// electionWait is the time that an attempt must have left to wait for an election. The server waits for a second. If
+// the client gave up first, it would take the server for dead, and would not know the outcome of a write.
+const electionWait = 1500 * time.Millisecond
+
 // attempts holds an operation and the state of its retries.
 type attempts struct {
 	c        *Client
@@ -31,6 +35,7 @@ type attempts struct {
 	report     OpError   // returned if the operation fails
 	hint       string    // address of the server for the next attempt, usually the owner that a redirect named
 	redirects  int       // redirects followed so far
+	electing   bool      // the cached owner has reported an election
 	retries    int       // backoffs so far, which determine the length of the next
 	quorumLost time.Time // when an attempt first found the key unavailable
 
@@ -114,6 +119,12 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		case tryHint:
 			redirected := a.follow(entry, err)
 			if redirected {
+				continue
+			}
+		case tryAgain:
+			// The next attempts wait at the server, so that the operation runs as soon as the election ends.
+			if entry != nil && !a.electing && outcome == NotApplied && errors.Is(err, node.ErrSuperseded) {
+				a.electing = true
 				continue
 			}
 		case tryWithQuorum:
@@ -212,7 +223,8 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 		// next attempt finds its result.
 		t.Stamp(&a.op, now, a.deadline)
 	}
-	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline, a.deadline)
+	awaitElection := a.electing && time.Until(deadline) >= electionWait
+	result, err := a.c.send(ctx, s, a.op, entry != nil, awaitElection, deadline, a.deadline)
 	switch {
 	case errors.Is(err, node.ErrOverdue): // the deadline had not passed here, so the cached ring time may be wrong
 		a.c.clock.reading.Store(nil)

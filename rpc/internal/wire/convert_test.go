@@ -236,10 +236,10 @@ func TestConvertRoundTrip(t *testing.T) {
 		check("versions", keeps.Versions, versions, keeps.Err)
 
 		op, direct := g.op(), seed%3 == 0
-		call := crossed(t, new(chordv1.OpBatch), &OpCall{Header: Header{Seq: 3}, Timeout: 7, Op: op, Direct: direct, WantServed: !direct, LargeValueKey: op.Key})
+		call := crossed(t, new(chordv1.OpBatch), &OpCall{Header: Header{Seq: 3}, Timeout: 7, Op: op, Direct: direct, WantServed: !direct, AwaitElection: direct, LargeValueKey: op.Key})
 		check("large value key", call.LargeValueKey, op.Key, nil)
 		check("op", call.Op, op, call.Err)
-		check("the rest of the call", []any{call.Seq, call.Timeout, call.Direct, call.WantServed}, []any{uint64(3), uint32(7), direct, !direct}, nil)
+		check("the rest of the call", []any{call.Seq, call.Timeout, call.Direct, call.WantServed, call.AwaitElection}, []any{uint64(3), uint32(7), direct, !direct, direct}, nil)
 
 		result := g.result(op)
 		if !direct {
