@@ -29,3 +29,19 @@ func TestTakePossession(t *testing.T) {
 		t.Errorf("a newer promise takes %d estates and leaves %v", len(lost), own.All())
 	}
 }
+
+// One election can give the parts of a hash tag the same replicas in different orders.
+func TestRangesMergeInAnyReplicaOrder(t *testing.T) {
+	part := func(after byte, addrs ...string) *Range {
+		rng := &Range{Arc: ring.Arc{After: ring.ID{after}, Through: ring.ID{after + 1}}, Ballot: kv.Ballot{Epoch: 1}}
+		for _, addr := range addrs {
+			rng.Group = append(rng.Group, kv.Member{Addr: addr})
+		}
+		return rng
+	}
+	var own Ranges
+	own.set([]*Range{part(1, "a", "b", "c"), part(2, "a", "c", "b"), part(3, "a", "c", "d")})
+	if list := own.All(); len(list) != 2 || list[0].Arc != (ring.Arc{After: ring.ID{1}, Through: ring.ID{3}}) {
+		t.Errorf("got %d ranges, starting with %v; want only the first two parts merged", len(list), list[0].Arc)
+	}
+}

@@ -36,10 +36,11 @@ type Range struct {
 	lacksQuorum bool // no majority is up, so the range serves only consistency level one
 }
 
-// alike reports whether two ranges can be merged if they are adjacent.
+// alike reports whether two ranges can be merged if they are adjacent. The order of their replicas does not matter,
+// because repair ignores it too, and would leave a divided hash tag unavailable.
 func (rng *Range) alike(other *Range) bool {
 	return rng.Node == other.Node && rng.Ballot == other.Ballot && rng.lacksQuorum == other.lacksQuorum &&
-		slices.Equal(rng.Group, other.Group)
+		kv.SameMembers(rng.Group, other.Group, slices.Contains)
 }
 
 // Gave reports whether this server assigned version v during its current ownership of the range. If so, no other owner
