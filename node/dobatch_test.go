@@ -152,3 +152,23 @@ func TestDoBatchWhileOthersJoin(t *testing.T) {
 		}
 	})
 }
+
+// Gossip may keep naming an owner long after the ring has replaced it.
+func TestDoBatchPassesDeadOwner(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.Successors, cfg.Grace = 3, 0
+	inCluster(t, 1, cfg, func(c *cluster) {
+		c.bootstrap(16, 1)
+		c.converge(time.Minute)
+		c.hearAll()
+		owner := c.owner("key")
+		c.kill(owner)
+		c.setFault(owner.addr, errLinkDown)
+		c.converge(time.Minute)
+		for _, p := range c.all() {
+			if a := p.DoBatch(c.t.Context(), []node.Op{putOp("key", "value")})[0]; a.Err != nil {
+				c.t.Errorf("a put through %s: %v", p.addr, a.Err)
+			}
+		}
+	})
+}
