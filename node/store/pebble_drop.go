@@ -25,6 +25,11 @@ func (p *Pebble) Drop(entries []kv.Entry) (int, error) {
 	if whole {
 		return len(entries), nil
 	}
+	keyBytes := 0
+	for i := range entries {
+		keyBytes += len(entries[i].Key)
+	}
+	p.awaitBacklog(keyBytes)
 	dropped := 0
 	var changes []*change
 	var failed error

@@ -159,6 +159,9 @@ func (s *space) askReclaim() {
 // low reports whether a backlog of compactions could use up the free space.
 func (s *space) low() bool { return s.free.Load()/4 < s.reserve }
 
+// nearlyFull reports whether the store accepts writes, but has less than twice its reserve free.
+func (s *space) nearlyFull() bool { return !s.full.Load() && s.free.Load()/2 < s.reserve }
+
 // stillFull refreshes the free space, and reports whether the store still rejects writes.
 func (s *space) stillFull() bool {
 	s.mu.Lock()
