@@ -175,10 +175,10 @@ listens() { (: <>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 # serve PORT COMMAND... starts a server, and waits until it listens there.
 serve() {
   if listens "$1"; then echo "port $1 is taken: choose other ports with --port" >&2; exit 1; fi
-  "${@:2}" >"$dir/log" 2>&1 &
+  "${@:2}" >"$dir/log-$1" 2>&1 &
   pids+=($!)
   until listens "$1"; do
-    kill -0 $! 2>/dev/null || { tail "$dir/log" >&2; exit 1; }
+    kill -0 $! 2>/dev/null || { tail "$dir/log-$1" >&2; exit 1; }
     sleep 0.1
   done
 }
