@@ -15,6 +15,8 @@ var (
 	ErrCondition = kv.ErrCondition
 	// ErrConsistency means that fewer replicas responded than the consistency level requires.
 	ErrConsistency = kv.ErrConsistency
+	// ErrQueued means that an attempt waited too long behind another operation. It also matches ErrConsistency.
+	ErrQueued = kv.ErrQueued
 	// ErrCorrupt means that a stored record fails its checksum.
 	ErrCorrupt = kv.ErrCorrupt
 	// ErrEncryption means a TLS mismatch: one server uses TLS and the other uses plaintext.

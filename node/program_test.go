@@ -102,6 +102,21 @@ func TestSlowProgramDelaysOnlyItsKey(t *testing.T) {
 	})
 }
 
+// The operations behind a slow program fail with an error that their senders can tell from a lack of replicas.
+func TestOperationsBehindSlowProgramAreQueued(t *testing.T) {
+	inProgramRing(t, ring.BySlot, func(r *programRing) {
+		owner, _ := r.roles("{t}slow")
+		var slow sync.WaitGroup
+		defer slow.Wait()
+		slow.Go(func() { r.wantRun(owner, "push {t}slow x; sleep 4s", "") })
+		time.Sleep(time.Millisecond)
+		_, err := owner.Serve(r.t.Context(), putOp("{t}other", "v"))
+		if !errors.Is(err, node.ErrQueued) || !errors.Is(err, node.ErrConsistency) || errors.Is(err, node.ErrUnknown) {
+			r.t.Errorf("got %v, want a definite ErrQueued that matches ErrConsistency", err)
+		}
+	})
+}
+
 // A program whose sender has given up does not start.
 func TestProgramPastItsDeadline(t *testing.T) {
 	inProgramRing(t, ring.BySlot, func(r *programRing) {

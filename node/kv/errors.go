@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -53,6 +54,9 @@ var (
 	// ErrConsistency means that fewer replicas responded than the consistency level requires. A read is safe to retry.
 	// A write may have been applied if the error also matches ErrUnknown.
 	ErrConsistency = errors.New("too few replicas responded")
+	// ErrQueued means that the owner has rejected an attempt that waited too long behind another operation, such as a
+	// large transaction. The error also matches ErrConsistency, but a retry can succeed as soon as that operation ends.
+	ErrQueued = errlike.New(ErrConsistency, "an earlier operation on this key or hash tag is still in flight")
 	// ErrKeysClosed means that the key is unavailable because it has lost its quorum; see ClosedError. A majority of the
 	// key's replicas is down, and the outage has lasted longer than a normal failover. The error also matches
 	// ErrConsistency. Nothing was applied, and retrying does not help until a quorum is back.

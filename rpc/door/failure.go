@@ -68,6 +68,7 @@ var failures = []struct {
 	{node.ErrNoRoute, Unavailable},
 	{node.ErrNotReady, Unavailable},
 	{node.ErrClockSkew, Unavailable},
+	{node.ErrQueued, Unavailable},
 	{node.ErrConsistency, TooFew},
 	{node.ErrCorrupt, Broken},
 	{node.ErrStore, Broken},

@@ -8,6 +8,8 @@ import (
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/door"
+	rpcwire "github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // The reply for a key without a quorum names the servers that are down. Its prefix does not make clients resend their
@@ -29,6 +31,17 @@ func TestSilentOwnerIsNamed(t *testing.T) {
 		if got := failureOf(err); got != want {
 			t.Errorf("%v: got %q, want %q", err, got, want)
 		}
+	}
+}
+
+// A command that times out behind a large transaction on another server does not blame the replicas.
+func TestQueuedCommandNamesTheEarlierOne(t *testing.T) {
+	remote, _, err := rpcwire.Wire{}.Failure(node.ErrQueued)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := failureOf(remote), failures[door.Unavailable]; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

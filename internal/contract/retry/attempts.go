@@ -42,7 +42,7 @@ func (a *Attempts) Fail(op *kv.Op, err error) (final bool) {
 	}
 	a.failed++
 	a.last = err
-	if errors.Is(err, kv.ErrConsistency) {
+	if errors.Is(err, kv.ErrConsistency) && !errors.Is(err, kv.ErrQueued) {
 		a.tooFew++
 	}
 	switch {

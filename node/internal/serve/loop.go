@@ -107,7 +107,7 @@ func (s *Server) failStuck() {
 			if j.Retry || !version.IsZero() {
 				out.fail(j, fmt.Errorf("%w: another attempt of this request may still be in flight", kv.ErrUnknown))
 			} else {
-				out.fail(j, errlike.New(kv.ErrConsistency, "an earlier operation on this key or hash tag is still in flight"))
+				out.fail(j, kv.ErrQueued)
 			}
 		}
 	}

@@ -68,6 +68,7 @@ var errorTable = []struct {
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},
 	{node.ErrConsistency, codes.Unavailable, "CONSISTENCY", false, false},
+	{node.ErrQueued, codes.Unavailable, "QUEUED", false, false},            // never the primary reason
 	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false},           // also sent as NO_ROUTE
 	{restoring.ErrIncomplete, codes.Unavailable, "RESTORING", true, false}, // also sent as NO_ROUTE
 	{node.ErrNoRoute, codes.Unavailable, "NO_ROUTE", true, false},

@@ -3,6 +3,7 @@ package retrytest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -45,6 +46,7 @@ func (s Sender) Cases() []Case {
 		full,
 		{Name: "no route, success", responses: []error{kv.ErrNoRoute, nil}, attempts: 2},
 		{Name: "overdue, success", responses: []error{kv.ErrOverdue, nil}, attempts: 2},
+		{Name: "queued many times, success", responses: append(slices.Repeat([]error{kv.ErrQueued}, 6), nil), attempts: 7},
 		{Name: "no quorum", responses: []error{errNoQuorum}, want: kv.ErrKeysClosed},
 		{Name: "no quorum for lack of space", responses: []error{errors.Join(errNoQuorum, kv.ErrStoreFull)}, want: kv.ErrKeysClosed},
 		{Name: "condition", responses: []error{errExists}, want: kv.ErrCondition, attempts: 1},
