@@ -2,6 +2,7 @@ package door_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -38,6 +39,20 @@ var frontend = retrytest.Sender{Put: func(t *testing.T, respond func(node.Op) er
 }}
 
 func TestFailureSequences(t *testing.T) { frontend.Run(t, raced.Bubble) }
+
+// A command behind a large transaction waits for nearly all of its timeout, but no longer.
+func TestQueuedCommandUsesItsTimeout(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		began := time.Now()
+		err := frontend.Put(t, func(node.Op) error {
+			time.Sleep(500 * time.Millisecond)
+			return node.ErrQueued
+		})
+		if took := time.Since(began); !errors.Is(err, node.ErrQueued) || took < 4*time.Second || took > 5*time.Second {
+			t.Errorf("got %v after %v of virtual time, want ErrQueued after 4 to 5 s", err, took)
+		}
+	})
+}
 
 // Every attempt carries the command's deadline in the ring's time, and a retry carries the time of the first attempt.
 func TestWritesCarryTheirDeadline(t *testing.T) {

@@ -16,6 +16,9 @@ const (
 	// minFailoverWait is the least time that a command must have left to wait for an unresponsive owner's replacement.
 	// A command with a shorter deadline, such as a cache read, is better off failing at once.
 	minFailoverWait = 500 * time.Millisecond
+	// minQueueWait is the least time that a command must have left to join a blocked queue again. With the default
+	// timeouts, the owner holds such an attempt for up to 500 ms, even beyond the command's deadline.
+	minQueueWait = maxPause + 500*time.Millisecond
 )
 
 // Pause returns how long the Redis and memcached frontends wait before the next attempt. It reports false if the
@@ -28,6 +31,9 @@ func (a *Attempts) Pause(left time.Duration) (pause time.Duration, ok bool) {
 func (a *Attempts) hopeless(left time.Duration) bool {
 	if errors.Is(a.last, kv.ErrSilent) {
 		return left < minFailoverWait
+	}
+	if errors.Is(a.last, kv.ErrQueued) {
+		return left < minQueueWait
 	}
 	for _, lasting := range []error{kv.ErrKeysClosed, kv.ErrMinority, kv.ErrStoreFull, kv.ErrApart} {
 		if errors.Is(a.last, lasting) {
