@@ -32,6 +32,9 @@ func replicasOf(master Server, members []member) (list []replica) {
 }
 
 func (c *session) replicas(name Name) {
+	if !slices.Contains(c.listed, name) {
+		c.listed = append(c.listed, name)
+	}
 	master := c.sentinel.master(name.Database).Server
 	host, port := split(master.Single)
 	list := replicasOf(master, c.sentinel.members())
@@ -80,6 +83,6 @@ func replicaPorts(members []member) map[string]bool {
 
 func (s *Sentinel) announceReplica(event, addr string) {
 	for _, name := range s.cfg.Names {
-		s.publish(event, fmt.Sprintf("slave %s %s @ %s %s", addr, spaced(addr), name.Text, spaced(s.Master(name.Database))))
+		s.publish(name, event, fmt.Sprintf("slave %s %s @ %s %s", addr, spaced(addr), name.Text, spaced(s.Master(name.Database))))
 	}
 }

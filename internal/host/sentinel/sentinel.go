@@ -93,18 +93,20 @@ func (s *Sentinel) setMaster(db int, to Server) {
 			continue
 		}
 		// node-redis reacts only to +sdown, because it subscribes to "switch-master" without the plus sign.
-		s.publish("+sdown", fmt.Sprintf("master %s %s", name.Text, spaced(from.Single)))
-		s.publish("+switch-master", fmt.Sprintf("%s %s %s", name.Text, spaced(from.Single), spaced(to.Single)))
+		s.publish(name, "+sdown", fmt.Sprintf("master %s %s", name.Text, spaced(from.Single)))
+		s.publish(name, switchMaster, fmt.Sprintf("%s %s %s", name.Text, spaced(from.Single), spaced(to.Single)))
 	}
 }
 
-// publish sends an event to its subscribers.
-func (s *Sentinel) publish(channel, message string) {
+const switchMaster = "+switch-master"
+
+// publish sends an event about a master name to its subscribers.
+func (s *Sentinel) publish(name Name, channel, message string) {
 	s.mu.Lock()
 	sessions := slices.Collect(maps.Keys(s.sessions))
 	s.mu.Unlock()
 	for _, c := range sessions {
-		c.publish(channel, message)
+		c.publish(name, channel, message)
 	}
 }
 

@@ -280,6 +280,28 @@ func TestReplicaEventsAndQuorum(t *testing.T) {
 	})
 }
 
+// Of the events about other names, a client that lists replicas gets only the changes of masters.
+func TestReplicaReadersAreSparedOtherEvents(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		withPort := b
+		withPort.Replica = "b:6480"
+		ring, dial := start(t, view{servers: []Server{a, withPort}, owners: []Server{withPort}}, new(door.Keys))
+		reader, other := dial(), dial()
+		go io.WriteString(reader, "HELLO 3\r\nPSUBSCRIBE *\r\nSENTINEL REPLICAS jobs\r\n")
+		reader.receive(time.Minute)
+		other.want("PSUBSCRIBE *", "*3 $10 psubscribe $1 * :1")
+
+		ring.set(view{servers: []Server{a}, owners: []Server{a}})
+		got := reader.receive(2 * time.Second)
+		if strings.Count(got, "jobs") != 3 || strings.Count(got, "db0") != 1 || strings.Count(got, switchMaster) != 2 {
+			t.Errorf("got %q, want three events about jobs, and the new master of db0", got)
+		}
+		if got := other.receive(time.Second); strings.Count(got, "jobs") != 3 || strings.Count(got, "db0") != 3 {
+			t.Errorf("got %q, want three events about each name", got)
+		}
+	})
+}
+
 func TestParseNames(t *testing.T) {
 	names, err := ParseNames([]string{"argocd", "harbor = 2"})
 	if want := []Name{{"argocd", 0}, {"harbor", 2}, {"db0", 0}}; err != nil || len(names) != 18 || !slices.Equal(names[:3], want) {

@@ -33,6 +33,7 @@ type session struct {
 	mu sync.Mutex
 	redis.Reply
 	channels, patterns []string
+	listed             []Name // the names whose replicas the client has listed; see wants
 }
 
 // Session returns the session for a new connection of a door.Server.

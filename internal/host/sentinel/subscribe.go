@@ -56,9 +56,12 @@ func (c *session) confirm(verb, name string) {
 }
 
 // publish sends an event to the client if it has subscribed to the channel. It does not wait for the client.
-func (c *session) publish(channel, message string) {
+func (c *session) publish(name Name, channel, message string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.wants(name, channel) {
+		return
+	}
 	if slices.Contains(c.channels, channel) {
 		c.Push(3)
 		c.texts("message", channel, message)
@@ -70,4 +73,14 @@ func (c *session) publish(channel, message string) {
 		}
 	}
 	c.flush()
+}
+
+// wants reports whether an event about a master name concerns the client. The caller holds mu.
+//
+// One server's failure or return causes an event for each of at least 17 names. When rueidis reads from replicas, it
+// lists them from its event handler, on the subscribed connection, and deadlocks if more than 16 further events precede
+// the reply. A connection that has listed replicas is therefore spared the events of other names. It still gets every
+// change of a master, which no client may miss.
+func (c *session) wants(name Name, channel string) bool {
+	return len(c.listed) == 0 || channel == switchMaster || slices.Contains(c.listed, name)
 }
