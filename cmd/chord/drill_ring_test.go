@@ -67,6 +67,8 @@ type machine struct {
 	mu      sync.Mutex
 	kill    func()
 	records *store.Pebble
+
+	outside func(error) // host.Options.Outside of the next start
 }
 
 func newDrill(t *testing.T, seed uint64) *drill {
@@ -160,6 +162,7 @@ func (d *drill) start(m *machine) {
 	d.must(cfg.Validate())
 	m.join = cfg.Join
 	o := host.Options{
+		Outside: m.outside,
 		TuneStore: func(o *store.PebbleOptions) {
 			o.FS, o.BallastBytes, o.MemTableBytes = drillDisk{vfs.Default, &m.full}, 0, 64<<10 // so that a few keys fill tables
 			// A store with less than four times its reserve does not pace its flushes. Pacing would stop virtual time,

@@ -77,8 +77,16 @@ func TestRecoverYieldsToReturningServer(t *testing.T) {
 		d := newDrill(t, 1)
 		d.build(2, true)
 		d.crash(d.machines...)
+		joinFailed := make(chan struct{})
+		d.machines[0].outside = func(error) {
+			select {
+			case joinFailed <- struct{}{}:
+			default:
+			}
+		}
 		d.start(d.machines[0])
 		time.Sleep(time.Minute)
+		<-joinFailed // the next attempt is seconds away, so the request arrives before the survivor finds the other server
 		d.start(d.machines[1])
 		admin, conn, err := dialAdmin(d.machines[0].addr, nil) // the command might refuse before the server can
 		d.must(err)
