@@ -176,6 +176,7 @@ func testRefusedAccess(t *testing.T) {
 	go func() {
 		for conn, err := nobody.Accept(); err == nil; conn, err = nobody.Accept() {
 			_, _ = io.WriteString(conn, "220 mail\r\n")
+			_, _ = io.Copy(io.Discard, conn) // an earlier close could fail the client's first write, before it reads the greeting
 			_ = conn.Close()
 		}
 	}()
