@@ -33,7 +33,8 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 	told := true   // The replica knows as much about the election's result as this server does.
 	over := o.replica.Promises.At(rng.Arc.Through).Over()
 	for _, h := range granted.Holdings {
-		filled = filled && h.Deed.Promised == rng.Ballot && h.Deed.Filled == rng.Ballot
+		// A replica with another result has another lineage, which fillLearner must align.
+		filled = filled && h.Deed.Promised == rng.Ballot && h.Deed.Filled == rng.Ballot && h.Deed.Settled == rng.Ballot
 		told = told && h.Deed.Settled == rng.Ballot && (h.Deed.Over() || !over)
 	}
 	if o.isOutdated(m, granted.Holdings) {
