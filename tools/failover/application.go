@@ -130,7 +130,12 @@ func (a *application) outage(from, to time.Time) outage {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := longestOutage(a.progress, from, to)
-	o.exited = a.exited()
+	for _, p := range a.processes {
+		if p.exited() {
+			o.exited = true
+			o.log += p.logTail()
+		}
+	}
 	return o
 }
 

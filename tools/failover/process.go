@@ -12,6 +12,7 @@ import (
 // divides CPU time among sessions, so a busy program does not starve the others.
 type process struct {
 	cmd   *exec.Cmd
+	log   string
 	ended chan struct{}
 }
 
@@ -35,7 +36,7 @@ func start(cmd *exec.Cmd, log string, env ...string) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
+	p := &process{cmd: cmd, log: log, ended: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait()            // the log shows why the process exited
 		p.signal(syscall.SIGKILL) // its children must not outlive it
@@ -51,6 +52,16 @@ func (p *process) exited() bool {
 	default:
 		return false
 	}
+}
+
+// logTail returns the last lines of the process's log, which are enough for a stack trace.
+func (p *process) logTail() string {
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		return err.Error() + "\n"
+	}
+	lines := slices.Collect(strings.Lines(string(text)))
+	return strings.Join(lines[max(0, len(lines)-60):], "")
 }
 
 func (p *process) signal(s syscall.Signal) {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -50,5 +52,20 @@ func TestJudge(t *testing.T) {
 		if err := r.judge(limit); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+func TestExitIsReportedWithItsCause(t *testing.T) {
+	cmd := exec.Command("sh", "-c", "echo banner; seq 1000; echo cause >&2; exit 1")
+	worker, err := start(cmd, filepath.Join(t.TempDir(), "worker.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-worker.ended
+	a := &application{processes: []*process{worker}}
+	r := result{outages: []outage{a.outage(time.Now(), time.Now())}}
+	err = r.judge(time.Minute)
+	if err == nil || !strings.Contains(err.Error(), "1000\ncause") || strings.Contains(err.Error(), "banner") {
+		t.Errorf("got %v, want only the end of the log", err)
 	}
 }
