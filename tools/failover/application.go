@@ -133,7 +133,7 @@ func (a *application) outage(from, to time.Time) outage {
 	for _, p := range a.processes {
 		if p.exited() {
 			o.exited = true
-			o.log += p.logTail()
+			o.logTail += p.logTail()
 		}
 	}
 	return o

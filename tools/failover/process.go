@@ -11,9 +11,9 @@ import (
 // process is a child process in a session of its own. Signals to its process group also reach its children, and Linux
 // divides CPU time among sessions, so a busy program does not starve the others.
 type process struct {
-	cmd   *exec.Cmd
-	log   string
-	ended chan struct{}
+	cmd     *exec.Cmd
+	logPath string
+	ended   chan struct{}
 }
 
 // start starts a command, and appends its output to a log file unless the command sends it elsewhere.
@@ -36,7 +36,7 @@ func start(cmd *exec.Cmd, log string, env ...string) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &process{cmd: cmd, log: log, ended: make(chan struct{})}
+	p := &process{cmd: cmd, logPath: log, ended: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait()            // the log shows why the process exited
 		p.signal(syscall.SIGKILL) // its children must not outlive it
@@ -56,7 +56,7 @@ func (p *process) exited() bool {
 
 // logTail returns the last lines of the process's log, which are enough for a stack trace.
 func (p *process) logTail() string {
-	text, err := os.ReadFile(p.log)
+	text, err := os.ReadFile(p.logPath)
 	if err != nil {
 		return err.Error() + "\n"
 	}

@@ -19,7 +19,7 @@ type outage struct {
 	length  time.Duration
 	ongoing bool   // it had not ended when the trial ended
 	exited  bool   // the worker or the sender has exited
-	log     string // the end of that process's log, because the file is usually deleted with the trial
+	logTail string // kept here because the logs are usually deleted with the trial
 }
 
 // longestOutage returns the longest interval between from and to that contains none of the given ascending times.
@@ -78,7 +78,7 @@ func (r result) judge(limit time.Duration) error {
 		name := drivers[i].title
 		switch {
 		case o.exited:
-			problems = append(problems, fmt.Errorf("%s has exited, and its log ends with:\n%s", name, o.log))
+			problems = append(problems, fmt.Errorf("%s has exited, and its log ends with:\n%s", name, o.logTail))
 		case o.length > limit:
 			problems = append(problems, fmt.Errorf("%s made no progress for %v s, want at most %v", name, o, limit))
 		case r.jobs[i].lost > jobsInFlight:
