@@ -88,6 +88,32 @@ func TestRepairOnDemand(t *testing.T) {
 	})
 }
 
+// A repair that takes large records for writes in flight still copies those that never arrive, in both directions.
+func TestRoutineRepairOfLargeRecords(t *testing.T) {
+	inCluster(t, 1, rarely(), func(c *cluster) {
+		procs := c.bootstrap(3, 4)
+		c.converge(time.Minute)
+		for _, p := range procs {
+			c.seed(p, 90, 20_000)
+		}
+		time.Sleep(time.Second)
+		keys := c.seed(procs[0], 100, 20_000) // 90 newer versions, and 10 new keys
+		for _, p := range procs {
+			if err := p.Repair(c.t.Context(), ring.FullArc(), nil); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		for _, key := range keys {
+			want, _, _ := procs[0].store.Get(key)
+			for _, p := range procs[1:] {
+				if got, ok, err := p.store.Get(key); !ok || got.Version != want.Version {
+					c.t.Errorf("%s has version %v of %s (error: %v), want %v", p.addr, got.Version, key, err, want.Version)
+				}
+			}
+		}
+	})
+}
+
 func TestRepairRate(t *testing.T) {
 	cfg := rarely()
 	cfg.RepairRate = 100_000

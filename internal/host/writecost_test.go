@@ -78,3 +78,27 @@ func TestBytesOfSmallChanges(t *testing.T) {
 		}
 	})
 }
+
+// A routine repair does not copy a long value merely because a change to it is in flight.
+func TestBytesOfRepairsBesideSmallChanges(t *testing.T) {
+	memnet.Run(t, "three servers", func(t *testing.T) {
+		const size = 64 << 10
+		hosts := distantHosts()
+		memnet.Connect(memnet.Link{Delay: netcost.RoundTrip / 2}, hosts...)
+		r := startRingOn(t, nil)
+		c := r.dial(r.shard)
+		bitmap := make([]byte, size)
+		rand.Read(bitmap) // never fails
+		c.must("SET", "bitmap", string(bitmap))
+		c.must("SETRANGE", "bitmap", 9, "first")
+		time.Sleep(time.Second)
+		began := time.Now()
+		for i := 0; time.Since(began) < DefaultConfig().RepairEvery*3/2; i++ {
+			before := memnet.Between(hosts...)
+			c.must("SETRANGE", "bitmap", 9, i)
+			if sent := memnet.Between(hosts...) - before; sent > size/2 {
+				t.Fatalf("after %v, the servers sent %d bytes during one SETRANGE", time.Since(began), sent)
+			}
+		}
+	})
+}

@@ -133,7 +133,8 @@ func (n *Node) push(ctx context.Context, rng *Range, r *reconcile.Comparison) er
 		n.lags.setFilled(r.Peer, rng.Arc, true)
 	}
 	before := n.lags.begin(r.Peer)
-	if member && covers(before.verified, rng.Arc) { // a routine comparison
+	r.Routine = member && covers(before.verified, rng.Arc)
+	if r.Routine {
 		return r.Perform(ctx, rng.Arc)
 	}
 	err := n.track(ctx, r, rng.Arc, r.Peer)

@@ -21,6 +21,7 @@
 //
 //	reconcile.go  finding the keys that differ, by comparing hashes
 //	explain.go    finding them among recent writes, without reading records
+//	inflight.go   telling writes in flight from missed writes
 //	transfer.go   comparing full lists, copying records, and pausing for clients
 //	gaps.go       finding the parts of a range in which one server lacks most records
 //	stream.go     sending such a part in bulk
