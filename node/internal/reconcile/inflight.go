@@ -19,8 +19,8 @@ func (r *Comparison) skipDelivered(ctx context.Context) error {
 	if !slices.ContainsFunc(r.sends, r.isLarge) && !slices.ContainsFunc(r.fetches, r.isLarge) {
 		return nil
 	}
-	// The question could otherwise overtake a write that has only just left.
-	if err := r.Replica.Runtime.Sleep(ctx, r.roundTrip); err != nil {
+	// The question could otherwise overtake a write that has only just left. A stall may have inflated the estimate.
+	if err := r.Replica.Runtime.Sleep(ctx, min(r.roundTrip, r.Replica.Config.RingTimeout)); err != nil {
 		return err
 	}
 	r.sends = r.undelivered(r.sends, func(wants []kv.Want) ([]kv.Found, error) {
