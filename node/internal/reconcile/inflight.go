@@ -10,7 +10,7 @@ import (
 // A comparison looks at the two stores at different times, so a busy key differs even if the peer gets all of its
 // writes. Those writes may be deltas of a few bytes, whereas a comparison copies the whole record.
 
-// recheckBytes is the size from which copying a record costs more than asking for its version again.
+// recheckBytes is the smallest record that is checked again. Copying a smaller one is cheap, and saves the wait.
 const recheckBytes = 4 << 10
 
 // skipDelivered drops the queued differences that ordinary replication has resolved meanwhile, unless all records are
@@ -19,7 +19,7 @@ func (r *Comparison) skipDelivered(ctx context.Context) error {
 	if !slices.ContainsFunc(r.sends, r.isLarge) && !slices.ContainsFunc(r.fetches, r.isLarge) {
 		return nil
 	}
-	// The question could otherwise overtake a write that has only just left. A stall may have inflated the estimate.
+	// Without a wait, the read could overtake a write in flight. The wait is capped, because a stall inflates roundTrip.
 	if err := r.Replica.Runtime.Sleep(ctx, min(r.roundTrip, r.Replica.Config.RingTimeout)); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (r *Comparison) isLarge(d difference) bool {
 	return err == nil && ok && rec.Size() >= recheckBytes
 }
 
-// undelivered returns the differences for which the destination, which read queries, still lacks the newer version.
+// undelivered returns the differences whose newer version the destination still lacks. It calls read to ask that server.
 func (r *Comparison) undelivered(all []difference, read func([]kv.Want) ([]kv.Found, error)) (left []difference) {
 	for part := range slices.Chunk(all, r.Replica.Config.BatchRecords) {
 		wants := make([]kv.Want, len(part))
