@@ -29,41 +29,33 @@ func TestGuidesAreForUsers(t *testing.T) {
 
 var figure = regexp.MustCompile(`\d+(?:[.,]\d+)*`)
 
-// TestSummariesQuoteMeasurements catches a figure that was measured again, but not updated in a summary. Each figure in
-// a table of docs/performance.md must be in a section of docs/measurements.md that its own section links to, and each
-// figure in the README's table must be in docs/performance.md.
+// TestSummariesQuoteMeasurements catches a figure that was measured again, but not updated in a summary.
 func TestSummariesQuoteMeasurements(t *testing.T) {
-	performance := readText(t, filepath.Join(root, "docs", "performance.md"))
 	measurements := readText(t, filepath.Join(root, "docs", "measurements.md"))
-	checkFigures(t, "README.md", section(readText(t, filepath.Join(root, "README.md")), "performance"), performance)
-	for _, anchor := range anchors(performance)[1:] {
-		summary := section(performance, anchor)
-		var source strings.Builder
-		for _, m := range link.FindAllStringSubmatch(summary, -1) {
-			if target, ok := strings.CutPrefix(m[1], "measurements.md#"); ok {
-				source.WriteString(section(measurements, target))
-			}
-		}
-		checkFigures(t, "docs/performance.md#"+anchor, summary, source.String())
+	var sections [][]string
+	for _, anchor := range anchors(measurements) {
+		sections = append(sections, figure.FindAllString(section(measurements, anchor), -1))
 	}
+	checkFigures(t, "README.md", section(readText(t, filepath.Join(root, "README.md")), "performance"), sections)
+	checkFigures(t, "docs/performance.md", readText(t, filepath.Join(root, "docs", "performance.md")), sections)
 }
 
-// checkFigures checks that source has every figure in the tables of summary, except those in the first column.
-func checkFigures(t *testing.T, name, summary, source string) {
+// checkFigures checks that for each table row in summary, one of the sections has all figures after the first column.
+func checkFigures(t *testing.T, name, summary string, sections [][]string) {
 	t.Helper()
-	var quoted []string
+	checked := 0
 	for line := range strings.Lines(summary) {
-		if _, cells, ok := strings.Cut(line, " | "); ok {
-			quoted = append(quoted, figure.FindAllString(cells, -1)...)
+		_, cells, _ := strings.Cut(line, " | ")
+		quoted := figure.FindAllString(cells, -1)
+		checked += len(quoted)
+		hasAll := func(measured []string) bool {
+			return !slices.ContainsFunc(quoted, func(f string) bool { return !slices.Contains(measured, f) })
+		}
+		if !slices.ContainsFunc(sections, hasAll) {
+			t.Errorf("%s has a row with the figures %q, but no section of docs/measurements.md has them all", name, quoted)
 		}
 	}
-	if len(quoted) == 0 {
+	if checked == 0 {
 		t.Errorf("%s has no table of figures", name)
-	}
-	measured := figure.FindAllString(source, -1)
-	for _, f := range quoted {
-		if !slices.Contains(measured, f) {
-			t.Errorf("%s has the figure %s, but its source does not", name, f)
-		}
 	}
 }
