@@ -90,7 +90,7 @@ func listenByDefault(ctx context.Context, join []string) (net.Listener, error) {
 	}
 	usual := net.JoinHostPort(own, "7400")
 	if len(join) == 0 || slices.ContainsFunc(join, func(addr string) bool { return addr != usual }) { // else another is to have it
-		if l, err := network.Listen("tcp", usual); !errors.Is(err, platform.EADDRINUSE) {
+		if l, err := network.Listen("tcp", usual); !platform.IsPortUnavailable(err) {
 			return l, err
 		}
 	}

@@ -58,6 +58,8 @@ jobs:
           go-version-file: go.mod
       - name: Test files, permissions and sockets
         run: go test ./internal/base/platform
+      - name: Test that no port is taken from another program
+        run: go test ./internal/base/network -run TestListen
       - name: Kill and restart the servers of a ring
         run: go test ./internal/e2e -v -run TestNativeRing
         env:

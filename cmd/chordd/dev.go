@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
+	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/rpc/access"
@@ -129,7 +130,7 @@ func printBanner(w io.Writer, d host.Ring, cfg Config, installed bool) {
 	}
 	b.WriteString("Data is kept in memory and is lost on exit.\n\n")
 	doors := map[string][]string{} // open addresses, by setting
-	var taken []string
+	var taken, forbidden []string
 	for i, p := range d {
 		switch {
 		case !classroom || i < bannerServers || i == len(d)-1:
@@ -142,14 +143,17 @@ func printBanner(w io.Writer, d host.Ring, cfg Config, installed bool) {
 			b.WriteString("  ...\n")
 		}
 		for _, door := range p.Doors() {
-			if door.Taken {
-				taken = append(taken, door.Addr)
-			} else {
+			switch {
+			case door.Skipped == nil:
 				doors[door.Setting] = append(doors[door.Setting], door.Addr)
+			case errors.Is(door.Skipped, platform.EACCES):
+				forbidden = append(forbidden, door.Addr)
+			default:
+				taken = append(taken, door.Addr)
 			}
 		}
 	}
-	if len(doors)+len(taken) > 0 {
+	if len(doors)+len(taken)+len(forbidden) > 0 {
 		b.WriteString("\n")
 	}
 	for _, door := range []struct{ setting, name string }{
@@ -161,6 +165,9 @@ func printBanner(w io.Writer, d host.Ring, cfg Config, installed bool) {
 	}
 	if len(taken) > 0 {
 		fmt.Fprintf(&b, "  already in use, so skipped: %s\n", portsOf(taken))
+	}
+	if len(forbidden) > 0 {
+		fmt.Fprintf(&b, "  not permitted, so skipped: %s\n", portsOf(forbidden))
 	}
 	if admin := d[0].AdminAddr(); admin != "" {
 		what := "kill a server and watch the ring recover"

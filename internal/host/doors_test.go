@@ -147,7 +147,7 @@ func testDoorTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := r[0].Doors(); len(d) != 1 || !d[0].Taken {
+	if d := r[0].Doors(); len(d) != 1 || d[0].Skipped == nil {
 		t.Errorf("got %+v", d)
 	}
 	if err := r[0].release(); err != nil {

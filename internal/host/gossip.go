@@ -51,7 +51,7 @@ func (c *gossiper) listen() error {
 		return nil
 	}
 	l, err := gossip.Listen(addr)
-	if errors.Is(err, platform.EADDRINUSE) && c.options.AnyGossip && c.cfg.Gossip == "" {
+	if platform.IsPortUnavailable(err) && c.options.AnyGossip && c.cfg.Gossip == "" {
 		l, err = gossip.Listen(anyPort(addr))
 	}
 	if err != nil {

@@ -108,8 +108,8 @@ func (l *Lab) Start() (id, addr string, err error) {
 		cfg := l.settings(index)
 		cfg.Join = seeds
 		p, err := startInProcess(l.stop, cfg, options)
-		if errors.Is(err, platform.EADDRINUSE) {
-			continue // by another program
+		if platform.IsPortUnavailable(err) {
+			continue
 		}
 		if err != nil {
 			return "", "", err

@@ -25,8 +25,8 @@ type Options struct {
 	Profiles   http.Handler           // served at /debug/pprof/ on the admin port; may be nil
 
 	Listener   net.Listener          // replaces Config.Listen, and is closed with the server
-	SpareDoors bool                  // skip a door whose address is in use
-	AnyGossip  bool                  // use a free gossip port if the default one is in use
+	SpareDoors bool                  // skip a door whose port is in use or forbidden
+	AnyGossip  bool                  // use a free gossip port if the default one is in use or forbidden
 	RandomIDs  bool                  // in a Ring or Lab, keep random server IDs instead of choosing even ones
 	Registerer prometheus.Registerer // also receives the metrics, labeled with the server's address; may be nil
 	Outside    func(err error)       // called after each failed attempt to join; may be nil

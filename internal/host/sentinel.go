@@ -70,7 +70,7 @@ func (d *doors) newSentinel(keys *door.Keys) (*sentinel.Sentinel, error) {
 
 // runSentinel follows the owners of the databases until life ends, if the Sentinel port is open.
 func (d *doors) runSentinel(life context.Context) {
-	if slices.ContainsFunc(d.all, func(at *Door) bool { return at.Setting == frontend.RespSentinel && !at.Taken }) {
+	if slices.ContainsFunc(d.all, func(at *Door) bool { return at.Setting == frontend.RespSentinel && at.Skipped == nil }) {
 		d.sentinel.Run(life)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/base/platform"
@@ -22,6 +23,9 @@ type Stack struct {
 	ListenUDP func(addr *net.UDPAddr) (UDPConn, error)
 	Dial      func(ctx context.Context, network, addr string) (net.Conn, error)
 	Lookup    func(ctx context.Context, host string) ([]net.IPAddr, error)
+
+	// SharesPorts says that one socket can listen on a port of all addresses, and another on the same port of one address.
+	SharesPorts bool
 }
 
 // UDPConn is the part of net.UDPConn that gossip uses.
@@ -38,6 +42,7 @@ var system = Stack{
 	Lookup: func(ctx context.Context, host string) ([]net.IPAddr, error) {
 		return lookupConfirmed(ctx, net.DefaultResolver, resolvConf, host) // a program may assign DefaultResolver after this package starts
 	},
+	SharesPorts: runtime.GOOS != "linux",
 }
 
 var replaced atomic.Pointer[Stack]
@@ -53,9 +58,6 @@ func Replace(s Stack) (restore func()) {
 		replacedNames.Store(previousNames)
 	}
 }
-
-// Listen is like net.Listen.
-func Listen(network, addr string) (net.Listener, error) { return Current().Listen(network, addr) }
 
 // ListenUDP is like net.ListenUDP.
 func ListenUDP(addr *net.UDPAddr) (UDPConn, error) { return Current().ListenUDP(addr) }
