@@ -41,7 +41,7 @@ func EmptyIfLeft(path, keep string) (emptied bool, err error) {
 		return false, err
 	}
 	for _, name := range names {
-		if slices.Contains([]string{leftName, lockName, "lost+found", keep}, name) {
+		if slices.Contains([]string{leftName, lockName, keep}, name) || platform.IsSystemFile(name) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(path, name)); err != nil {

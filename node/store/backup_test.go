@@ -149,7 +149,8 @@ func TestRestoreAsRoot(t *testing.T) {
 	}
 	own := t.TempDir()
 	empty := filepath.Join(own, "empty")
-	if err := errors.Join(os.Chown(own, service, service), os.Mkdir(empty, 0o700)); err != nil {
+	skipped := filepath.Join(empty, ".DS_Store") // precedes the restored files
+	if err := errors.Join(os.Chown(own, service, service), os.Mkdir(empty, 0o700), os.WriteFile(skipped, nil, 0o600), os.Chown(skipped, service, service)); err != nil {
 		t.Fatal(err)
 	}
 	for _, to := range []string{empty, filepath.Join(own, "not", "there")} {

@@ -130,11 +130,11 @@ func makeDir(path string) error {
 // isRoot reports whether a path has no parent. On Windows, even a root can be missing, because it names a drive.
 func isRoot(path string) bool { return filepath.Dir(path) == path }
 
-const lostAndFound = "lost+found" // exists at the root of a file system, such as a dedicated disk
-
-// harmlessNames lists the files that a directory may contain and still count as empty. An interrupted first start
-// leaves the first two behind.
-var harmlessNames = []string{lockName, identityName + tempSuffix, lostAndFound}
+// isHarmless reports whether a directory may contain a file and still count as empty. An interrupted first start leaves
+// the lock and the temporary identity behind.
+func isHarmless(name string) bool {
+	return name == lockName || name == identityName+tempSuffix || platform.IsSystemFile(name)
+}
 
 // checkContents rejects a directory that is not empty but has no chord.json.
 func checkContents(path string) error {
@@ -148,7 +148,7 @@ func checkContents(path string) error {
 		}
 	}
 	for _, e := range entries {
-		if !slices.Contains(harmlessNames, e.Name()) {
+		if !isHarmless(e.Name()) {
 			return fmt.Errorf("it contains %q but no %s, so it is not a data directory; use an empty or new directory, or, if %s was deleted, restore that file", e.Name(), identityName, identityName)
 		}
 	}

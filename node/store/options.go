@@ -13,6 +13,10 @@ import (
 	"github.com/rs/zerolog"
 )
 
+// pebbleFormat is the format of Pebble's files. It names a version, because a program that embeds a server can select a
+// newer Pebble. Opening a directory in that Pebble's newest format would convert it, and chordd could no longer read it.
+const pebbleFormat = pebble.FormatValueSeparation
+
 // PebbleOptions configures a Pebble store. Start from DefaultPebbleOptions.
 type PebbleOptions struct {
 	Sync      SyncMode
@@ -135,7 +139,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		CompactionConcurrencyRange:  p.compactionConcurrency,
 		MaxManifestFileSize:         2 << 20, // by default, two manifests grow to 128 MiB each, however small the store is
 		WALBytesPerSync:             512 << 10,
-		FormatMajorVersion:          pebble.FormatNewest,
+		FormatMajorVersion:          pebbleFormat,
 		Logger:                      logger,
 		EventListener:               p.listener(),
 		DisableAutomaticCompactions: p.opts.manual,

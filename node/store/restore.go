@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/base/platform"
@@ -54,7 +53,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 		return err
 	}
 	for _, e := range entries {
-		if !slices.Contains(harmlessNames, e.Name()) {
+		if !isHarmless(e.Name()) {
 			return fmt.Errorf("the directory is not empty: it contains %q", e.Name())
 		}
 	}
@@ -100,16 +99,19 @@ func ownerFor(to string) (uid, gid int) {
 	}
 }
 
-// chownTree changes the owner of a directory and of everything in it, except lost+found.
+// chownTree changes the owner of a directory and of everything in it, except the operating system's files.
 func chownTree(made string, uid, gid int) error {
 	return filepath.WalkDir(made, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if e.Name() == lostAndFound {
+		if !platform.IsSystemFile(e.Name()) {
+			return os.Lchown(path, uid, gid)
+		}
+		if e.IsDir() { // for a file, SkipDir would skip its siblings
 			return fs.SkipDir
 		}
-		return os.Lchown(path, uid, gid)
+		return nil
 	})
 }
 
