@@ -17,7 +17,7 @@ type File struct {
 func NewFile() (*File, error) {
 	f, err := platform.CreateTemp(os.TempDir(), "chord-spool-")
 	if err != nil {
-		return nil, fmt.Errorf("cannot create a temporary file (TMPDIR selects the directory): %w", err)
+		return nil, fmt.Errorf("cannot create a temporary file (TMPDIR selects the directory, or TMP on Windows): %w", err)
 	}
 	// Unlinking now leaves nothing behind after a kill. Windows cannot unlink an open file.
 	return &File{f, os.Remove(f.Name()) == nil}, nil
