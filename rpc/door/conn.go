@@ -52,6 +52,9 @@ type conn struct {
 
 	inputEnd atomic.Pointer[time.Time] // see noteInputEnd
 
+	heard     time.Time // when the client was last known to be connected; see checkClient
+	abandoned bool      // the client is gone
+
 	readFD  func(fd uintptr) bool
 	readErr error
 
@@ -292,6 +295,9 @@ func (c *conn) grow() error {
 // renewDeadline sets the deadline of a run that starts now.
 func (c *conn) renewDeadline(now time.Time) {
 	c.latest.began = now
+	if c.abandoned {
+		now = c.heard
+	}
 	if timeout := c.server.timeouts.After(now); timeout != c.latest.timeout {
 		c.latest.timeout = timeout
 		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
@@ -332,6 +338,7 @@ func (c *conn) SendReplies(out []byte, answered bool) (ctx context.Context, open
 	c.replied(false)
 	open = c.ready()
 	if answered && !timedOut { // as between runs; see work
+		c.checkClient()
 		c.renewDeadline(time.Now())
 	}
 	return c.latest.ctx, open && !c.dismissed.Load()
@@ -356,7 +363,11 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			if renew {
+				c.checkClient()
 				c.renewDeadline(time.Now())
+			}
+			if c.abandoned && Expired(c.latest.ctx) {
+				return true
 			}
 			c.beginRun()
 		}

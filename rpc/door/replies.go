@@ -187,8 +187,8 @@ func (r *replies) shortenTimeout() {
 	}
 }
 
-// wait blocks while too many replies are unread. It reports false if the client was disconnected for that. A client
-// that closed the connection itself is still served, because it may have sent commands without waiting for the replies.
+// wait blocks while too many replies are unread. It reports false if the client was disconnected for that. For a
+// client that closed the connection itself, see abandoned.go.
 func (r *replies) wait() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,6 +206,13 @@ func (r *replies) state() (full, cut bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.full(), r.cut
+}
+
+// failed reports whether a write has failed.
+func (r *replies) failed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.err != nil
 }
 
 // stalledFor returns how long the client has been reading the current piece of its replies.

@@ -1,0 +1,53 @@
+package door
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/rpc/internal/rawio"
+)
+
+// Each run of a pipeline gets a new deadline, so a pipeline can take minutes. If its connection breaks meanwhile, the
+// client may reconnect, wait for one timeout, and write the same keys again. The rest of the old pipeline must not
+// overwrite them. If the client is gone, the timeout therefore runs from its last sign of life, and the connection then
+// closes. Until then it serves its input, because a client may send commands without waiting for the replies.
+//
+// The end of the input proves nothing, because the client may have closed only its sending side. The replies show the
+// difference: a closed socket answers them with a reset, and behind a partition, nothing acknowledges them.
+
+const (
+	// maxSilence is how long a pipeline continues while the client's machine acknowledges no reply. It is half of the
+	// second by which a write may begin after its timeout.
+	maxSilence = 500 * time.Millisecond
+	// silencePoll is the interval at which a connection then first looks for an acknowledgment.
+	silencePoll = 2 * time.Millisecond
+)
+
+// checkClient sets c.abandoned if the client is gone. It must precede renewDeadline, unless the input has just arrived.
+// It blocks while the client's machine is silent.
+func (c *conn) checkClient() {
+	began, failed := time.Now(), c.replies.failed()
+	if !failed && began.Sub(c.heard) <= maxSilence {
+		return
+	}
+	// Bound: stallTimeout.
+	for !c.abandoned {
+		var silence time.Duration
+		var reset bool
+		if socket := c.descriptor(); socket != nil {
+			silence, reset = rawio.Silence(socket)
+		}
+		c.heard = time.Now().Add(-silence)
+		switch waited := time.Since(began); {
+		case reset:
+			c.abandoned = true
+		case failed:
+			c.abandoned, c.heard = true, c.latest.began
+		case silence <= maxSilence:
+			return
+		case waited >= stallTimeout, c.closing() && waited >= lingerTimeout:
+			c.abandoned = true
+		default:
+			time.Sleep(min(silencePoll+waited/4, maxSilence/4))
+		}
+	}
+}
