@@ -215,6 +215,8 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 				{100, "multi;incr {#}%a;incr {#}%b;publish c m;exec"},
 				{100, "eval redis.call('incr',KEYS[1])redis.call('incr',KEYS[2]) 2 {t}%a {t}%b"},
 				{100, fmt.Sprintf("select %d;hincrby h f 1;select %d;hincrby h f 1", db+1, db)},
+				{100, fmt.Sprintf("select %d;hincrby {t}%%h# f 1", db)},
+				{100, fmt.Sprintf("select %d;get k#;select %d;get k#", db+1, db)},
 			} {
 				check(fmt.Sprint(test.n, " x ", test.commands), repeat(test.n, test.commands+";"))
 			}

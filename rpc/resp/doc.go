@@ -12,6 +12,7 @@
 //     runner of its own Door (runner.go).
 //   - A long pipeline needs few round trips, because its commands and transactions run together (runlength.go,
 //     joinedexec.go, wide.go). Those that turn out to be too large or too slow for that run again (overflow.go).
+//     MULTI, EXEC and SELECT keep the commands on their two sides in order (order.go).
 //   - While some server cannot run programs, the receiving server runs them with [door.Keys.CompareAndSet].
 //   - Blocking commands wait on the receiving server, and only their attempts are programs (blocking.go,
 //     waitqueues.go, rounds.go). They are served before later commands (precedence.go, turns.go).

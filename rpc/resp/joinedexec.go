@@ -11,7 +11,7 @@ import (
 // EXEC normally flushes the pipeline, and then runs its commands as a pipeline of their own. A series of transactions
 // would take a commit each that way. A transaction therefore joins the pipeline if all of its steps can be in one
 // program, or if it only reads. A program is atomic, so it may hold other commands and transactions too. If it fails, it
-// is split only between transactions.
+// is split only between transactions. Which earlier steps may stay in the pipeline is decided in order.go.
 
 // joinedExec is a transaction in a pipeline. The call of EXEC is followed by the calls of the queued commands.
 type joinedExec struct {
@@ -35,27 +35,32 @@ func (d *Door) mixesPipelines() bool { return d.hasTxns() && !d.cfg.Channels.Hee
 
 // execJoins reports whether the open transaction should join the pipeline.
 func (s *session) execJoins() bool {
+	_, _, joins := s.execKeys()
+	return joins
+}
+
+// execKeys returns the keys of the open transaction and whether it only reads, provided that it should join the pipeline.
+func (s *session) execKeys() (keys [][]byte, onlyReads, joins bool) {
 	p, tx := s.pipeline, &s.tx
 	alone := len(p.steps) == 0 && !p.continues
 	plain := tx.open && !tx.broken && tx.watch == nil && s.silent == replies
 	if alone || !plain || tx.keys > maxJoinedKeys || tx.size > maxJoinedBytes || !s.door.mixesPipelines() {
-		return false
+		return nil, false, false
 	}
-	var keys [][]byte
-	onlyReads := true
+	onlyReads = true
 	for _, args := range tx.queued() {
 		cmd, _ := s.door.commands.resolve(args) // it has been resolved before it was queued
 		own, ok := s.joinedKeys(cmd, args)
 		if !ok {
-			return false
+			return nil, false, false
 		}
 		keys, onlyReads = append(keys, own...), onlyReads && cmd.Flags&redis.ReadOnly != 0
 	}
-	return onlyReads || len(keys) == 0 || s.oneTag(keys)
+	return keys, onlyReads, onlyReads || len(keys) == 0 || s.oneTag(keys)
 }
 
-// joinedKeys returns the keys of a queued command. It reports false unless the command certainly does no more than add a
-// call to the pipeline.
+// joinedKeys returns the keys of a command. It reports false unless the command certainly does no more than add a call
+// to the pipeline.
 func (s *session) joinedKeys(cmd *command, args [][]byte) (keys [][]byte, ok bool) {
 	if cmd.mode&stateless != 0 {
 		return nil, cmd.plan != nil || cmd.Name == "ping"

@@ -14,7 +14,7 @@ import (
 )
 
 // pipeline holds the commands on keys that a client sent together. Commands on the same key run in order, and commands
-// on different keys run concurrently.
+// on different keys run concurrently, unless a barrier separates them (order.go).
 //
 // Reads of strings and many writes are single operations. Other commands are grouped into programs (plan.go), which run
 // at the owners of their keys (dispatch.go). Operations and programs go to the ring in one batch (flush.go).
@@ -36,7 +36,9 @@ type pipeline struct {
 
 	long  bool // it may exceed maxContendedRun
 	wide  bool // see wide.go
-	mixed bool // the steps may be ordered, or belong to several databases or transactions
+	mixed bool // it spans a barrier, so the steps may be ordered, or belong to several databases or transactions
+
+	summary stepSummary // see order.go
 
 	joined  []*joinedExec // see joinedexec.go
 	joining *joinedExec   // the one whose commands are being added
@@ -286,7 +288,7 @@ func (p *pipeline) reset() {
 	if len(p.planned.groups)+len(p.planned.ops) > 0 {
 		p.resetPlan()
 	}
-	p.long, p.wide, p.mixed = false, false, false
+	p.long, p.wide, p.mixed, p.summary = false, false, false, stepSummary{}
 	if len(p.joined) > 0 {
 		p.resetJoined()
 	}

@@ -121,11 +121,18 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 		if p.async && (err != nil || !s.takesAsync(cmd, args, p.taken+n == len(in))) {
 			return false
 		}
-		p.taken += n
-		p.continues = p.taken < len(in)
-		if p.async { // Start has added the client's permissions, which its commands cannot change
+		p.continues = p.taken+n < len(in)
+		flushed := false
+		if p.mixed && len(p.steps) > 0 && err == nil { // never during Start, which stops before such a barrier
+			flushed = s.keepOrder(ctx, cmd, args)
+		}
+		switch {
+		case flushed: // the command is parsed again; after a slow flush, that happens in a run with a new deadline
+		case p.async: // Start has added the client's permissions, which its commands cannot change
+			p.taken += n
 			s.do(ctx, cmd, args, err)
-		} else {
+		default:
+			p.taken += n
 			s.do(s.visitor.Context(ctx), cmd, args, err)
 		}
 		if s.Memory.ShouldSettle() || p.renewed != nil {

@@ -48,7 +48,8 @@ func TestWideBatchMeetsLargeValues(t *testing.T) {
 			{"readwrite", pipelineOf(keys, "get {#}"), pipelineOf(keys, value)},
 			{"readonly", pipelineOf(keys, "get {#}"), pipelineOf(keys, value)},
 			{"readwrite", "mget " + strings.ReplaceAll(pipelineOf(keys, "{#}"), "\r\n", " ") + "\r\n", fmt.Sprintf("*%d\r\n", keys) + pipelineOf(keys, value)},
-			{"readwrite", pipelineOf(keys, "multi;incr {#}n;get {#};exec"), pipelineOf(keys, "+OK;+QUEUED;+QUEUED;*2;:1;"+value)},
+			{"readwrite", pipelineOf(keys, "multi;exists {#}n;get {#};exec"), pipelineOf(keys, "+OK;+QUEUED;+QUEUED;*2;:0;"+value)},
+			{"readwrite", pipelineOf(keys, "incr {#}n;mget {#}n {#}"), pipelineOf(keys, ":1;*2;$1;1;"+value)},
 			{"readwrite", pipelineOf(keys, "multi;incr {1}m;get {1};exec"), pipelineOf(keys, "+OK;+QUEUED;+QUEUED;*2;:#;"+value)},
 			{"readwrite", pipelineOf(keys, "getdel {#}"), pipelineOf(keys, value)},
 		} {

@@ -39,10 +39,32 @@ func (c *rawClient) replicated() (words []string) {
 	return words
 }
 
-// TestLiveMigration imitates RedisShake with its default settings. On one connection, it pipelines a RESTORE for each
-// key, with Redis's encoding but the label of version 6, and then Redis's replication stream. Any error is fatal. The
-// data must survive the failure of a server.
+// TestLiveMigration imitates RedisShake. It pipelines a RESTORE for each key, with Redis's encoding but the label of
+// version 6, and then Redis's replication stream. Any error is fatal. The data must survive the failure of a server.
 func TestLiveMigration(t *testing.T) {
+	t.Run("one stream", func(t *testing.T) {
+		testLiveMigration(t, func(commands [][]string) [][][]string { return [][][]string{commands} })
+	})
+	t.Run("one stream for each database", func(t *testing.T) { testLiveMigration(t, splitByDatabase) })
+}
+
+// splitByDatabase divides a stream as instances of RedisShake with different values of allow_db do.
+func splitByDatabase(commands [][]string) (streams [][][]string) {
+	for _, db := range snapshotDatabases {
+		stream, allowed := [][]string{{"select", fmt.Sprint(db)}}, false
+		for _, words := range commands {
+			if strings.EqualFold(words[0], "select") {
+				allowed = words[1] == fmt.Sprint(db)
+			} else if allowed {
+				stream = append(stream, words)
+			}
+		}
+		streams = append(streams, stream)
+	}
+	return streams
+}
+
+func testLiveMigration(t *testing.T, split func(commands [][]string) (streams [][][]string)) {
 	ctx, source, ring := t.Context(), redisServer(t), startRestartableRing(t)
 	addEveryType(t, source)
 	replica := follow(t, source)
@@ -66,11 +88,13 @@ func TestLiveMigration(t *testing.T) {
 		}
 	}
 
-	target := newRawClient(t, endpoint{"tcp", ring[0].Single}, 2)
-	for pipeline := range slices.Chunk(commands, 1024) {
-		for i, reply := range target.pipeline(pipeline, nil) {
-			if reply[0] == '-' {
-				t.Fatalf("%.40q: %s", pipeline[i], reply)
+	for _, stream := range split(commands) {
+		target := newRawClient(t, endpoint{"tcp", ring[0].Single}, 2)
+		for pipeline := range slices.Chunk(stream, 1024) {
+			for i, reply := range target.pipeline(pipeline, nil) {
+				if reply[0] == '-' {
+					t.Fatalf("%.40q: %s", pipeline[i], reply)
+				}
 			}
 		}
 	}
