@@ -29,19 +29,32 @@ func TestGuidesAreForUsers(t *testing.T) {
 
 var figure = regexp.MustCompile(`\d+(?:[.,]\d+)*`)
 
-// TestSummariesQuoteMeasurements catches a figure that was measured again, but not updated in a summary.
+// TestSummariesQuoteMeasurements catches a figure that was measured again, but not updated in a summary. The figures of
+// a table row must all be in one section of docs/measurements.md. A row of docs/performance.md must link to that section,
+// and a row of the README may quote any section that docs/performance.md links to.
 func TestSummariesQuoteMeasurements(t *testing.T) {
+	performance := readText(t, filepath.Join(root, "docs", "performance.md"))
 	measurements := readText(t, filepath.Join(root, "docs", "measurements.md"))
-	var sections [][]string
-	for _, anchor := range anchors(measurements) {
-		sections = append(sections, figure.FindAllString(section(measurements, anchor), -1))
-	}
-	checkFigures(t, "README.md", section(readText(t, filepath.Join(root, "README.md")), "performance"), sections)
-	checkFigures(t, "docs/performance.md", readText(t, filepath.Join(root, "docs", "performance.md")), sections)
+	summarized := linkedFigures(performance, measurements)
+	checkFigures(t, "README.md", section(readText(t, filepath.Join(root, "README.md")), "performance"),
+		func(string) [][]string { return summarized })
+	checkFigures(t, "docs/performance.md", performance,
+		func(row string) [][]string { return linkedFigures(row, measurements) })
 }
 
-// checkFigures checks that for each table row in summary, one of the sections has all figures after the first column.
-func checkFigures(t *testing.T, name, summary string, sections [][]string) {
+// linkedFigures returns the figures of each section of measurements that text links to.
+func linkedFigures(text, measurements string) [][]string {
+	var sections [][]string
+	for _, m := range link.FindAllStringSubmatch(text, -1) {
+		if anchor, ok := strings.CutPrefix(m[1], "measurements.md#"); ok {
+			sections = append(sections, figure.FindAllString(section(measurements, anchor), -1))
+		}
+	}
+	return sections
+}
+
+// checkFigures checks that for each table row in summary, one of its sources has all figures after the first column.
+func checkFigures(t *testing.T, name, summary string, sources func(row string) [][]string) {
 	t.Helper()
 	checked := 0
 	for line := range strings.Lines(summary) {
@@ -51,8 +64,8 @@ func checkFigures(t *testing.T, name, summary string, sections [][]string) {
 		hasAll := func(measured []string) bool {
 			return !slices.ContainsFunc(quoted, func(f string) bool { return !slices.Contains(measured, f) })
 		}
-		if !slices.ContainsFunc(sections, hasAll) {
-			t.Errorf("%s has a row with the figures %q, but no section of docs/measurements.md has them all", name, quoted)
+		if len(quoted) > 0 && !slices.ContainsFunc(sources(line), hasAll) {
+			t.Errorf("%s has a row with the figures %q, but no linked section of docs/measurements.md has them all", name, quoted)
 		}
 	}
 	if checked == 0 {
