@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/cryptotest"
 	"time"
@@ -225,6 +226,28 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 				check(name+" of 1000 keys", name+repeat(1000, " "+each))
 			}
 		}
+	})
+}
+
+// A live migration with one stream for each database takes as few round trips as a single pipeline.
+func TestRoundTripsOfMigration(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		r := startDistantRing(t, "migration.txt")
+		r.Check("4 databases: 250 x hincrby %h# f 1", func() func() {
+			commands := parseCases(r.fresh().Replace(repeat(250, "hincrby %h# f 1;")))
+			clients := []*redisClient{r.dial(r.shard), r.dial(r.shard + 1), r.dial(r.shard + 2), r.dial(r.shard + 3)}
+			return func() {
+				var streams sync.WaitGroup
+				for _, c := range clients {
+					streams.Go(func() {
+						if failure := c.pipeline(commands); failure != "" {
+							t.Error(failure)
+						}
+					})
+				}
+				streams.Wait()
+			}
+		})
 	})
 }
 

@@ -23,31 +23,41 @@ const (
 )
 
 // checkClient sets c.abandoned if the client is gone. It must precede renewDeadline, unless the input has just arrived.
-// It blocks while the client's machine is silent.
-func (c *conn) checkClient() {
-	began, failed := time.Now(), c.replies.failed()
-	if !failed && began.Sub(c.heard) <= maxSilence {
+// It blocks while the client's machine is silent. needed is Run.NeedsClient.
+func (c *conn) checkClient(needed bool) {
+	if !needed {
+		c.abandoned = false
 		return
 	}
-	// Bound: stallTimeout.
-	for !c.abandoned {
-		var silence time.Duration
-		var reset bool
-		if socket := c.descriptor(); socket != nil {
-			silence, reset = rawio.Silence(socket)
+	now, failed := time.Now(), c.replies.failed()
+	if c.abandoned || !failed && now.Sub(c.heard) <= maxSilence {
+		return
+	}
+	peer := rawio.PeerOf(c.descriptor())
+	c.heard = now.Add(-peer.Silence)
+	switch {
+	case peer.Reset:
+		c.abandoned = true
+	case failed:
+		c.abandoned, c.heard = true, c.latest.began
+	case peer.Silence > maxSilence:
+		c.abandoned = !c.awaitAck(peer.Written)
+	}
+}
+
+// awaitAck reports whether the client acknowledges so many bytes within the timeout. Other packets do not count: when a
+// partition heals, the first one may announce that the client closed the connection long ago.
+func (c *conn) awaitAck(written uint64) bool {
+	for began := time.Now(); ; {
+		peer, waited := rawio.PeerOf(c.descriptor()), time.Since(began)
+		switch {
+		case peer.Reset, c.isClosed.Load():
+			return false
+		case !peer.Behind, peer.Acked >= written:
+			return true
+		case waited >= c.server.cfg.Timeout+maxSilence, c.closing() && waited >= lingerTimeout:
+			return false
 		}
-		c.heard = time.Now().Add(-silence)
-		switch waited := time.Since(began); {
-		case reset:
-			c.abandoned = true
-		case failed:
-			c.abandoned, c.heard = true, c.latest.began
-		case silence <= maxSilence:
-			return
-		case waited >= stallTimeout, c.closing() && waited >= lingerTimeout:
-			c.abandoned = true
-		default:
-			time.Sleep(min(silencePoll+waited/4, maxSilence/4))
-		}
+		time.Sleep(min(silencePoll+waited/4, maxSilence/4))
 	}
 }

@@ -3,6 +3,7 @@ package door_test
 import (
 	"context"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -38,18 +39,19 @@ func (l *closingLines) Close() { close(l.closed) }
 // therefore real time. A slow machine only lengthens the silence.
 func TestAbandonedPipeline(t *testing.T) {
 	const timeout, silence = 100 * time.Millisecond, 600 * time.Millisecond
+	var cases sync.WaitGroup
 	for name, leave := range map[string]func(*net.TCPConn) error{
 		"closed": (*net.TCPConn).Close, "partitioned": dropPackets, "half-closed": (*net.TCPConn).CloseWrite,
+		"closed without replies": (*net.TCPConn).Close, "closed in a partition": dropPackets,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			began, left, wrote := make(chan struct{}), make(chan struct{}), false
 			session := &closingLines{closed: make(chan struct{}), lines: lines{map[string]func(context.Context, *door.Run){
 				"slow": func(_ context.Context, r *door.Run) {
 					close(began)
 					<-left
 					time.Sleep(silence)
-					r.OwnTimeout = true
+					r.OwnTimeout, r.NeedsClient = true, name != "closed without replies"
 				},
 				"write": func(context.Context, *door.Run) { wrote = true },
 			}}}
@@ -61,15 +63,20 @@ func TestAbandonedPipeline(t *testing.T) {
 				t.Error(err)
 			}
 			close(left)
-			if name == "partitioned" { // the client gives up
+			if name == "closed in a partition" { // the server gets the FIN, but no acknowledgment
 				time.Sleep(silence + timeout)
-				_ = c.SetLinger(0) // never fails
-				_ = c.Close()
+				_ = c.CloseWrite() // never fails
 			}
-			<-session.closed
-			if want := name == "half-closed"; wrote != want {
+			select {
+			case <-session.closed:
+			case <-time.After(time.Minute):
+				t.Fatal("the connection is still open")
+			}
+			if want := name == "half-closed" || name == "closed without replies"; wrote != want {
 				t.Errorf("the second command ran: %t, want %t", wrote, want)
 			}
-		})
+		}
+		cases.Go(func() { t.Run(name, test) }) // t.Parallel would let only one case sleep for each processor
 	}
+	cases.Wait()
 }

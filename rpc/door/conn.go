@@ -74,6 +74,8 @@ type latestRun struct {
 	run     Run             // set only during the run
 	out     *buffer         // backs run.Out; nil between runs
 	reads   int             // values that the next run may read
+
+	needsClient bool // see Run.NeedsClient
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -315,7 +317,7 @@ func (c *conn) beginRun() {
 func (c *conn) endRun(taken int) (replies *buffer) {
 	run, out := &c.latest.run, c.latest.out
 	c.need, c.skip, out.bytes = run.Need, run.Skip, run.Out
-	c.latest.reads = min(2*run.reads, maxReads)
+	c.latest.reads, c.latest.needsClient = min(2*run.reads, maxReads), run.NeedsClient
 	if len(run.Out) >= maxRunReplies { // the values are large, so the next run reads fewer
 		c.latest.reads = max(run.reads/2, 1)
 	}
@@ -338,7 +340,7 @@ func (c *conn) SendReplies(out []byte, answered bool) (ctx context.Context, open
 	c.replied(false)
 	open = c.ready()
 	if answered && !timedOut { // as between runs; see work
-		c.checkClient()
+		c.checkClient(c.latest.run.NeedsClient)
 		c.renewDeadline(time.Now())
 	}
 	return c.latest.ctx, open && !c.dismissed.Load()
@@ -363,7 +365,7 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			if renew {
-				c.checkClient()
+				c.checkClient(c.latest.needsClient)
 				c.renewDeadline(time.Now())
 			}
 			if c.abandoned && Expired(c.latest.ctx) {

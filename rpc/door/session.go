@@ -52,6 +52,10 @@ type Run struct {
 	// follow, which would otherwise fail at once.
 	OwnTimeout bool
 
+	// NeedsClient is set by the session if the client expects replies to its next commands. If the connection then
+	// breaks, the Server executes the remaining input for only one more timeout. Otherwise it executes all of it.
+	NeedsClient bool
+
 	reads int // values that may be read; 0: maxReads
 
 	began   time.Time

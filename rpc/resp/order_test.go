@@ -152,3 +152,20 @@ func TestLongOrderedPipeline(t *testing.T) {
 		}
 	}
 }
+
+// A client that has turned its replies off may leave at once, however long its commands take.
+func TestSilentPipelineOutlivesItsClient(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{Keys: localKeys(faulty{p, func(*node.Op) error {
+			time.Sleep(300 * time.Millisecond)
+			return nil
+		}})})
+		c := serveSockets(t, door.Config{Open: d.Session, Timeout: time.Second}).dial(t)
+		_, _ = io.WriteString(c, pipelineOf(1, "set k v;client reply off")+pipelineOf(10, "multi;set k# v;exec")) // checked below
+		time.Sleep(time.Millisecond)
+		_ = c.Close() // on purpose
+		time.Sleep(5 * time.Second)
+		d.talk(t).want(":1", "exists", "k10")
+	})
+}

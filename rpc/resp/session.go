@@ -84,6 +84,7 @@ func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
 	s.pipeline.began, s.parser.MaxBulk = now, s.door.maxValue()
 	s.client.active.Store(now.UnixMilli())
+	r.NeedsClient = s.silent != never // for replyInParts
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
@@ -167,7 +168,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	s.parser.Release()
 	s.insertInvalidations(true)
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
-	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
+	r.OwnTimeout, s.ownTimeout, r.NeedsClient = s.ownTimeout, false, s.silent != never
 	return taken
 }
 

@@ -1,0 +1,31 @@
+package rawio
+
+import (
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// PeerOf returns the state of a socket's peer. That is the zero Peer if the socket is nil, closed or not TCP.
+func PeerOf(socket syscall.RawConn) Peer {
+	if socket == nil {
+		return Peer{}
+	}
+	var info *unix.TCPInfo
+	var err error
+	closed := socket.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	if closed != nil || err != nil {
+		return Peer{}
+	}
+	// A peer whose buffer is full is only probed, at ever longer intervals. Kernels before 5.4 report no window.
+	hasRoom := info.Snd_wnd >= info.Snd_mss
+	p := Peer{
+		Reset: info.State == unix.BPF_TCP_CLOSE, Behind: hasRoom && (info.Unacked > 0 || info.Notsent_bytes > 0),
+		Written: info.Bytes_sent - info.Bytes_retrans + uint64(info.Notsent_bytes), Acked: info.Bytes_acked,
+	}
+	if p.Reset || p.Behind {
+		p.Silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+	}
+	return p
+}

@@ -1,0 +1,9 @@
+//go:build !linux
+
+package rawio
+
+import "syscall"
+
+// PeerOf returns the zero Peer, because it is implemented only for Linux. Elsewhere, a broken connection shows when a
+// write fails.
+func PeerOf(syscall.RawConn) Peer { return Peer{} }
