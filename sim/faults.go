@@ -32,13 +32,6 @@ type slowness struct {
 	factor float64
 }
 
-// partition is a division of all hosts into parts. A host that comes later is drawn a part.
-type partition struct {
-	part   []int // by number of the host
-	shares []float64
-	rand   *Rand
-}
-
 // startFaults schedules what goes wrong. Each entry has its own stream of chance.
 func (r *runner) startFaults() {
 	for i, f := range r.s.Faults {
@@ -146,85 +139,33 @@ func (r *runner) victims(f Fault, rng *Rand) []*Host {
 			}
 		}
 	case count > 0:
-		hosts = r.draw(count, rng.Uint64())
+		hosts = r.draw(r.effectiveCount(f.Kind, count), rng.Uint64())
 	}
 	return hosts
 }
 
-// partition divides the hosts: those hit from the rest, or all at random by shares.
-func (r *runner) partition(f Fault, hosts []*Host, rng *Rand) func() {
-	p := &partition{shares: f.Shares, rand: rng}
-	if len(hosts) == 0 && len(f.Shares) == 0 {
-		p.shares = []float64{0.5, 0.5}
+// effectiveCount adjusts a number of random victims with which a fault would separate no servers.
+func (r *runner) effectiveCount(kind string, count int) int {
+	switch kind {
+	case FaultCut:
+		return max(count, 2)
+	case FaultPartition, faultReject:
+		return max(1, min(count, len(r.remaining())-1))
+	case FaultBridge:
+		return max(1, min(count, len(r.remaining())-2))
 	}
-	for i := range r.hosts {
-		part := p.draw()
-		if slices.ContainsFunc(hosts, func(h *Host) bool { return h.Number() == i }) {
-			part = 1
-		}
-		p.part = append(p.part, part)
-	}
-	r.faults.partitions = append(r.faults.partitions, p)
-	r.regroup()
-	return func() {
-		r.faults.partitions = slices.DeleteFunc(r.faults.partitions, func(q *partition) bool { return q == p })
-		r.regroup()
-	}
+	return count
 }
 
-// draw returns the part of a host: 0 if the parts have no shares, because they were made of the hosts that were hit.
-func (p *partition) draw() int {
-	if len(p.shares) == 0 {
-		return 0
-	}
-	u := p.rand.Float64()
-	for part, share := range p.shares {
-		if u < share {
-			return part
+// remaining returns the numbers of the hosts whose servers run or will return.
+func (r *runner) remaining() []int {
+	var numbers []int
+	for i, st := range r.hosts {
+		if st.phase != phaseAway || st.returns {
+			numbers = append(numbers, i)
 		}
-		u -= share
 	}
-	return len(p.shares) - 1
-}
-
-// separate puts a new host into its part of each partition.
-func (r *runner) separate(h *Host) {
-	if len(r.faults.partitions) == 0 {
-		return
-	}
-	for _, p := range r.faults.partitions {
-		p.part = append(p.part, p.draw())
-	}
-	r.regroup()
-}
-
-// regroup tells the network which hosts are in the same part of all partitions.
-func (r *runner) regroup() {
-	if r.healNet() {
-		return
-	}
-	groups := map[string]int{}
-	for i := range r.hosts {
-		var key []byte
-		for _, p := range r.faults.partitions {
-			key = strconv.AppendInt(append(key, ' '), int64(p.part[i]), 10)
-		}
-		group, ok := groups[string(key)]
-		if !ok {
-			group = len(groups)
-			groups[string(key)] = group
-		}
-		r.w.Net().Partition(r.w.Host(i), group)
-	}
-}
-
-// healNet ends all partitions unless a fault still needs one.
-func (r *runner) healNet() bool {
-	if len(r.faults.partitions) > 0 || r.faults.mutes > 0 {
-		return false
-	}
-	r.w.net.endPartitions()
-	return true
+	return numbers
 }
 
 // stall keeps the programs that run on hosts from finishing.
@@ -337,9 +278,8 @@ func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
 	var epochs []int32
 	for _, h := range hosts {
 		if st := &r.hosts[h.Number()]; st.phase != phaseAway {
-			if st.pauses++; st.pauses == 1 {
-				h.Pause()
-			}
+			st.pauses++
+			h.Pause()
 			paused, epochs = append(paused, h), append(epochs, st.epoch)
 		}
 	}

@@ -1,6 +1,9 @@
 package sim
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // This file injects the partial network faults, in which servers disagree about which servers are reachable.
 
@@ -16,11 +19,19 @@ func positions(hosts []*Host) map[int]int {
 // cutLinks cuts links among the given hosts, or among all hosts if the fault selects none.
 func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
 	index, draw, all := positions(hosts), rng.Uint64(), !f.selects()
-	// chosen gives each link a fixed random number, so that hosts that join later need no special treatment.
-	chosen := func(a, b int) bool {
+	// rank gives each link a fixed random number, so that hosts that join later need no special treatment.
+	rank := func(a, b int) float64 {
 		link := uint64(min(a, b))<<32 | uint64(max(a, b))
-		return f.Probability == 0 || float64(scramble(draw^scramble(link))>>11) < f.Probability*(1<<53)
+		return float64(scramble(draw^scramble(link))>>11) / (1 << 53)
 	}
+	ends := r.members
+	if !all {
+		ends = nil
+		for _, h := range hosts {
+			ends = append(ends, h.Number())
+		}
+	}
+	limit := cutLimit(ends, rank, cmp.Or(f.Probability, 1))
 	affects := func(from, to int) bool {
 		i, okFrom := index[from]
 		j, okTo := index[to]
@@ -29,7 +40,7 @@ func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
 		} else if !okFrom || !okTo {
 			return false
 		}
-		return (i < j || !f.OneWay) && chosen(from, to)
+		return (i < j || !f.OneWay) && rank(from, to) <= limit
 	}
 	if f.OneWay {
 		return r.w.net.BlockCalls(affects)
@@ -39,6 +50,24 @@ func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
 
 // selects reports whether the fault names or draws the servers that it affects.
 func (f *Fault) selects() bool { return len(f.Nodes) > 0 || f.Count > 0 || f.Share > 0 || f.Group > 0 }
+
+// cutLimit returns the rank up to which links are cut. That is the probability, unless no link among the given hosts
+// would then be cut.
+func cutLimit(numbers []int, rank func(a, b int) float64, probability float64) float64 {
+	if len(numbers) < 2 {
+		return probability
+	}
+	lowest := 1.0
+	for i, a := range numbers {
+		for _, b := range numbers[:i] {
+			lowest = min(lowest, rank(a, b))
+			if lowest <= probability {
+				return probability
+			}
+		}
+	}
+	return lowest
+}
 
 // bridge splits the other members into two sides of equal size, which reach only their own side and the bridges. A host
 // that is not a member yet gets its side from its number.

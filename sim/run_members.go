@@ -192,6 +192,7 @@ func (r *runner) crash(h *Host, returns bool) bool {
 	}
 	r.ended(h, returns)
 	st.crashed = !returns
+	st.again = false // otherwise the server would skip the downtime after its next leave
 	r.meter.crashed()
 	r.event("crash", h.Number(), "")
 	return true
@@ -291,6 +292,7 @@ func (r *runner) ended(h *Host, returns bool) {
 	r.dismiss(st)
 	st.phase, st.returns = phaseAway, returns
 	st.epoch++
+	st.pauses = 0 // a pause ends with its process, whereas the other faults affect the machine
 	if !st.returns {
 		r.resting = append(r.resting, rested{h.Number(), r.w.Now()})
 	}
