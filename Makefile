@@ -13,5 +13,5 @@ experiments: bin/chordsim
 	bin/chordsim experiment --all --out docs/data
 
 # Rebuilt only when a source changes, because results are tied to the binary that produced them.
-bin/chordsim: $(wildcard $(shell git ls-files "*.go" "*.tmpl" "*.yaml" go.mod go.sum))
+bin/chordsim: go.mod go.sum $(shell find cmd internal node proto ring rpc sim -name "*.go" -o -name "*.tmpl" -o -name "*.yaml")
 	go build -o $@ ./cmd/chordsim

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds a tarball and, if dpkg-deb is installed, a Debian package. Both contain chord, chordd and chordsim with their
 # man pages and shell completions, the systemd unit and the default configuration. For Windows, it builds a zip file
-# with the three programs. The build is reproducible: the same commit yields the same bytes.
+# with the three programs. The build is reproducible: the same commit yields the same bytes. In a copy without .git,
+# the package's version contains the time of the build, or SOURCE_DATE_EPOCH if that is set.
 #
 # Usage: [GOOS=windows] [GOARCH=ARCH] scripts/package.sh [DIR]
 #
@@ -13,7 +14,12 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 umask 022
-export LC_ALL=C SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+if [ -e .git ]; then
+  vcs=true changed=$(git log -1 --format=%ct)
+else
+  vcs=false changed=$(date +%s)
+fi
+export LC_ALL=C SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$changed}
 
 os=$(go env GOOS) arch=$(go env GOARCH)
 if [ "$os" != linux ] && [ "$os" != windows ]; then
@@ -23,7 +29,7 @@ fi
 
 # Without cgo the programs are static and do not depend on the build machine's C toolchain.
 build() {
-  CGO_ENABLED=0 GOARM=7 go build -trimpath -buildvcs=true -ldflags=-s -o "$1/" ./cmd/chord ./cmd/chordd ./cmd/chordsim
+  CGO_ENABLED=0 GOARM=7 go build -trimpath -buildvcs="$vcs" -ldflags=-s -o "$1/" ./cmd/chord ./cmd/chordd ./cmd/chordsim
 }
 root=$work/root
 mkdir -p "$root/usr/bin" "$out"
@@ -35,7 +41,12 @@ if [ "$os/$arch" != "$(go env GOHOSTOS)/$(go env GOHOSTARCH)" ]; then
   native=$work/native
   GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) build "$native"
 fi
-version=$("$native/chordd" version | cut -d ' ' -f 2 | cut -c 2-)
+version=$("$native/chordd" version | cut -d ' ' -f 2)
+if [ "$version" = devel ]; then
+  # This has the form of a commit's version, so that a package manager orders both kinds by their time.
+  version=$(grep -o -m 1 'v[0-9.]*-dev\.' internal/cli/build.go)$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)
+fi
+version=${version#v}
 name=chord-$version-$os-${arch/%arm/armv7}
 
 if [ "$os" = windows ]; then

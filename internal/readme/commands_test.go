@@ -37,7 +37,9 @@ func TestCommands(t *testing.T) {
 		}
 		return
 	}
-	dir := copyRepository(t)
+	dir, installed := copyRepository(t), t.TempDir()
+	t.Setenv("GOBIN", installed)
+	t.Setenv("PATH", installed+string(os.PathListSeparator)+os.Getenv("PATH"))
 	// The tutorial runs while the README's rings are still up, which shows that a reader need not stop them.
 	for _, page := range []string{"README.md", "docs/tutorial.md"} {
 		runPage(t, dir, page)
