@@ -29,6 +29,39 @@ func TestFormat9Snapshot(t *testing.T) {
 	quickTier(t)
 	t.Parallel()
 	dir := unpack(t, "format9-snapshot.tar.gz")
+	checkFormat9Data(t, dir, restoreArchivedSnapshot(t, dir))
+}
+
+// TestFormat9SecondRelease opens the data directories, backups and snapshot of commit b9519aa5. That release stores
+// smaller collections in pages, and records the time of the last snapshot.
+func TestFormat9SecondRelease(t *testing.T) {
+	fullTier(t)
+	t.Parallel()
+	for kind, open := range map[string]func(*testing.T, string) []*chordd{
+		"ring": startArchivedRing, "backup": restoreArchivedRing, "snapshot": restoreArchivedSnapshot,
+	} {
+		t.Run(kind, func(t *testing.T) {
+			dir := unpack(t, "format9-b9519aa5-"+kind+".tar.gz")
+			ring := open(t, dir)
+			checkFormat9Data(t, dir, ring)
+			if got, err := ring[0].redis("RPUSH medium:list last"); err != nil || got != ":151" {
+				t.Errorf("RPUSH = %q, %v; want 151", got, err)
+			}
+			// A restored ring has a new cluster ID, so the record does not apply to it.
+			eventually(t, time.Minute, "reporting the last snapshot", func() error {
+				got, want := figuresOf(t, ring)[ring[0]]["chord_last_snapshot_timestamp_seconds"], kind == "ring"
+				if (got > 0) != want {
+					return fmt.Errorf("got %v, want a time: %v", got, want)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+// restoreArchivedSnapshot restores the snapshot in dir into a ring of one server.
+func restoreArchivedSnapshot(t *testing.T, dir string) []*chordd {
+	t.Helper()
 	file := filepath.Join(dir, "ring.snapshot")
 	mustChord(t, "snapshot", "verify", file)
 	d := newChordd(t, "server", "--vnodes", "2")
@@ -37,7 +70,7 @@ func TestFormat9Snapshot(t *testing.T) {
 	waitReady(t, d)
 	mustChord(t, d.operate("snapshot", "restore", file)...)
 	waitReady(t, d)
-	checkFormat9Data(t, dir, []*chordd{d})
+	return []*chordd{d}
 }
 
 // checkFormat9Data checks that a ring has exactly the data that TestWriteArchives wrote, and that it accepts changes.

@@ -25,7 +25,8 @@ import (
 //	format7-backup.tar.gz       commit 2c016d55
 //	format8-ring.tar.gz         commit ec927ce1
 //	format8-backup.tar.gz       commit ec927ce1
-//	format9*.tar.gz             commit 271a8bd2
+//	format9-KIND.tar.gz         commit 271a8bd2
+//	format9-COMMIT-KIND.tar.gz  that commit
 //
 // TestWriteArchives creates them. It omits the file records/ballast, which is large and which a server creates again.
 

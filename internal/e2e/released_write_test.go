@@ -43,6 +43,8 @@ func TestWriteArchives(t *testing.T) {
 	})
 	waitForFormat(t, ring, 9)
 	writeOlderData(t, ring[0])
+	// The ring records the time of this snapshot, so the archived snapshot contains such a record too.
+	mustChord(t, ring[0].operate("snapshot", "save", filepath.Join(t.TempDir(), "earlier.snapshot"))...)
 	for _, d := range ring {
 		restartWith(t, ring, d, "", func() {}) // moves the data from the write-ahead log to tables
 	}
@@ -78,13 +80,22 @@ func TestWriteArchives(t *testing.T) {
 	waitRecovered(t, ring)
 	mustChord(t, ring[0].operate("export", filepath.Join(dir, "want.jsonl"))...)
 
-	for kind, files := range map[string][]string{"ring": {"0", "1", "2"}, "backup": {"bk"}, "snapshot": {"ring.snapshot"}} {
-		archive := fmt.Sprintf("testdata/format%d-%s.tar.gz", dataFormat(t, ring[0]), kind)
+	format := dataFormat(t, ring[0])
+	pack := func(kind, dir string, files ...string) {
+		t.Helper()
+		archive := fmt.Sprintf("testdata/format%d-%s-%s.tar.gz", format, *archiveCommit, kind)
 		if _, err := os.Stat(archive); err == nil {
-			t.Fatalf("%s exists; rename it to keep the data of the earlier release", archive)
+			t.Fatalf("%s exists; delete the release's archives to write them again", archive)
 		}
 		run(append([]string{"tar", "-czf", archive, "--exclude", "ballast", "-C", dir, "want.jsonl"}, files...)...)
 	}
+	for kind, files := range map[string][]string{"ring": {"0", "1", "2"}, "backup": {"bk"}, "snapshot": {"ring.snapshot"}} {
+		pack(kind, dir, files...)
+	}
+	for _, d := range ring {
+		d.kill() // the peers need the same ports
+	}
+	pack("peers", writePeerData(t), "0", "1", "2", "conflicts.jsonl")
 }
 
 func mustRedisIn(t *testing.T, d *chordd, db string, commands ...string) {
@@ -119,6 +130,8 @@ func writeOlderData(t *testing.T, d *chordd) {
 		)
 	}
 	mustRedisIn(t, d, "0", "CONFIG SET notify-keyspace-events Eg")
+	// This list is only just large enough to be stored in pages.
+	mustRedisIn(t, d, "0", "RPUSH medium:list"+strings.Repeat(" "+archivedPadding, 150))
 	client := d.redisClient(t)
 	for _, command := range [][]any{{"SET", "long:value", archivedLongValue}, {"HSET", "long:element", "field", archivedLongValue}} {
 		if err := client.Do(t.Context(), command...).Err(); err != nil {

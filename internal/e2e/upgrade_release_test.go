@@ -12,13 +12,20 @@ import (
 )
 
 // lastRelease is the commit of the most recent release.
-const lastRelease = "271a8bd2"
+const lastRelease = "b9519aa5"
 
-// TestUpgradeFromLastRelease upgrades a ring of the last release under load, one server at a time, and then downgrades
+// firstOfFormat9 is the commit of the first release with data format 9.
+const firstOfFormat9 = "271a8bd2"
+
+func TestUpgradeFromLastRelease(t *testing.T) { testUpgradeWithinFormat9(t, lastRelease) }
+
+func TestUpgradeFromFirstOfFormat9(t *testing.T) { testUpgradeWithinFormat9(t, firstOfFormat9) }
+
+// testUpgradeWithinFormat9 upgrades a ring of a release under load, one server at a time, and then downgrades
 // it. Both builds use data format 9, so no directory is converted, and long keys and large values work throughout.
-func TestUpgradeFromLastRelease(t *testing.T) {
+func testUpgradeWithinFormat9(t *testing.T, commit string) {
 	fullTier(t) // not parallel with other tests, whose load would give these servers real reasons for suspicion
-	was := chorddOf(t, lastRelease)
+	was := chorddOf(t, commit)
 	ring := startRedisRing(t, func(_ int, d *chordd) { d.program = was })
 	waitForFormat(t, ring, 9)
 	key, size := strings.Repeat("k", 2000), 1_100_000
@@ -28,7 +35,7 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 		for _, replaced := range ring {
 			replace(replaced, program, func() {
 				// Servers of that release may briefly refuse a peer that returns within about 100 ms of its last call.
-				if slices.ContainsFunc(ring, func(d *chordd) bool { return d != replaced && d.program == was }) {
+				if commit == firstOfFormat9 && slices.ContainsFunc(ring, func(d *chordd) bool { return d != replaced && d.program == was }) {
 					time.Sleep(time.Second)
 				}
 			})
