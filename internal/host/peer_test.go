@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/observe/doctor"
@@ -200,6 +201,7 @@ func TestLastPeerRestarts(t *testing.T) {
 func TestUndialablePeerIsTold(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		first, second := twoPeers(t)
+		behindFirewall := network.Current().Dial
 		allow := dropConnections(t, "10.0.0.9:7400")
 		walled := newLaptop(t, "10.0.0.9", first.cfg.Listen).start()
 		time.Sleep(8 * time.Second)
@@ -208,11 +210,19 @@ func TestUndialablePeerIsTold(t *testing.T) {
 				t.Errorf("the log lacks %q:\n%s", want, walled.log())
 			}
 		}
-		allow()
-		seen, err := chordv1.NewObserveServiceClient(dial(t, walled.cfg.Listen)).Observe(t.Context(), &chordv1.ObserveRequest{})
+		// The firewall stays closed until the server has responded, because the finding ends as soon as it joins.
+		conn, err := rpc.NewConn(walled.cfg.Listen, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return behindFirewall(ctx, "tcp", addr)
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		seen, err := chordv1.NewObserveServiceClient(conn).Observe(t.Context(), &chordv1.ObserveRequest{})
 		if !slices.ContainsFunc(seen.GetTroubles(), func(t *chordv1.Trouble) bool { return t.GetKind() == doctor.Undialable }) {
 			t.Errorf("chord doctor does not learn the cause: %v, %v", seen.GetTroubles(), err)
 		}
+		allow()
 		walled.awaitStarts("10.0.0.9")
 
 		// A server that waits for another reason is not told so.
