@@ -197,11 +197,22 @@ func TestPollingWorkersDrainABurst(t *testing.T) {
 		}
 		doors[0].talk(t).say(burst.String())
 		began := time.Now()
-		for range keys {
+		// At worst, the jobs are popped one at a time. A pop takes one round trip to the owner and one to the replicas.
+		// If the keys have different owners, a read of the worker's preferred keys takes as long again.
+		half, perJob := len(keys)/2, 2*roundTrip
+		if !strings.HasPrefix(keys[0], "{") {
+			perJob *= 2
+		}
+		for range half {
 			wantSoon(t, "burst", jobs, "job")
 		}
-		if took := time.Since(began); took > 2*claimGrace {
-			t.Errorf("the jobs took %v", took)
+		if took, limit := time.Since(began), time.Duration(half)*perJob; took > limit {
+			t.Errorf("the first %d jobs took %v, want at most %v", half, took, limit)
+		}
+		// The last jobs can be refused because of an older claim, and no pop on another key then takes them along. They
+		// wait for the next round, whose pause doubles up to maxRoundPause.
+		for range len(keys) - half {
+			wantSoon(t, "the end of the burst", jobs, "job")
 		}
 	})
 }
