@@ -166,7 +166,8 @@ func checkLimits(t *testing.T, s sample) {
 		request, reply, began, cpuBefore := build(), "", time.Now(), cpuTime()
 		allocated := allocatedBy(func() { reply = exchange(request) })
 		waited, computed := time.Since(began), cpuTime()-cpuBefore
-		if allocated > maxAllocated || waited > limitedTimeout || computed > maxComputed() {
+		tooSlow := testtier.Full() && computed > maxComputed() // the quick tier must pass on a machine of any speed
+		if allocated > maxAllocated || waited > limitedTimeout || tooSlow {
 			t.Errorf("%.60q: allocated %d MiB, waited %v, computed %v, and replied %.100q",
 				request, allocated>>20, waited, computed, reply)
 		}

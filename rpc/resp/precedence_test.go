@@ -156,6 +156,7 @@ func TestAbandonedClaimOnlyDelaysPops(t *testing.T) {
 		c.ask("lpush", "other", "x")
 		<-left
 		c.ask("lpush", "queue", "1", "2")
+		// The first pop yields for claimGrace and one more attempt. The claim is then gone.
 		for i, limit := range []time.Duration{2 * claimGrace, 5 * roundTrip} {
 			began := time.Now()
 			if c.want(fmt.Sprint("$1 ", i+1), "rpop", "queue"); time.Since(began) > limit {

@@ -165,6 +165,7 @@ func TestAbandonedClaim(t *testing.T) {
 		<-left
 		began := time.Now()
 		c.ask("lpush", "queue", "job")
+		// The pauses between rounds double, so a round begins within 2*claimGrace. The rest is for round trips.
 		if got := <-waiting; got != "*2 $5 queue $3 job" || time.Since(began) > 4*claimGrace {
 			t.Errorf("got %s after %v", got, time.Since(began))
 		}
