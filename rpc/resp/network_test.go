@@ -31,7 +31,7 @@ type memListener struct {
 }
 
 func listen(port int) memListener {
-	return memListener{bufconn.Listen(1 << 20), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
+	return memListener{bufconn.Listen(256 << 10), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
 }
 
 func (l memListener) Addr() net.Addr { return l.addr }

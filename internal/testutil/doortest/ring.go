@@ -42,7 +42,7 @@ func NewWithCapacity(t testing.TB, capacity *store.Capacity) *Process {
 func NewWithStore(t testing.TB, records node.Store) *Process {
 	t.Helper()
 	const addr = "127.0.0.1:1" // never dialed
-	l := bufconn.Listen(1 << 20)
+	l := bufconn.Listen(256 << 10)
 	p := start(t, addr, l, l.DialContext, nil, records)
 	if err := p.Core.Create(); err != nil {
 		t.Fatal(err)

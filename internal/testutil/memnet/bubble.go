@@ -48,6 +48,8 @@ func Run(t *testing.T, name string, test func(t *testing.T)) {
 // emptyPools empties every sync.Pool, which takes two collections. Pooled values, also those of libraries, may contain
 // channels and timers. Using those of a bubble elsewhere is fatal, and waiting for others in a bubble stops its clock.
 func emptyPools() {
+	// With several processors, runtime.GC spins until the others have finished sweeping, which takes long on a busy machine.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	runtime.GC()
 	runtime.GC()
 }
