@@ -6,14 +6,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
 // get reads a page of the admin listener.
 func get(t *testing.T, url string) (status int, body string) {
 	t.Helper()
-	resp, err := http.Get(url)
+	client := http.Client{Transport: &http.Transport{DialContext: network.Dial, DisableKeepAlives: true}}
+	resp, err := client.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,8 +100,9 @@ func TestDrain(t *testing.T) {
 }
 
 // AdminService.Leave, here at the port of peers and clients, hands everything over and ends the process.
-func TestAdminLeave(t *testing.T) {
-	t.Parallel()
+func TestAdminLeave(t *testing.T) { memnet.Bubble(t, testAdminLeave) }
+
+func testAdminLeave(t *testing.T) {
 	first, second := pair(t)
 	admin := chordv1.NewAdminServiceClient(dial(t, first.ready(t)["advertise"]))
 	if _, err := admin.Leave(t.Context(), &chordv1.LeaveRequest{}); err != nil {

@@ -21,11 +21,12 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc"
 )
 
 // beChordd in the environment makes the test binary be chordd, so that signals and exit codes are those of a real
@@ -259,7 +260,9 @@ func inMemory(more ...string) []string {
 // dial connects to a gRPC address.
 func dial(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	// By default, gRPC waits a second before it redials a server that did not listen yet.
+	redial := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 2, MaxDelay: time.Second}
+	conn, err := rpc.NewConn(addr, grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: testTimeout}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -20,8 +21,9 @@ func operator(t *testing.T, addr string) chordv1.AdminServiceClient {
 
 // Who has left, and is started again, stays out of the ring, through more restarts, until it is let in: alive, and
 // saying why it is not ready. When it ends, the others miss nothing.
-func TestLeftStaysOut(t *testing.T) {
-	t.Parallel()
+func TestLeftStaysOut(t *testing.T) { memnet.Bubble(t, testLeftStaysOut) }
+
+func testLeftStaysOut(t *testing.T) {
 	first, second := pair(t, "--store", "pebble", "--data", t.TempDir(), "--listen", freeport.Take(t))
 	ready := first.ready(t)
 	admin := freeport.Take(t)
@@ -77,8 +79,9 @@ func TestLeftStaysOut(t *testing.T) {
 
 // A restarted server that has not found its ring yet holds data that the ring needs. It refuses to leave, keeps
 // running, and rejoins when the other server is back.
-func TestLeaveBeforeJoining(t *testing.T) {
-	t.Parallel()
+func TestLeaveBeforeJoining(t *testing.T) { memnet.Bubble(t, testLeaveBeforeJoining) }
+
+func testLeaveBeforeJoining(t *testing.T) {
 	addrs, dirs := []string{freeport.Take(t), freeport.Take(t)}, []string{t.TempDir(), t.TempDir()}
 	start := func(i int) *daemon {
 		return startHere(t, "--listen", addrs[i], "--admin", "off", "--data", dirs[i], "--vnodes", "2",

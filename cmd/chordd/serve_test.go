@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -14,8 +13,10 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/posix"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -71,7 +72,10 @@ func TestWarnings(t *testing.T) {
 
 // Only the server that creates the ring warns about its new data directory.
 func TestJoinerDoesNotAnnounceNewRing(t *testing.T) {
-	t.Parallel()
+	memnet.Bubble(t, testJoinerDoesNotAnnounceNewRing)
+}
+
+func testJoinerDoesNotAnnounceNewRing(t *testing.T) {
 	const warning = "starting a new, empty ring"
 	first := startHere(t, alone(t)...)
 	second := startHere(t, alone(t, "--join", first.ready(t)["advertise"])...)
@@ -148,8 +152,7 @@ func TestSignalEndsOtherCommands(t *testing.T) {
 // A seed that is down is no reason to end, nor one that is no chordd: the process tries on, says why, and joins when
 // there is one.
 func TestJoinRetries(t *testing.T) {
-	t.Parallel()
-	t.Run("seed comes late", func(t *testing.T) {
+	memnet.Run(t, "seed comes late", func(t *testing.T) {
 		addr := freeport.Take(t)
 		d := startHere(t, inMemory("--join", addr)...)
 		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), addr) {
@@ -160,15 +163,15 @@ func TestJoinRetries(t *testing.T) {
 			t.Errorf("cluster: got %s, want %s", joined["cluster"], seed["cluster"])
 		}
 	})
-	t.Run("the own address under another name", func(t *testing.T) {
+	memnet.Run(t, "the own address under another name", func(t *testing.T) {
 		addr := freeport.Take(t)
 		d := startHere(t, inMemory("--listen", addr, "--join", strings.Replace(addr, "127.0.0.1", "localhost", 1))...)
 		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), "that is this server's own address") {
 			t.Errorf("the log does not say what is wrong: %v", line)
 		}
 	})
-	t.Run("wrong protocol", func(t *testing.T) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	memnet.Run(t, "wrong protocol", func(t *testing.T) {
+		l, err := network.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +192,7 @@ func TestJoinRetries(t *testing.T) {
 		}
 		d.stop(t) // it must still run, and stop as it should
 	})
-	t.Run("a copy of a process that runs", func(t *testing.T) {
+	memnet.Run(t, "a copy of a process that runs", func(t *testing.T) {
 		dir, copied := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "data")
 		startHere(t, alone(t, "--data", dir)...).stop(t)
 		if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
@@ -206,8 +209,9 @@ func TestJoinRetries(t *testing.T) {
 }
 
 // Three processes that know one seed each found a ring together; one that comes late joins it.
-func TestBootstrapExpect(t *testing.T) {
-	t.Parallel()
+func TestBootstrapExpect(t *testing.T) { memnet.Bubble(t, testBootstrapExpect) }
+
+func testBootstrapExpect(t *testing.T) {
 	addrs := []string{freeport.Take(t), freeport.Take(t), freeport.Take(t)}
 	var ring []*daemon
 	for i, addr := range addrs {
@@ -229,8 +233,9 @@ func TestBootstrapExpect(t *testing.T) {
 }
 
 // A ring of which all processes were stopped comes back, though each looks for the others first.
-func TestWholeRingRestarts(t *testing.T) {
-	t.Parallel()
+func TestWholeRingRestarts(t *testing.T) { memnet.Bubble(t, testWholeRingRestarts) }
+
+func testWholeRingRestarts(t *testing.T) {
 	addrs := []string{freeport.Take(t), freeport.Take(t), freeport.Take(t)}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func() (ring []*daemon, clusters []string) {
@@ -301,8 +306,9 @@ func TestWrongCluster(t *testing.T) {
 }
 
 // Other quorums than a member's are said, but no reason to stay away: they are changed process by process.
-func TestOtherQuorums(t *testing.T) {
-	t.Parallel()
+func TestOtherQuorums(t *testing.T) { memnet.Bubble(t, testOtherQuorums) }
+
+func testOtherQuorums(t *testing.T) {
 	first := startHere(t, inMemory()...).ready(t)
 	d := startHere(t, inMemory("--replicas", "5", "--write-quorum", "3", "--join", first["advertise"])...)
 	d.await(t, "this server and another member have different values of --replicas, --write-quorum or --read-quorum; the ring gives only the guarantees of the weaker settings")
@@ -316,8 +322,9 @@ func TestSeedsOfTwoRings(t *testing.T) {
 }
 
 // With --leave-on-stop the others have everything when the process is gone.
-func TestLeaveOnStop(t *testing.T) {
-	t.Parallel()
+func TestLeaveOnStop(t *testing.T) { memnet.Bubble(t, testLeaveOnStop) }
+
+func testLeaveOnStop(t *testing.T) {
 	first, second := pair(t, "--leave-on-stop")
 	first.stop(t)
 	first.await(t, "left the ring")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 )
 
 // A source that makes no sense is refused before anything is opened.
@@ -30,8 +31,9 @@ const (
 )
 
 // A process whose source names nobody founds no ring: it waits until the source names a member.
-func TestJoinByFile(t *testing.T) {
-	t.Parallel()
+func TestJoinByFile(t *testing.T) { memnet.Bubble(t, testJoinByFile) }
+
+func testJoinByFile(t *testing.T) {
 	members := filepath.Join(t.TempDir(), "members")
 	write(t, members, "# nobody yet\n")
 	d := startHere(t, inMemory("--join", "file://"+members)...)
@@ -47,8 +49,9 @@ func TestJoinByFile(t *testing.T) {
 }
 
 // Processes that wait for one another to found a ring find each other by a source, late as it may name them.
-func TestBootstrapByFile(t *testing.T) {
-	t.Parallel()
+func TestBootstrapByFile(t *testing.T) { memnet.Bubble(t, testBootstrapByFile) }
+
+func testBootstrapByFile(t *testing.T) {
 	members := filepath.Join(t.TempDir(), "members")
 	var addrs []string
 	var all []*daemon
@@ -67,8 +70,9 @@ func TestBootstrapByFile(t *testing.T) {
 
 // With --bootstrap-expect 1 a process begins alone, at first and after a restart, once its source names it and nobody
 // else.
-func TestBeginAloneByFile(t *testing.T) {
-	t.Parallel()
+func TestBeginAloneByFile(t *testing.T) { memnet.Bubble(t, testBeginAloneByFile) }
+
+func testBeginAloneByFile(t *testing.T) {
 	dir := t.TempDir()
 	members, addr := filepath.Join(dir, "members"), freeport.Take(t)
 	args := alone(t, "--listen", addr, "--data", filepath.Join(dir, "data"), "--join", "file://"+members, "--bootstrap-expect", "1")
