@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -21,7 +22,7 @@ func TestRecoverRefusesWhileServerRuns(t *testing.T) {
 		{"unreachable", []*chordv1.PeerLink{{Addr: missing, State: "down"}}, cli.ExitPrecondition},
 		{"empty", nil, cli.ExitOK},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		memnet.Run(t, c.name, func(t *testing.T) {
 			w := newWorld()
 			w.ring.ofThree()
 			asked := w.ring.seen["127.0.0.1:7400"]

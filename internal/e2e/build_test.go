@@ -64,7 +64,9 @@ func TestMain(m *testing.M) {
 }
 
 var build = sync.OnceValue(func() error {
-	cmd := exec.Command("go", "build", "-race=false", "-o", binDir+string(filepath.Separator), "./cmd/chordd", "./cmd/chord")
+	// Debug information slows down the linker, and git refuses to describe a repository that another user owns.
+	cmd := exec.Command("go", "build", "-race=false", "-ldflags=-w", "-buildvcs=false",
+		"-o", binDir+string(filepath.Separator), "./cmd/chordd", "./cmd/chord")
 	cmd.Dir = filepath.Join("..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the programs: %w\n%s", err, out)

@@ -16,8 +16,8 @@ import (
 	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
-func say(addr, room, line string) (string, error) {
-	response, err := http.PostForm("http://"+addr+"/"+room, url.Values{"say": {line}})
+func say(client *http.Client, addr, room, line string) (string, error) {
+	response, err := client.PostForm("http://"+addr+"/"+room, url.Values{"say": {line}})
 	if err != nil {
 		return "", err
 	}
@@ -72,10 +72,13 @@ func TestHandoverFailsNoRequest(t *testing.T) {
 	entry.Store(first)
 	for i := range said {
 		people.Go(func() {
+			// A shared transport dials connections that it never uses, and Shutdown waits five seconds for those.
+			client := &http.Client{Transport: new(http.Transport)}
+			defer client.CloseIdleConnections()
 			for want := ""; chatting.Err() == nil; time.Sleep(5 * time.Millisecond) {
 				line := fmt.Sprint(said[i].Add(1))
 				want += line + "\n"
-				if got, err := say(entry.Load().(string), fmt.Sprint("room", i), line); got != want {
+				if got, err := say(client, entry.Load().(string), fmt.Sprint("room", i), line); got != want {
 					t.Errorf("room %d, line %s: got %q, %v", i, line, got, err)
 					return
 				}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/setaside"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -81,7 +82,9 @@ func TestReadSeveralValues(t *testing.T) {
 }
 
 // Pending records that cannot be opened are reported, and an operator can give them up.
-func TestBrokenPendingStore(t *testing.T) {
+func TestBrokenPendingStore(t *testing.T) { raced.Bubble(t, testBrokenPendingStore) }
+
+func testBrokenPendingStore(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, pendingName), nil, 0o600); err != nil {
 		t.Fatal(err)
