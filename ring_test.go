@@ -25,6 +25,7 @@ import (
 	"github.com/chordkv/chord/internal/testutil/freeport"
 	"github.com/chordkv/chord/internal/testutil/leaktest"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -262,7 +263,10 @@ func testNoConnectionToItself(t *testing.T) {
 
 func TestEverything(t *testing.T) {
 	memnet.Run(t, "alone", func(t *testing.T) { everything(t, chord.Test(t, 1)[0].Client) })
-	memnet.Run(t, "member", func(t *testing.T) { everything(t, chord.Test(t, 3)[1].Client) })
+	memnet.Run(t, "member", func(t *testing.T) {
+		testtier.FullOnly(t)
+		everything(t, chord.Test(t, 3)[1].Client)
+	})
 	memnet.Run(t, "client", func(t *testing.T) {
 		rings := chord.Test(t, 3)
 		c, err := chord.Dial(rings[0].Addr(), rings[2].Addr())

@@ -193,7 +193,7 @@ func TestJoinAndLeaveMoveOnlyOneShare(t *testing.T) {
 }
 
 func TestManySimultaneousJoinsAndLeaves(t *testing.T) {
-	withFleet(t, 256, func(t *testing.T, f *fleet) {
+	withFleet(t, testtier.Pick(64, 256), func(t *testing.T, f *fleet) {
 		first := f.grow(5)
 		f.settle(first...)
 		check := func(what string, members []*fleetMember) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // Update moves 30 from one account to another, and retries if either account changes in the meantime.
@@ -108,7 +109,10 @@ func testUpdate(t *testing.T) {
 }
 
 // A transaction may be larger than a value. Above its own limit, it gets the same error from every server.
-func TestTransactionSizeLimit(t *testing.T) { memnet.Bubble(t, testTransactionSizeLimit) }
+func TestTransactionSizeLimit(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, testTransactionSizeLimit)
+}
 
 func testTransactionSizeLimit(t *testing.T) {
 	value := make([]byte, 8<<20)

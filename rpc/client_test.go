@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -283,8 +284,11 @@ func TestClientRetries(t *testing.T) {
 	}
 	n := 0
 	for _, tt := range tests {
-		for _, kind := range []node.Kind{node.OpGet, node.OpPut, node.OpDelete} {
+		for _, kind := range []node.Kind{node.OpGet, node.OpPut, node.OpDelete}[:testtier.Pick(2, 3)] {
 			for _, request := range []node.RequestID{{}, {15: 1}} {
+				if !testtier.Full() && kind == node.OpGet && request != (node.RequestID{}) {
+					continue // only the retry of a write depends on its request ID
+				}
 				runBubble(t, fmt.Sprintf("%s/%v/request=%v", tt.name, kind, request != node.RequestID{}), func(t *testing.T) {
 					r := newFakeRing(t, 3)
 					n++

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -24,6 +25,7 @@ import (
 )
 
 func TestLargestProgram(t *testing.T) {
+	testtier.FullOnly(t)
 	bubble(t, func(t *testing.T) {
 		runner := newProgramRunner()
 		s, peers := serveSecure(t, runner), newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2)))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -70,7 +71,7 @@ func sameKeys(t *testing.T, got, want [][]byte) {
 }
 
 func TestScan(t *testing.T) {
-	for _, n := range []int{1, 2, 3, 7} {
+	for _, n := range testtier.Pick([]int{3}, []int{1, 2, 3, 7}) {
 		runBubble(t, fmt.Sprintf("%d servers", n), func(t *testing.T) {
 			r := newFakeRing(t, n)
 			c := r.client(nil)

@@ -95,6 +95,7 @@ func TestRealLargeCollections(t *testing.T) {
 // TestLongCollections: files of all kinds may have collections that are larger than a value, at once or bit by bit.
 // Plain values may not.
 func TestLongCollections(t *testing.T) {
+	testtier.FullOnly(t)
 	var log, elements, words strings.Builder
 	for i := range testtier.Pick(5_000, 50_000) {
 		fmt.Fprintf(&log, "RPUSH k e%d\nHSET h f%d e%d\n", i, i, i)

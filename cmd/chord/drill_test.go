@@ -30,7 +30,7 @@ var (
 func TestDrill(t *testing.T) {
 	count := *drillCount
 	if count == 0 {
-		count = testtier.Pick(3, 60)
+		count = testtier.Pick(1, 60)
 	}
 	for seed := *drillFirst; seed < *drillFirst+count; seed++ {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) { newDrill(t, uint64(seed)).run() })
@@ -39,16 +39,19 @@ func TestDrill(t *testing.T) {
 
 // A server with --replicas 1 takes keys over and is then lost. chord recover must use the former replicas' copies.
 func TestDrillOfFormerReplicas(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Run(t, "30038", func(t *testing.T) { newDrill(t, 30038).run() })
 }
 
 // One server is lost while another moves, so that a node's key ranges name two addresses of the same replica.
 func TestDrillOfMovedReplica(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Run(t, "40176", func(t *testing.T) { newDrill(t, 40176).run() })
 }
 
 // A full disk cannot remove a corrupt block. chord recover says so soon, and the doctor asks for space first.
 func TestDrillOfFullCorruptDisk(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 19)
 		d.build(1, false)

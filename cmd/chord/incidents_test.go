@@ -214,6 +214,7 @@ func TestRollingChangeOfReplicas(t *testing.T) {
 
 // Both rings report a server that has returned with an empty disk and without --join, for as long as that lasts.
 func TestSecondRing(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, c := range []struct {
 		servers  int
 		gossip   string

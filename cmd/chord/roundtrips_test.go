@@ -16,6 +16,7 @@ import (
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/netcost"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -117,6 +118,7 @@ func TestRoundTripsOfGoClient(t *testing.T) {
 
 // Each command starts without a connection. An argument with # is repeated for all keys, and % differs in each trial.
 func TestRoundTripsOfCommands(t *testing.T) {
+	testtier.FullOnly(t)
 	dir := t.TempDir()
 	memnet.Bubble(t, func(t *testing.T) {
 		table, c, addr := startPinnedRing(t, "commands.txt")

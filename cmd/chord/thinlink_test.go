@@ -119,6 +119,7 @@ func transferInput(values, size int) (data []byte) {
 // On a thin link, a transfer succeeds with little more than the bytes that it takes on a fast link, and no server
 // takes another for dead.
 func TestThinLinks(t *testing.T) {
+	testtier.FullOnly(t)
 	cases := []struct {
 		name             string
 		servers          int
@@ -139,7 +140,7 @@ func TestThinLinks(t *testing.T) {
 		{"export", 3, remoteClient(5), 200, 100e3, "import FILE", "export"},
 		{"export among peers", 5, homeLinks(5), 100, 100e3, "import FILE", "export"},
 	}
-	for _, c := range cases[:testtier.Pick(2, len(cases))] {
+	for _, c := range cases {
 		file := filepath.Join(t.TempDir(), "input")
 		if err := os.WriteFile(file, transferInput(c.values, c.size), 0o600); err != nil {
 			t.Fatal(err)

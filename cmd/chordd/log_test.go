@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // fullPipe returns a pipe that takes nothing until somebody reads it.
@@ -45,6 +46,7 @@ func fullPipe(t *testing.T) (r, w *os.File) {
 
 // TestLogThatNobodyReads: a process whose log stands still serves, lets others join, and stops.
 func TestLogThatNobodyReads(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Parallel()
 	_, full := fullPipe(t)
 	stderr := &spool{cli.NewSpool(full), full}

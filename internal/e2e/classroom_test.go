@@ -56,7 +56,7 @@ func (r textbookRing) path(from, to int, fingers [][]int) []string {
 // TestClassroomRing compares the finger tables and lookups of chordd --dev=chord with the definitions in the paper.
 // Each comparison is retried, because a busy machine can make a server drop a slow finger for a while.
 func TestClassroomRing(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	d := newChordd(t, "classroom", "--dev=chord", "--listen", "127.0.0.1:0", "--admin", "off", "--data", "./chord-data")
 	d.start()
 	var server string

@@ -139,7 +139,7 @@ func startArchivedRing(t *testing.T, dir string) []*chordd {
 
 // TestFormat6Ring checks that the data directories of commit 8c8b22b form their ring again, with all of its data.
 func TestFormat6Ring(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format6-ring.tar.gz")
 	checkReleased(t, dir, startArchivedRing(t, dir)[1])
@@ -148,7 +148,7 @@ func TestFormat6Ring(t *testing.T) {
 // TestReleasedCollections opens the data directories of commit a0ab3395, whose servers were killed. They contain a
 // small and a paged collection of each type. The paged ones must be complete and accept changes.
 func TestReleasedCollections(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format6-collections.tar.gz")
 	ring := startArchivedRing(t, dir)
@@ -229,7 +229,7 @@ func TestFormat7Ring(t *testing.T) {
 // TestFormat8Ring opens the data directories of commit ec927ce1, whose servers were killed during transactions. They
 // contain journals, and paged collections whose latest changes are still in the logs of their heads.
 func TestFormat8Ring(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format8-ring.tar.gz")
 	ring := startArchivedRing(t, dir)

@@ -38,8 +38,9 @@ func start(t *testing.T, cfg Config) (running, error) {
 	stop, cancel := context.WithCancel(context.Background())
 	go func() {
 		done <- Run(stop, context.Background(), cfg, Options{
-			Founded: func(_ []access.Secret, joins access.Token, _ string) { r.joins = joins }, // called before Ready
-			Ready:   func(here *rpc.Here) { ready <- here },
+			TuneStore: smallStore,
+			Founded:   func(_ []access.Secret, joins access.Token, _ string) { r.joins = joins }, // called before Ready
+			Ready:     func(here *rpc.Here) { ready <- here },
 		})
 	}()
 	r.end = func() error {
@@ -259,7 +260,8 @@ func testOneByOne(t *testing.T) {
 		tell := sync.OnceFunc(func() { close(said) })
 		go func() {
 			done <- Run(stop, context.Background(), cfg, Options{
-				Ready: func(*rpc.Here) { t.Error("it has taken up the ring") },
+				TuneStore: smallStore,
+				Ready:     func(*rpc.Here) { t.Error("it has taken up the ring") },
 				Outside: func(err error) {
 					if strings.Contains(err.Error(), want) {
 						tell()
@@ -315,7 +317,8 @@ func testReplacedMeanwhile(t *testing.T) {
 	defer cancel()
 	go func() {
 		done <- Run(stop, context.Background(), away, Options{
-			Ready: func(*rpc.Here) { t.Error("it has taken up the ring") },
+			TuneStore: smallStore,
+			Ready:     func(*rpc.Here) { t.Error("it has taken up the ring") },
 			Outside: func(err error) {
 				if strings.Contains(err.Error(), a.addr+" has a different secret for this ring") {
 					tell()

@@ -60,7 +60,7 @@ func (r *pods) start(i, ip int) {
 }
 
 func startKillable(t *testing.T, cfg Config) (_ *process, kill func()) {
-	p, err := startProcess(t.Context(), cfg, Options{}, false)
+	p, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,6 +166,7 @@ func TestSwappedAddresses(t *testing.T) {
 
 func TestRestartWithoutTimelyDNS(t *testing.T) {
 	memnet.Run(t, "slow, at a new address", func(t *testing.T) {
+		testtier.FullOnly(t)
 		r := startPods(t, false)
 		r.dns.Delay(2500 * time.Millisecond)
 		r.kill[2]()

@@ -59,7 +59,7 @@ func testAdoptReleasesEverything(t *testing.T) {
 		if left, err := registry.Gather(); err != nil || len(left) > 0 {
 			t.Errorf("during %v: %d metric families are left, error %v", during, len(left), err)
 		}
-		again, err := startProcess(t.Context(), cfg, Options{}, false)
+		again, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false)
 		if err == nil {
 			err = again.release()
 		}

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // A worker that blocks again and again keeps its watch. If its server does not own the key, a job takes 16 messages: 6
 // to add it, 6 to deliver it, and 4 for the attempt that finds the key empty. The watch needs no read.
 func TestCostOfABlockedWorker(t *testing.T) {
+	testtier.FullOnly(t)
 	const jobs, most = 21, 16
 	for _, test := range []struct{ name, create, block, add string }{
 		{"stream", "XGROUP CREATE %s g $ MKSTREAM", "XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS %s >", "XADD %s * f job"},

@@ -16,6 +16,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -28,6 +29,16 @@ const (
 	messages           // which carry those, one or more
 	packets            // TCP segments with data, which only Linux counts
 )
+
+// within reports whether no count exceeds its limit. A limit of 0 allows any count.
+func (c cost) within(limits cost) bool {
+	for i, limit := range limits {
+		if limit > 0 && c[i] > limit {
+			return false
+		}
+	}
+	return true
+}
 
 var costNames = [len(cost{})]string{"allocations", "calls and answers", "messages", "TCP segments"}
 
@@ -91,6 +102,9 @@ func TestCosts(t *testing.T) {
 			// Whatever else goes on in the program only adds to a round, and the first one warms up.
 			least := test.round(t, test.do)
 			for range costRounds - 1 {
+				if !testtier.Full() && least.within(test.most) {
+					break // more rounds could only lower the costs
+				}
 				for i, n := range test.round(t, test.do) {
 					least[i] = min(least[i], n)
 				}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -42,6 +43,7 @@ func (s *limited) takeMemory(bytes int) node.Store {
 func TestCacheWithSmallReplicas(t *testing.T) {
 	memnet.Run(t, "lower limits", func(t *testing.T) { overfillReplicas(t, startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)) })
 	memnet.Run(t, "more data", func(t *testing.T) {
+		testtier.FullOnly(t)
 		all := startUnequal(t, "0=1GiB", 64<<20, 6<<20, 6<<20)
 		for _, s := range all[1:] {
 			s.takeMemory(4 << 20)
@@ -70,6 +72,7 @@ func overfillReplicas(t *testing.T, all []*limited) {
 
 // Two larger servers form a quorum, but do not fill the third with their tombstones.
 func TestCacheWithOneSmallServer(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		all := startUnequal(t, "0=1MiB", 64<<20, 65<<20, 1<<20)
 		large, small, long := all[0].ownedTag(), all[2].ownedTag(), strings.Repeat("k", 900)
@@ -94,6 +97,9 @@ func TestCacheWaitsForReplicas(t *testing.T) {
 		"script":      func(c *redisClient, key string) { c.want(":2", "EVAL", script, 2, key, key+"b") },
 		"transaction": func(c *redisClient, key string) { c.want(":1", "MSETNX", key, "v", key+"b", "v") },
 	} {
+		if !testtier.Full() && name != "put" && name != "script" {
+			continue
+		}
 		memnet.Run(t, name, func(t *testing.T) {
 			all := startUnequal(t, "0=1GiB", 64<<20, 2<<20, 2<<20)
 			time.Sleep(2 * node.DefaultConfig().MaxClockAhead) // a server that has just joined is no witness for a retry

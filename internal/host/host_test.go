@@ -8,7 +8,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -30,6 +32,9 @@ func inMemory() Config {
 	cfg.RespTimeout, cfg.MemcachedTimeout = testTimeout, testTimeout
 	return cfg
 }
+
+// smallStore is an Options.TuneStore. In the quick tier, it spares each new server the writing of 32 MiB of ballast.
+func smallStore(o *store.PebbleOptions) { o.BallastBytes = testtier.Pick(64<<10, o.BallastBytes) }
 
 // eventually waits until there is nothing left to complain about.
 func eventually(t *testing.T, complaint func() error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -25,6 +26,7 @@ func startRing(t *testing.T, n int, pace time.Duration) Ring {
 func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 	t.Helper()
 	stop, end := context.WithCancel(context.Background())
+	o.TuneStore = smallStore
 	r, err := StartRing(stop, cfgs, o)
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +45,7 @@ func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 // When processes have left, at whatever pace there is gossip, the others know that, and wait neither for them nor for
 // their copies: a key that never was is not found, and no arc is held.
 func TestLeavesAreHeard(t *testing.T) {
-	for _, pace := range []time.Duration{1500 * time.Millisecond, time.Minute} {
+	for _, pace := range []time.Duration{1500 * time.Millisecond, time.Minute}[:testtier.Pick(1, 2)] {
 		memnet.Run(t, pace.String(), func(t *testing.T) {
 			d := startRing(t, 6, pace)
 			put(t, d[0].local.Addr, "hello", "world")

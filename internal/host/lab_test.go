@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -70,7 +71,7 @@ func testLab(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, p := range l.Ring[1:4] { // one copy after the other: more than there are of a key
+	for _, p := range l.Ring[1:testtier.Pick(2, 4)] { // the full tier replaces as many servers as a key has replicas
 		if err := l.Kill(p.local.Identity.String()); err != nil {
 			t.Fatal(err)
 		}

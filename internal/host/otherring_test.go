@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -14,7 +15,7 @@ import (
 // An encrypted ring notices a second ring at a member's address. The second ring notices the first only if it has the
 // same secret. The test also checks that the record of losses may pass between encrypted servers.
 func TestSecondEncryptedRing(t *testing.T) {
-	for _, sameSecret := range []bool{true, false} {
+	for _, sameSecret := range testtier.Pick([]bool{true}, []bool{true, false}) {
 		memnet.Run(t, fmt.Sprint(sameSecret), func(t *testing.T) {
 			w, one := &ward{t: t}, inMemory()
 			one.Listen, one.TLS, one.SecretFile = "127.0.0.1:7400", TLSOn, filepath.Join(t.TempDir(), "secret")

@@ -30,7 +30,7 @@ func TestCacheTakesBurstOfLargeValues(t *testing.T) {
 func testCacheTakesBurstOfLargeValues(t *testing.T) {
 	c := startLimited(t, 1, 16<<20, "0=4MiB")[0].client
 	const burst = 60 // nearly twice the memory of the store
-	for round := range 3 {
+	for round := range testtier.Pick(1, 3) {
 		var pipeline strings.Builder
 		for i := range burst {
 			fmt.Fprintf(&pipeline, "SETRANGE %d.%d 500000 x\r\n", round, i)

@@ -77,7 +77,7 @@ func newLaptop(t *testing.T, ip string, join ...string) *laptop {
 }
 
 func (l *laptop) start() *laptop {
-	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, Ready: func(here *rpc.Here) {
+	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, TuneStore: smallStore, Ready: func(here *rpc.Here) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.ready = append(l.ready, ipOf(here.Addr).String())

@@ -41,7 +41,7 @@ func runTogether(t *testing.T, cfgs ...Config) (stop func()) {
 	var servers sync.WaitGroup
 	for _, cfg := range cfgs {
 		servers.Go(func() {
-			if err := Run(ctx, context.Background(), cfg, Options{}); err != nil {
+			if err := Run(ctx, context.Background(), cfg, Options{TuneStore: smallStore}); err != nil {
 				t.Error(err)
 			}
 		})

@@ -39,7 +39,7 @@ func startRollingRing(t *testing.T, roundTrip time.Duration) *rollingRing {
 		r.start(i)
 	}
 	r.awaitHealth()
-	if failure := r.dial(0, 16).pipeline(parseCases(repeat(2000, "set k# value;"))); failure != "" {
+	if failure := r.dial(0, 16).pipeline(parseCases(repeat(testtier.Pick(200, 2000), "set k# value;"))); failure != "" {
 		t.Fatal(failure)
 	}
 	memnet.Connect(memnet.Link{Delay: roundTrip / 2}, hosts...)
@@ -49,7 +49,7 @@ func startRollingRing(t *testing.T, roundTrip time.Duration) *rollingRing {
 
 func (r *rollingRing) start(i int) {
 	stop, signal := context.WithCancel(context.Background())
-	p, err := startProcess(stop, r.cfgs[i], Options{}, false)
+	p, err := startProcess(stop, r.cfgs[i], Options{TuneStore: smallStore}, false)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestRollingRestartFailsNoCommand(t *testing.T) {
 			memnet.Run(t, fmt.Sprint(roundTrip, "/", trial), func(t *testing.T) {
 				cryptotest.SetGlobalRandom(t, uint64(trial)) // for the server IDs
 				r, random := startRollingRing(t, roundTrip), rand.New(rand.NewPCG(uint64(trial), 0))
-				for i := range r.servers {
+				for i := range testtier.Pick(1, len(r.servers)) {
 					var exit time.Duration
 					downtime := downtimes[(trial+i)%len(downtimes)]
 					longest := r.underLoad(i, func() {

@@ -146,7 +146,7 @@ func TestRoundTripsOfKeyCommands(t *testing.T) {
 		name     string
 		db, many int
 	}{{"alone", door.Databases, 1}, {"pipelined", door.Databases, 100}, {"spread", 0, 100}}
-	for _, way := range ways[:testtier.Pick(2, 3)] {
+	for _, way := range ways[:testtier.Pick(1, 3)] {
 		memnet.Run(t, way.name, func(t *testing.T) {
 			r := startDistantRing(t, "keys-"+way.name+".txt")
 			c, payloads := r.dial(way.db), make(map[string]string)
@@ -252,6 +252,7 @@ func TestRoundTripsOfMigration(t *testing.T) {
 }
 
 func TestRoundTripsOfMemcached(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		r := startDistantRing(t, "memcached.txt")
 		check := func(name string, keys int, commands string) {

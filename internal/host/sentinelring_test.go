@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 func withSentinel(cfg *Config) {
@@ -95,6 +96,7 @@ func (m *multiplexer) targets() []string {
 // StackExchange.Redis keeps the order of its commands only if it uses one connection. That must hold after the master
 // has returned, whether the client has connected before or during the outage.
 func TestStackExchangeModelUsesOneServer(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		w := startWard(t, 3, withSentinel)
 		master := awaitMaster(t, w.servers...)

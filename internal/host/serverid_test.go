@@ -44,6 +44,7 @@ func runSeeded(t *testing.T, cfg Config, seed uint64, l net.Listener) *seeded {
 	s := &seeded{addr: l.Addr().String(), ready: make(chan struct{}), waiting: make(chan struct{}), done: make(chan struct{})}
 	waiting := sync.OnceFunc(func() { close(s.waiting) })
 	o := Options{Listener: l, walkTime: 5 * testTimeout, Ready: func(*rpc.Here) { close(s.ready) }, Outside: func(error) { waiting() }}
+	o.TuneStore = smallStore
 	binary.BigEndian.PutUint64(o.id[:], seed)
 	stop, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -145,7 +146,7 @@ func evenConfig(i, zones int) Config {
 
 func TestFoundedRingIsEven(t *testing.T) {
 	type shape struct{ servers, zones int }
-	for _, c := range testtier.Pick([]shape{{5, 0}}, []shape{{3, 0}, {3, 3}, {5, 0}, {5, 5}, {10, 0}, {10, 2}, {10, 5}}) {
+	for _, c := range testtier.Pick([]shape{{3, 0}}, []shape{{3, 0}, {3, 3}, {5, 0}, {5, 5}, {10, 0}, {10, 2}, {10, 5}}) {
 		memnet.Run(t, fmt.Sprintf("%d servers in %d zones", c.servers, c.zones), func(t *testing.T) {
 			var servers []*seeded
 			for i := range c.servers {
@@ -167,7 +168,7 @@ func TestGrownRingIsEven(t *testing.T) {
 	for _, zones := range testtier.Pick([]int{0}, []int{0, 2, 5}) {
 		memnet.Run(t, fmt.Sprintf("%d zones", zones), func(t *testing.T) {
 			var join []string
-			for n := 1; n <= testtier.Pick(5, 10); n++ {
+			for n := 1; n <= testtier.Pick(3, 10); n++ {
 				cfg := evenConfig(n, zones)
 				cfg.Join = join
 				s := runSeeded(t, cfg, uint64(n), listenAnywhere(t))

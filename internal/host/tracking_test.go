@@ -21,7 +21,7 @@ func testRoutineWorkKeepsClientCaches(t *testing.T) {
 	cfg, usual := inMemory(), DefaultConfig()
 	cfg.Resp, cfg.Evict, cfg.VNodes = "127.0.0.1:0", []string{"1=1MiB"}, usual.VNodes
 	cfg.TombstoneGrace = testtier.Pick(20*time.Second, usual.TombstoneGrace)
-	duration, pace := testtier.Pick(time.Minute, 30*time.Minute), testtier.Pick(500*time.Millisecond, 100*time.Millisecond)
+	duration, pace := testtier.Pick(time.Minute, 30*time.Minute), testtier.Pick(time.Second, 100*time.Millisecond)
 	r := runRing(t, []Config{cfg, cfg, cfg}, Options{})
 	awaitBound(t, r, 1)
 	time.Sleep(10 * time.Second) // until the last server owns its key ranges
@@ -58,7 +58,7 @@ func testRoutineWorkKeepsClientCaches(t *testing.T) {
 			w.want(":1", "lrem", "{q}active", 1, job)
 			w.want(":1", "del", job)
 		}
-		evicting.must("set", n, strings.Repeat("v", 16<<10))
+		evicting.must("set", n, strings.Repeat("v", testtier.Pick(32<<10, 16<<10)))
 		if n%int(duration/pace/4) == 0 {
 			if _, err := takeVersions(t, operator, func() {}); err != nil {
 				t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 // A small change to a long value costs about as many bytes between servers as a small SET, for a client that sends 25
 // commands per second, and so shares no commit.
 func TestBytesOfSmallChanges(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Run(t, "three servers", func(t *testing.T) {
 		hosts := distantHosts()
 		memnet.Connect(memnet.Link{Delay: netcost.RoundTrip / 2}, hosts...)
@@ -81,6 +82,7 @@ func TestBytesOfSmallChanges(t *testing.T) {
 
 // A routine repair does not copy a long value merely because a change to it is in flight.
 func TestBytesOfRepairsBesideSmallChanges(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Run(t, "three servers", func(t *testing.T) {
 		const size = 64 << 10
 		hosts := distantHosts()

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // Nobody takes a process that stops in order for dead, at whatever pace the members gossip and however many they are,
@@ -30,6 +31,9 @@ func TestStopsAreNoDeaths(t *testing.T) {
 		{time.Minute, 6, 4},
 	} {
 		t.Run(fmt.Sprintf("%d at a pace of %v", c.members, c.pace), func(t *testing.T) {
+			if c.members > 6 {
+				testtier.FullOnly(t)
+			}
 			inMemory(t, c.pace, func(t *testing.T, a *memNetwork) {
 				var peers []*peer
 				for i := range c.members {

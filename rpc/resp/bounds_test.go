@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // There may be thousands of idle connections: one keeps neither what it has sent nor room for commands.
@@ -30,6 +31,7 @@ func TestIdleKeepsLittle(t *testing.T) {
 
 // An EXEC that would reply with more than fits into memory makes some of its changes, and says of which it does not.
 func TestExecRepliesAreBounded(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		c := start(t).talk(t)
 		const keys = 40
@@ -61,6 +63,7 @@ func TestExecRepliesAreBounded(t *testing.T) {
 
 // A short request cannot produce an unbounded reply, and the connection stays usable.
 func TestRepliesAreBounded(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		c := start(t).talk(t)
 		large := strings.Repeat("v", 1<<20-100)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -18,6 +19,9 @@ func TestCountWithTags(t *testing.T) {
 		"mostly one tag": func(i int) string { return fmt.Sprintf("{%d}:%d", max(i, keys-200), i) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "mostly one tag" {
+				testtier.FullOnly(t)
+			}
 			inBubble(t, func(t *testing.T) {
 				d, mset := start(t), []string{"mset"}
 				for i := range keys {
@@ -37,6 +41,7 @@ func TestCountWithTags(t *testing.T) {
 
 // An estimate includes a large tag wherever that is in the ring, and does not take the pages of a collection for keys.
 func TestCountWithLargeTags(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		var d *Door
 		for _, p := range startRing(t, 2) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -74,6 +75,7 @@ func TestSizesDuringAFailover(t *testing.T) {
 }
 
 func TestSmallDatabaseDoesNotReadALargeOne(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, large := range []int{0, 16} {
 		inBubble(t, func(t *testing.T) {
 			records := doortest.NewMeteredStore()

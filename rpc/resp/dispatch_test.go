@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
@@ -257,6 +258,7 @@ func TestShortScriptSource(t *testing.T) {
 }
 
 func TestLargeProgramIsRefused(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		s, c := startSpy(t)
 		elements := slices.Repeat([]string{strings.Repeat("x", 1<<20)}, node.MaxProgramBytes>>20)

@@ -121,7 +121,7 @@ func (r generator) command() []string {
 // Clients cannot tell a large collection from a small one, but for the order of what has none.
 func TestLargeLikeSmall(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		for seed := range testtier.Pick[uint64](2, 6) {
+		for seed := range testtier.Pick[uint64](1, 6) {
 			r := generator{rand.New(rand.NewPCG(seed, 1))}
 			large, small := smallPages(t).talk(t), start(t).direct(t)
 			both := func(command ...string) {
@@ -165,7 +165,7 @@ func TestScanLarge(t *testing.T) {
 			stay = append(stay, fmt.Sprint("stays", i))
 		}
 		c.ask(stay...)
-		for range 20 {
+		for range testtier.Pick(3, 20) {
 			seen, cursor := make(map[string]bool), "0"
 			for first := true; first || cursor != "0"; first = false {
 				words := strings.Fields(c.ask("sscan", "{k}s", cursor, "count", "7"))

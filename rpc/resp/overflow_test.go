@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -34,6 +35,9 @@ func TestPipelineOutgrowsItsRun(t *testing.T) {
 		{"strings in one shard", "select 16", "set # @", "get #;del #", "@;:1", 200_000, testBudget},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			if test.budget > testBudget {
+				testtier.FullOnly(t)
+			}
 			inBubble(t, func(t *testing.T) {
 				p, memory := doortest.New(t), door.NewMemoryWithReads(1<<20, int64(test.budget))
 				d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Local()), MaxValue: test.size + 2000})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -50,6 +51,9 @@ func TestRenameBetweenBusyKeys(t *testing.T) {
 func TestOpposingRenames(t *testing.T) {
 	for _, test := range []struct{ servers, tags, clients, renames int }{{2, 2, 16, 6}, {2, 2, 88, 1}, {3, 3, 36, 2}} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			if test.clients > 16 {
+				testtier.FullOnly(t)
+			}
 			inBubble(t, func(t *testing.T) {
 				doors := startDoors(t, test.servers)
 				var clients sync.WaitGroup

@@ -231,7 +231,7 @@ func whileWriting(t *testing.T, doors []*Door, write func(c talk, n int), read f
 			}
 		})
 	}
-	for range 10 {
+	for range testtier.Pick(3, 10) {
 		read()
 	}
 	stop.Store(true)

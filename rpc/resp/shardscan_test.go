@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -132,6 +133,7 @@ func TestListingIsSnapshot(t *testing.T) {
 }
 
 func TestListingIsBounded(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		c := start(t).single(t)
 		setKeys(c, 2000)

@@ -3,6 +3,8 @@ package resp
 import (
 	"fmt"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // A change of a sorted set is a change like others.
@@ -57,6 +59,7 @@ func TestSortedSetsAreValues(t *testing.T) {
 
 // A sorted set may be larger than a value.
 func TestLargeSortedSet(t *testing.T) {
+	testtier.FullOnly(t)
 	inBubble(t, func(t *testing.T) {
 		c := start(t).talk(t)
 		many := func(from, n int) []string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -34,6 +35,7 @@ func (l *weighedLocal) DoEach(ctx context.Context, ops []node.Op, answer func(in
 
 // If the values of a wide batch turn out to be large, it reads few of them, and all commands still succeed.
 func TestWideBatchMeetsLargeValues(t *testing.T) {
+	testtier.FullOnly(t)
 	const keys, size = 300, 30_000
 	value := fmt.Sprintf("$%d;%s", size, strings.Repeat("v", size))
 	inBubble(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/chunk"
 )
@@ -13,7 +14,7 @@ import (
 // A download is refused if the bytes of the items, or their number, would need too much memory.
 func TestDownloadIsLimited(t *testing.T) {
 	const limit = 8 << 20
-	for _, c := range []struct{ items, size int }{{600, 10_000}, {500_000, 2}} {
+	for _, c := range []struct{ items, size int }{{600, 10_000}, {500_000, 2}}[:testtier.Pick(1, 2)] {
 		ctx, ring, key := t.Context(), &mapRing{records: map[string]node.Result{}}, []byte("list")
 		value := collection.Append(nil, slices.Repeat([][]byte{make([]byte, c.size)}, c.items))
 		put, err := chunk.Spread(ctx, ring, node.Op{Kind: node.OpPut, Key: key, Form: node.List, Value: value})

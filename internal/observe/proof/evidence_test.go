@@ -4,13 +4,16 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // The few notes that are shown to a person are wrong by themselves, by the same rule, and stand in an order that agrees
 // with what is known.
 func TestEvidence(t *testing.T) {
+	histories := testtier.Pick(1_200, 6_000)
 	rules := make(map[Rule]int)
-	for seed := range uint64(6_000) {
+	for seed := range uint64(histories) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		_, notes := play(r, 10+r.IntN(40), mistakes[seed%6], false)
 		wrong := Check(notes, everything)
@@ -32,8 +35,8 @@ func TestEvidence(t *testing.T) {
 		}
 	}
 	for _, rule := range []Rule{Back, Between, Nowhere} {
-		if rules[rule] < 50 {
-			t.Errorf("%q: %d histories, want 50 at least", rule, rules[rule])
+		if want := histories / 120; rules[rule] < want {
+			t.Errorf("%q: %d histories, want at least %d", rule, rules[rule], want)
 		}
 	}
 }

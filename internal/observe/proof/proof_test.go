@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // register is what clients see, version and all. An operation is the note of what was Seen, Given or Built.
@@ -99,7 +101,7 @@ func everything(Version) bool { return true }
 // excuse an absence more often than they should. What is noted by turns of the processes is judged as what is noted by
 // common ones is, where there is only one process.
 func TestAgainstSearch(t *testing.T) {
-	for _, vague := range []bool{false, true} {
+	for _, vague := range testtier.Pick([]bool{true}, []bool{false, true}) {
 		for _, mistake := range mistakes {
 			right, missed, rules := 0, 0, map[Rule]int{}
 			for seed := range uint64(1_000) {

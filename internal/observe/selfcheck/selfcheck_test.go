@@ -15,6 +15,7 @@ import (
 
 	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -193,7 +194,7 @@ func TestWrongAnswers(t *testing.T) {
 		{"an old read after a long time", func(h *house) {
 			old := h.write(0, "key", "a")
 			h.write(1, "key", "b")
-			time.Sleep(3 * time.Hour)
+			time.Sleep(testtier.Pick(10*time.Minute, 3*time.Hour))
 			h.read(2, "key", "a", old)
 		}, []string{"back at process 2"}},
 		{"lost copies that an operator has given up", func(h *house) {

@@ -23,6 +23,9 @@ func RefusesUnfilled(t *testing.T, root *cobra.Command, run func(args ...string)
 		path := strings.Fields(cmd.CommandPath())[1:]
 		flags := func(f *pflag.Flag) {
 			for value, cause := range map[string]string{"": "is empty", "${VAR}": "placeholder", "{{ .Values.x }}": "placeholder", "<no value>": "placeholder", "null": "placeholder"} {
+				if !testtier.Full() && value != "" && value != "${VAR}" {
+					continue // one function recognizes all placeholders
+				}
 				args := append(path[:len(path):len(path)], "--"+f.Name+"="+value)
 				if exit, stderr := run(args...); exit != usage || !strings.Contains(stderr, "--"+f.Name) || !strings.Contains(stderr, cause) {
 					t.Errorf("%q: exit code %d, %s, want %q", args, exit, stderr, cause)
