@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite api.txt instead of comparing it with the code")
@@ -17,6 +19,9 @@ const (
 
 // TestAPIList makes every change to the public API visible in review, as a change to api.txt.
 func TestAPIList(t *testing.T) {
+	if !*rewrite {
+		testtier.FullOnly(t)
+	}
 	module, err := loadChord()
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +64,7 @@ func changedLines(before, after string) string {
 
 // TestAPIFindsEveryName covers each way in which a name can become visible to other modules.
 func TestAPIFindsEveryName(t *testing.T) {
+	testtier.FullOnly(t)
 	module := load(t, writeFiles(t, map[string]string{
 		"go.mod": "module example.com/m\n\ngo 1.26.0\n",
 		"m.go": `package m

@@ -5,4 +5,6 @@
 // rule and has a comment with the expected finding on each offending line.
 //
 // The package also lists the names that the module exports. A third test compares that list with api.txt.
+//
+// These tests compile the module again, so they belong to the full tier. `.ci/run lint` runs them.
 package lint

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/lint"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // loadChord type-checks this module once for all tests.
@@ -45,6 +46,7 @@ func writeFiles(t *testing.T, files map[string]string) string {
 }
 
 func TestHouseRules(t *testing.T) {
+	testtier.FullOnly(t)
 	module, err := loadChord()
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +63,7 @@ func TestHouseRules(t *testing.T) {
 // TestEachRuleReports runs the checks on a module that violates every rule. The findings must match the module's "want"
 // comments exactly, so the test fails if a check stops working.
 func TestEachRuleReports(t *testing.T) {
+	testtier.FullOnly(t)
 	const dir = "testdata/bad"
 	findings, err := load(t, dir).Check()
 	if err != nil {
@@ -85,6 +88,7 @@ func TestEachRuleReports(t *testing.T) {
 
 // TestText generates its input, so that the repository itself contains no markers of unfinished work.
 func TestText(t *testing.T) {
+	testtier.FullOnly(t)
 	dir := writeFiles(t, map[string]string{
 		"go.mod":            "module example.com/left\n\ngo 1.26.0\n",
 		"ring/doc.go":       "// Package ring is fine.\npackage ring\n",
