@@ -27,7 +27,7 @@ func openGrowing(t *testing.T, full cacheSize) *cache {
 // Each case writes 30,000 keys of one hash tag, and keeps the latest of them. Growth must never make a key seem absent.
 func TestCacheGrowsWithItsData(t *testing.T) {
 	const written = 30_000
-	for _, test := range []struct {
+	tests := []struct {
 		name                string
 		kept, roomFrom      int
 		minCached, maxBytes int
@@ -36,7 +36,8 @@ func TestCacheGrowsWithItsData(t *testing.T) {
 		{"few keys stay", 100, 0, 100, 400 << 10},
 		{"the machine is short of memory", written, written, 1000, 400 << 10},
 		{"the shortage ends", written, written / 2, written * 45 / 100, 5 << 20},
-	} {
+	}
+	for _, test := range testtier.Pick(tests[3:], tests) {
 		c, n := openGrowing(t, cacheSize{cacheShards * 256_000, 64 << 20}), 0
 		c.complete = true
 		c.storedKeys = func() int64 { return int64(min(n, test.kept)) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -26,7 +27,7 @@ func openCache(t *testing.T, indexBytes, recordBytes int64) *cache {
 	return c
 }
 
-// All keys share one small shard, so slots are reused and the log wraps around thousands of times.
+// All keys share one small shard, so slots are reused and the log wraps around many times.
 func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 	t.Run("fixed", func(t *testing.T) { checkLatestOrNothing(t, openCache(t, cacheShards*1000, cacheShards*2000), 50) })
 	t.Run("moving", func(t *testing.T) {
@@ -38,7 +39,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 	})
 	t.Run("growing", func(t *testing.T) {
 		c, calls := openGrowing(t, cacheSize{cacheShards * 8000, cacheShards * 4000}), 0
-		c.hasRoom = func() bool { calls++; return calls%1000 == 0 } // spreads the growth over the test
+		c.hasRoom = func() bool { calls++; return calls%testtier.Pick(300, 1000) == 0 } // spreads the growth over the test
 		checkLatestOrNothing(t, c, 100)
 		if got := c.shards[0].size.Load(); got != 16 {
 			t.Errorf("the index has grown to %d buckets, want 16", got)
@@ -54,7 +55,8 @@ func checkLatestOrNothing(t *testing.T, c *cache, keys int) {
 	}
 	model := map[string]cached{}
 	var heads, bodies, misses int
-	for step := range 100_000 {
+	steps := testtier.Pick(30_000, 100_000)
+	for step := range steps {
 		key := fmt.Append(nil, rng.IntN(keys))
 		id := ring.Hash(key)
 		id[len(id)-1] = 0
@@ -106,7 +108,7 @@ func checkLatestOrNothing(t *testing.T, c *cache, keys int) {
 	if s.live != 0 {
 		t.Errorf("an empty log has %d live bytes", s.live)
 	}
-	if min(heads, bodies, misses) < 5000 {
+	if min(heads, bodies, misses) < steps/20 {
 		t.Errorf("found %d records and %d heads, and missed %d times", bodies, heads, misses)
 	}
 }

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 )
 
 // A cache grows and shrinks repeatedly. It never returns another record, and never makes a stored key seem absent.
 func TestCacheShrinksWithItsData(t *testing.T) {
 	const written = 30_000
-	for _, test := range []struct {
+	tests := []struct {
 		name                                string
 		kept, reported, minCached, maxBytes int
 		cleared                             bool
@@ -21,7 +22,8 @@ func TestCacheShrinksWithItsData(t *testing.T) {
 		{name: "all keys stay", kept: written, reported: written, minCached: written * 95 / 100, maxBytes: 16 << 20},
 		{name: "merged buckets overflow", kept: written / 2, minCached: 500, maxBytes: 16 << 20},
 		{name: "the cache was cleared", kept: 1000, reported: 1000, maxBytes: 2 << 20, cleared: true},
-	} {
+	}
+	for _, test := range testtier.Pick(tests[:1], tests) {
 		raced.Bubble(t, func(t *testing.T) {
 			c, stored := openGrowing(t, cacheSize{cacheShards * 256_000, 64 << 20}), 0
 			c.complete, c.storedKeys = true, func() int64 { return int64(stored) }

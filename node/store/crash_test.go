@@ -25,7 +25,7 @@ func TestMixedChangesAndPowerCuts(t *testing.T) {
 	for seed := range testtier.Pick[uint64](1, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newMixture(t, seed)
-			for range testtier.Pick(10, 25) {
+			for range testtier.Pick(5, 25) {
 				m.step()
 			}
 			noError(t, last(m.store.Expire(math.MaxInt64, math.MaxInt)))

@@ -74,6 +74,7 @@ func TestReadersOfTablesTakeTurns(t *testing.T) {
 func TestReadersOfTablesDoNotWaitForStuckOnes(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		disk := &slowDisk{FS: vfs.NewMem(), stuck: 2}
+		// A read waits for its turn for at most maxTurn (10 ms), and then for the disk for at most 1 ms.
 		if took := readConcurrently(t, disk, 2); took > 20*time.Millisecond {
 			t.Errorf("98 reads took %v beside two of a minute", took)
 		}

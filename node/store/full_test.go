@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 )
@@ -93,7 +94,7 @@ func TestSuddenlyFullDisk(t *testing.T) {
 		writers[i] = &writer{name: fmt.Sprint("writer-", i)}
 		writing.Go(func() { writers[i].run(t, s, done) })
 	}
-	for range 3 {
+	for range testtier.Pick(1, 3) {
 		apply(t, s, put("before", "it was full", 1))
 		free := fill(t, disk)
 		waitFor(t, func() bool { return errors.Is(s.Writable(), kv.ErrStoreFull) })

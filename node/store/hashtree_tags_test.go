@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -19,7 +20,7 @@ func TestDigestsOfHashTags(t *testing.T) {
 			r.Place = ring.BySlot.Of(r.Key)
 			return r
 		}
-		for round := range 120 {
+		for round := range testtier.Pick(40, 120) {
 			batch := make([]kv.Record, 1+rng.IntN(150))
 			for i := range batch {
 				batch[i] = random(round%2 + i/100)

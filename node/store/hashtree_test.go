@@ -96,7 +96,7 @@ func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 	if raced.Enabled {
 		seeds = 10
 	}
-	seeds = testtier.Pick(4, seeds)
+	seeds = testtier.Pick(2, seeds)
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		disk := newCutDisk()

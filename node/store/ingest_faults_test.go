@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 )
@@ -70,7 +71,7 @@ func TestPowerCutAfterUpgradeAndIngestion(t *testing.T) {
 
 // Whichever block is corrupt, an ingestion leaves no flush behind that fails forever, and succeeds after the salvage.
 func TestIngestionBesideCorruptBlock(t *testing.T) {
-	for block, blocks := 0, 1; block < blocks; block++ {
+	for block, blocks := 0, 1; block < blocks; block += testtier.Pick(3, 1) {
 		opts, flushed := inMemory(manualOptions()), make(chan error, 1)
 		report := func(err error) {
 			select {

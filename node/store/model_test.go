@@ -280,7 +280,7 @@ func TestPebbleIsLikeTheModel(t *testing.T) {
 // a random seed and prints it on failure. The flags -rapid.seed and -rapid.checks take precedence.
 func checkProperty(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
-	defaults := map[string]string{"rapid.checks": testtier.Pick("25", "100")}
+	defaults := map[string]string{"rapid.checks": testtier.Pick("10", "100")}
 	testtier.PinSeed(t, "rapid.seed")
 	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
 	for name, value := range defaults {

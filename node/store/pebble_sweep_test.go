@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -121,6 +122,9 @@ func TestQuietStoreReturnsDiskSpace(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "deleted under a snapshot" && name != "overwritten" {
+				testtier.FullOnly(t)
+			}
 			raced.Bubble(t, func(t *testing.T) {
 				p := remove(openSettled())
 				defer p.Close()

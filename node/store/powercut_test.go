@@ -174,7 +174,7 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	if raced.Enabled {
 		seeds = 50
 	}
-	seeds = testtier.Pick(10, seeds)
+	seeds = testtier.Pick(4, seeds)
 	for seed := range seeds {
 		if err := lossAfterPowerCut(seed, store.SyncAlways); err != nil {
 			t.Errorf("seed %d: %v", seed, err)

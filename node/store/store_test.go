@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -313,7 +314,7 @@ func inArc(records []kv.Record, arc ring.Arc) []kv.Entry {
 		}
 	}
 	slices.SortFunc(entries, func(a, b kv.Entry) int {
-		return ring.Distance(arc.After.Next(), ring.Hash(a.Key)).Compare(ring.Distance(arc.After.Next(), ring.Hash(b.Key)))
+		return ring.Distance(arc.After.Next(), a.Place).Compare(ring.Distance(arc.After.Next(), b.Place))
 	})
 	return entries
 }
@@ -355,7 +356,7 @@ func arcs(records []kv.Record) map[string]ring.Arc {
 
 func TestListAndDigestOfAnArc(t *testing.T) {
 	for _, n := range []int{50, 5000} { // Memory has one shard at the first size, and many at the second
-		records := ringOrder(n)
+		records, limit := ringOrder(n), testtier.Pick(n/7, 7)
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			stores(t, func(t *testing.T, s kv.Store) {
 				apply(t, s, records...)
@@ -375,15 +376,15 @@ func TestListAndDigestOfAnArc(t *testing.T) {
 					var pages []kv.Entry
 					cursor := kv.Cursor{}
 					for {
-						page, err := s.List(arc, cursor, 7)
+						page, err := s.List(arc, cursor, limit)
 						if err != nil {
 							t.Fatal(err)
 						}
 						pages = append(pages, page...)
-						if len(page) < 7 {
+						if len(page) < limit {
 							break
 						}
-						cursor = page[6].Cursor()
+						cursor = page[limit-1].Cursor()
 					}
 					if !equalEntries(pages, want) {
 						t.Errorf("%s: %d entries in pages, want %d", name, len(pages), len(want))
