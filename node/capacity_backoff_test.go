@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -37,6 +38,9 @@ func TestFullServerBacksOff(t *testing.T) {
 		"slow copy":                 {capacity: limit, fetch: 900 * time.Millisecond, waits: []int{10, 20}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if test.capacity == limit {
+				testtier.FullOnly(t)
+			}
 			cfg := node.DefaultConfig()
 			cfg.BatchRecords = 1
 			cfg.SweepInterval = time.Second // the wait begins when the sweep has freed the partial copy

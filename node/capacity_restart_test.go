@@ -63,6 +63,9 @@ func TestDeletesFreeServerThatCouldNotCatchUp(t *testing.T) {
 	cfg.BatchRecords = 32
 	for victim := range 3 {
 		t.Run(fmt.Sprint("server ", victim), func(t *testing.T) {
+			if victim > 0 {
+				testtier.FullOnly(t)
+			}
 			inCluster(t, 36, cfg, func(c *cluster) {
 				procs := c.withCapacities(limit, limit, limit)
 				via := procs[(victim+1)%3]

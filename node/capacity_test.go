@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -58,6 +59,9 @@ func TestFullRing(t *testing.T) {
 		"one large": {mib, mib / 4, mib / 4, mib / 4},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "two small" {
+				testtier.FullOnly(t)
+			}
 			inCluster(t, 28, node.DefaultConfig(), func(c *cluster) {
 				procs := c.withCapacities(capacities...)
 				keys := c.fillUp(procs[0], 100)
@@ -135,6 +139,9 @@ func TestFullProcessLeaves(t *testing.T) {
 	const mib = 1 << 20
 	for _, others := range []int{2, 3} {
 		t.Run(fmt.Sprint(others, " others"), func(t *testing.T) {
+			if others > 2 {
+				testtier.FullOnly(t)
+			}
 			inCluster(t, 33, node.DefaultConfig(), func(c *cluster) {
 				procs := c.withCapacities(append([]int64{mib / 4}, slices.Repeat([]int64{8 * mib}, others)...)...)
 				for i := range 400 {

@@ -256,6 +256,8 @@ func TestWritesBesideAFastClock(t *testing.T) {
 		for i := range 100 {
 			began := time.Now()
 			r := c.do(procs[1], expiring(fmt.Sprint("key ", i), "value", 24*time.Hour))
+			// Clock.CatchUp sleeps until the newest version is only 450 ms ahead, which takes at most 51 ms.
+			// The rest of the limit is for round trips.
 			if took := time.Since(began); took > 100*time.Millisecond {
 				t.Errorf("a write of %s took %v", r.Owner.Addr, took)
 			}

@@ -45,8 +45,8 @@ func TestDataSurvivesChurn(t *testing.T) {
 	cfg.Grace = 0
 	for seed := range testtier.Pick[uint64](1, 2) {
 		inCluster(t, seed, cfg, func(c *cluster) {
-			procs := c.bootstrap(5, 8)
-			keys := c.putMany(500)
+			procs := c.bootstrap(5, testtier.Pick(2, 8))
+			keys := c.putMany(testtier.Pick(100, 500))
 
 			c.kill(procs[1])
 			c.wantAll(keys)
@@ -87,7 +87,7 @@ func TestDataSurvivesChurn(t *testing.T) {
 
 // Every write that was acknowledged while a server crashed is readable afterward.
 func TestWritesDuringACrash(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testtier.Pick[uint64](2, 5) {
 		inCluster(t, 100+seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(5, 4)
 			var acked [][]byte
@@ -406,8 +406,8 @@ func groupOf(c *cluster, key []byte) []string {
 func TestWholeRingRestart(t *testing.T) {
 	for seed := range testtier.Pick[uint64](1, 3) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
-			procs := c.bootstrap(5, 8)
-			keys := c.putMany(300)
+			procs := c.bootstrap(5, testtier.Pick(4, 8))
+			keys := c.putMany(testtier.Pick(50, 300))
 			c.copies(30*time.Second, keys)
 			for _, p := range procs {
 				c.kill(p)
@@ -449,7 +449,7 @@ func TestWholeRingRestart(t *testing.T) {
 // All servers crash at once, and restart one by one. While the replicas with the newest value are down, no read returns
 // an overwritten value, and no append builds on one.
 func TestWholeRingRestartReadsNothingOld(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testtier.Pick[uint64](1, 5) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(5, 2)
 			keys := c.putMany(200)
@@ -471,9 +471,6 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 			refused := 0
 			for i, p := range procs {
 				back := c.restart(p.id, p.addr, p.store)
-				for _, other := range procs[i+1:] {
-					_ = other
-				}
 				if i == 0 {
 					if err := back.Create(); err != nil {
 						c.t.Fatal(err)
@@ -531,7 +528,7 @@ func TestCrashInAYoungRing(t *testing.T) {
 			c.kill(first)
 			for range 20 {
 				for _, p := range c.all() {
-					for _, key := range keys {
+					for _, key := range keys[:testtier.Pick(len(keys)/10, len(keys))] {
 						r, err := p.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: key})
 						if err == nil && !r.Found {
 							c.t.Fatalf("%q is denied by %s, served by %v for %v", key, p.addr, r.Owner, r.Arc)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -25,7 +26,7 @@ func tombstones(procs []*process) (n int64) {
 // A tombstone is kept for the grace period, and is purged afterward, even if a replica was unreachable for a while.
 func TestTombstonesAreCollected(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.TombstoneGrace = time.Hour
+	cfg.TombstoneGrace = testtier.Pick(10*time.Minute, time.Hour)
 	inCluster(t, 101, cfg, func(c *cluster) {
 		procs := c.bootstrap(5, 1)
 		c.converge(10 * time.Second)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -210,10 +211,11 @@ func TestDropForACache(t *testing.T) {
 
 // "With a write quorum of W, the write survives the simultaneous loss of W-1 servers or disks."
 func TestDropLeavesEnoughReplicas(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
 		writeQuorum, readQuorum int
 		want                    []int // after each failure
-	}{{0, 0, []int{4, 4}}, {3, 0, []int{4, 3}}, {3, 4, []int{4, 4}}, {1, 1, []int{4, 3, 3}}} {
+	}{{0, 0, []int{4, 4}}, {3, 0, []int{4, 3}}, {3, 4, []int{4, 4}}, {1, 1, []int{4, 3, 3}}}
+	for _, c := range testtier.Pick(tests[1:2], tests) {
 		cfg := dropConfig()
 		cfg.Replicas, cfg.WriteQuorum, cfg.ReadQuorum = 5, c.writeQuorum, c.readQuorum
 		inDropRing(t, cfg, nil, func(r *dropRing) {
@@ -289,10 +291,11 @@ func (s slowToFill) Replace(records []node.Record, stored []node.Version) ([]boo
 // A refill can take longer than a cache has room for its tombstones. The elections of the purges must not keep the
 // refill from ending either. The server returns either after its drop, or at once but without its data.
 func TestPurgesContinueDuringTheRefill(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
 		dead    int
 		dropped bool
-	}{{0, true}, {2, true}, {0, false}, {2, false}} {
+	}{{0, true}, {2, true}, {0, false}, {2, false}}
+	for _, c := range testtier.Pick(tests[1:3], tests) {
 		cfg := dropConfig()
 		cfg.BatchRecords = 16
 		inDropRing(t, cfg, func(c *cluster) { c.cache = prefixCache{} }, func(r *dropRing) {

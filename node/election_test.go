@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -93,6 +94,9 @@ func TestTwoDeathsApartCloseNothing(t *testing.T) {
 func TestLeaveWithoutAGap(t *testing.T) {
 	for _, size := range []struct{ ring, leave int }{{3, 1}, {6, 1}, {6, 2}, {6, 3}, {2, 1}, {3, 2}} {
 		t.Run(fmt.Sprintf("%d of %d", size.leave, size.ring), func(t *testing.T) {
+			if size.leave != 2 {
+				testtier.FullOnly(t)
+			}
 			inCluster(t, uint64(310+size.ring), node.DefaultConfig(), func(c *cluster) {
 				procs := c.bootstrap(size.ring, 2)
 				keys := c.putMany(200)

@@ -75,7 +75,7 @@ func TestExpiry(t *testing.T) {
 			if r := c.do(first, put(key, "x", node.IfAbsent)); r.Found || r.Version.Millis() < again.Expires {
 				t.Errorf("create: %+v", r)
 			}
-			time.Sleep(time.Hour)
+			time.Sleep(testtier.Pick(time.Minute, time.Hour))
 			c.wantValue(first, key, "x")
 		}
 	})
@@ -231,7 +231,7 @@ func TestExpiredAreCleanedAlone(t *testing.T) {
 func TestAwayAcrossTheExpiry(t *testing.T) {
 	for _, test := range []struct {
 		grace, away time.Duration
-	}{{0, 24 * time.Hour}, {2 * time.Hour, 50 * time.Minute}, {2 * time.Hour, 10 * time.Hour}} {
+	}{{0, 24 * time.Hour}, {testtier.Pick(12*time.Minute, 2*time.Hour), testtier.Pick(5*time.Minute, 50*time.Minute)}, {2 * time.Hour, 10 * time.Hour}} {
 		if test.away > time.Hour && !testtier.Full() {
 			continue
 		}

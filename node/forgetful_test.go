@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 )
@@ -11,7 +12,7 @@ import (
 // A server that returns with its identity but without its records gets the records at once. The owners do not wait for
 // the former replica, however long Config.Grace is.
 func TestBackWithoutRecords(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range testtier.Pick[uint64](2, 4) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(5, 2)
 			c.converge(30 * time.Second)

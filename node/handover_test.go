@@ -99,8 +99,8 @@ func TestJoinsWithoutAGap(t *testing.T) {
 			c.converge(time.Minute)
 			time.Sleep(time.Minute)
 			c.setFar(procs[0].addr, far)
-			k := c.countOn(counters(16), procs)
-			for range 3 {
+			k := c.countOn(counters(testtier.Pick(4, 16)), procs)
+			for range testtier.Pick(2, 3) {
 				c.join(procs[0], 8)
 				time.Sleep(500 * time.Millisecond)
 			}
@@ -130,7 +130,7 @@ func TestOneRefusalIsNoMajority(t *testing.T) {
 				keys = append(keys, key)
 			}
 		}
-		k := c.countOn(keys[:10], procs)
+		k := c.countOn(keys[:testtier.Pick(3, 10)], procs)
 		time.Sleep(time.Second)
 		i := slices.IndexFunc(procs, func(p *process) bool { return p.addr == group[1].Addr })
 		if _, err := procs[i].Grant(c.t.Context(), node.Member{}, later(1), []ring.Arc{arc}); err != nil {
@@ -150,9 +150,9 @@ func TestOneRefusalIsNoMajority(t *testing.T) {
 func TestStepAside(t *testing.T) {
 	inCluster(t, 602, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(4, 8)
-		c.putMany(500)
+		c.putMany(testtier.Pick(100, 500))
 		c.converge(time.Minute)
-		k := c.countOn(counters(16), procs[:1])
+		k := c.countOn(counters(testtier.Pick(4, 16)), procs[:1])
 		c.clearMoved()
 		for _, p := range procs[1:] {
 			ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
@@ -207,7 +207,7 @@ func TestRelief(t *testing.T) {
 		c.assemble(procs)
 		c.putMany(200)
 		c.converge(time.Minute)
-		k := c.countOn(counters(12), procs)
+		k := c.countOn(counters(testtier.Pick(4, 12)), procs)
 		c.clearMoved()
 		slow := errors.New("slow disk")
 		records := stores[0].Stats().Records
@@ -298,7 +298,7 @@ func (c *cluster) relieved(vnodes int) (procs []*process, stores []*strainedStor
 func TestReliefOneByOne(t *testing.T) {
 	inCluster(t, 605, node.DefaultConfig(), func(c *cluster) {
 		procs, stores := c.relieved(4)
-		k := c.countOn(counters(12), procs)
+		k := c.countOn(counters(testtier.Pick(4, 12)), procs)
 		slow := errors.New("slow disk")
 		for _, s := range stores {
 			s.strain.Store(&slow)

@@ -227,7 +227,7 @@ func TestReturnUnderLoad(t *testing.T) {
 		{name: "replica without its disk", server: 1, empty: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.server != 0 {
+			if test.server != 0 || test.empty {
 				testtier.FullOnly(t)
 			}
 			inBusyRing(t, node.DefaultConfig(), 3, nil, func(r *busyRing) {

@@ -36,7 +36,7 @@ func restartsCheaply(t *testing.T, grace time.Duration, end func(*cluster, *proc
 		procs := c.bootstrap(5, 4)
 		c.converge(30 * time.Second)
 		var records []node.Record
-		for i := range 20_000 {
+		for i := range testtier.Pick(10_000, 20_000) {
 			v := node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: uint64(i + 1)}
 			records = append(records, node.Record{Key: fmt.Append(nil, "key", i), Value: []byte("value"), Version: v})
 		}
@@ -101,7 +101,7 @@ func restartsCheaply(t *testing.T, grace time.Duration, end func(*cluster, *proc
 // A replica that is down is replaced after the time that copying its data would take, and after Config.Grace at the
 // latest.
 func TestGraceEnds(t *testing.T) {
-	for _, test := range []struct {
+	tests := []struct {
 		stored int64
 		most   time.Duration
 		kept   time.Duration // how long the replica stays in its replica sets
@@ -110,7 +110,8 @@ func TestGraceEnds(t *testing.T) {
 		{stored: 480 << 20, most: 2 * time.Minute, kept: time.Minute},
 		{stored: 1 << 40, most: 2 * time.Minute, kept: 2 * time.Minute},
 		{stored: 480 << 20, most: 10 * time.Second, kept: 10 * time.Second},
-	} {
+	}
+	for _, test := range testtier.Pick(tests[3:], tests) {
 		cfg := node.DefaultConfig()
 		cfg.Grace = test.most
 		t.Run(fmt.Sprintf("%d KiB, %v", test.stored>>10, test.most), func(t *testing.T) {

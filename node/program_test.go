@@ -92,6 +92,7 @@ func TestSlowProgramDelaysOnlyItsKey(t *testing.T) {
 		answered.Add(len(ops))
 		owner.ServeAll(r.t.Context(), ops, func(answers []node.Answer) {
 			for _, a := range answers {
+				// A program needs a few round trips. Behind the slow one, it would need a second.
 				if took := time.Since(began); a.Err != nil || a.Index != 2 && took > 100*time.Millisecond {
 					r.t.Errorf("program %d: %v after %v of virtual time", a.Index, a.Err, took)
 				}

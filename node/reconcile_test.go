@@ -264,8 +264,9 @@ func onTheWire(t testing.TB, r node.Record) int {
 // Comparing equal replicas costs one small message in each direction, whatever their size. If a thousand of a million
 // records differ, finding and copying them takes less than three times their own size.
 func TestReconcileCost(t *testing.T) {
+	testtier.FullOnly(t)
 	n, d := 1_000_000, 1000
-	if !testtier.Full() || raced.Enabled {
+	if raced.Enabled {
 		n, d = 100_000, 100
 	}
 	p := newPair(t, n)
@@ -303,7 +304,7 @@ func TestReconcileCost(t *testing.T) {
 // GiveAll, the peer gets exactly the sender's state, including older and missing records, and the sender receives
 // nothing.
 func TestReconcileAnything(t *testing.T) {
-	for seed := range testtier.Pick[uint64](40, 150) {
+	for seed := range testtier.Pick[uint64](15, 150) {
 		rng := rand.New(rand.NewPCG(seed, 8))
 		n := []int{0, 1, 5, 100, 3000}[rng.IntN(5)]
 		p := newPair(t, n)
@@ -348,7 +349,7 @@ func TestReconcileAnything(t *testing.T) {
 // If a comparison fails after any message, the next one continues with the remaining records. Only the records that
 // were in flight are sent twice.
 func TestReconcileGoesOnAfterDeath(t *testing.T) {
-	const n, d = 20_000, 3000
+	n, d := testtier.Pick(8000, 20_000), testtier.Pick(1200, 3000)
 	p := newPair(t, n)
 	p.differ(t, n, d, "newer on both sides")
 	total, deaths := 0, 0

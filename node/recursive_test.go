@@ -85,6 +85,7 @@ func TestRecursiveLookupOfADeadOwner(t *testing.T) {
 		c.kill(procs[0])
 		refs, began := liveRefs(c), time.Now()
 		l := c.recurse(procs[1], refs, id)
+		// A dead server refuses at once, so each hop takes one delay, and no timeout expires.
 		if took := time.Since(began); took > 100*time.Millisecond || len(l.Hops) > 20 {
 			c.t.Errorf("%d hops in %v", len(l.Hops), took)
 		}

@@ -19,7 +19,7 @@ import (
 // A forced election stalls for a random time before it stores its result. Meanwhile the other servers return, and their
 // owners may refill its voters. Whichever history wins, its owners must be able to repair all replicas.
 func TestForcedElectionIsOvertaken(t *testing.T) {
-	for seed := range testtier.Pick[uint64](12, 200) {
+	for seed := range testtier.Pick[uint64](3, 200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			cfg := node.DefaultConfig()

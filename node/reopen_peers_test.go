@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -101,6 +102,9 @@ func TestLonePeerNeedsEveryAnnouncement(t *testing.T) {
 func TestKeysWaitForAnUnfinishedHandoff(t *testing.T) {
 	for _, end := range []string{"return", "operator", "timeout"} {
 		t.Run(end, func(t *testing.T) {
+			if end == "timeout" {
+				testtier.FullOnly(t)
+			}
 			cfg := givingUp(1, true)
 			cfg.ForgetDead = time.Second
 			inCluster(t, 3, cfg, func(c *cluster) {

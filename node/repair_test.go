@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -180,7 +181,7 @@ func TestRepairWithinATag(t *testing.T) {
 			p.SetPlacement(ring.BySlot)
 		}
 		c.assemble(procs)
-		const keys = 20_000
+		keys := testtier.Pick(3000, 20_000)
 		old := node.Version{Time: uint64(time.Now().Add(-time.Hour).UnixMilli()) << 16, Origin: 1}
 		for i, p := range procs {
 			records := make([]node.Record, 0, keys)
@@ -206,7 +207,7 @@ func TestRepairWithinATag(t *testing.T) {
 				}
 				sums[i] = sum[0]
 			}
-			if sums[0].Count != keys || sums[1] != sums[0] || sums[2] != sums[0] {
+			if sums[0].Count != uint64(keys) || sums[1] != sums[0] || sums[2] != sums[0] {
 				return fmt.Errorf("the replicas have %v", sums)
 			}
 			return nil

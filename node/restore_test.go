@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -261,7 +262,7 @@ func TestFoundAnewThroughKills(t *testing.T) {
 	const n = 3
 	for _, all := range []bool{false, true} {
 		reached := true
-		for k := 0; reached; k++ {
+		for k := 0; reached; k += testtier.Pick(5, 1) {
 			t.Run(fmt.Sprintf("all %v, step %d", all, k), func(t *testing.T) {
 				inheritance(t, uint64(k), n, 20, func(hs *heirs) {
 					reached = false

@@ -351,7 +351,7 @@ func TestForgedNotify(t *testing.T) {
 // Two rings that result from a partition merge again, even without gossip.
 func TestPartitionHeals(t *testing.T) {
 	inCluster(t, 8, node.DefaultConfig(), func(c *cluster) {
-		procs := c.bootstrap(10, 2)
+		procs := c.bootstrap(testtier.Pick(6, 10), 2)
 		c.converge(10 * time.Second)
 		cut := func(err error) {
 			for i, a := range procs {

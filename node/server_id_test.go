@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -81,7 +82,8 @@ func (c *cluster) layout() *ring.Layout {
 // Whenever the founders start, they arrive at the IDs that one call of Found gives them. The last founder has a random
 // ID and never replaces it, as in earlier releases.
 func TestFoundersChooseTogether(t *testing.T) {
-	for _, gap := range []time.Duration{0, 70 * time.Millisecond, 3 * time.Second} {
+	gaps := []time.Duration{0, 70 * time.Millisecond, 3 * time.Second}
+	for _, gap := range testtier.Pick(gaps[1:2], gaps) {
 		cfg := node.DefaultConfig()
 		travel(t, 1, cfg, func(ts *travelers) {
 			var all []*traveler
@@ -136,6 +138,9 @@ func TestJoinerLearnsTheRing(t *testing.T) {
 		{"large, with servers down", 60, node.ErrUnreachable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.fault != node.ErrUnreachable {
+				testtier.FullOnly(t)
+			}
 			travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 				members := ts.running(c.servers)
 				layout := ts.layout()
@@ -179,7 +184,7 @@ func TestJoinerGivesUpOnASlowRing(t *testing.T) {
 // Two copies of a data directory with a provisional ID must not become servers that issue the same versions.
 func TestCopiesOfAProvisionalServerDiffer(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
-		original := ts.provisional(0, ts.running(3)[0].addr)
+		original := ts.provisional(0, ts.running(testtier.Pick(1, 3))[0].addr)
 		id := original.id
 		id.Incarnation++
 		twin := ts.add(ts.restart(id, "10.0.1.1:7400", store.NewMemory()), new(logbook), original.joiner.Seeds)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -78,7 +79,7 @@ func (p fillingPeers) List(ctx context.Context, _ ring.Ref, arc ring.Arc, from n
 // neither sends nor lists what it has already copied.
 func TestFillResumes(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		const n = 60_000
+		n := testtier.Pick(30_000, 60_000)
 		f := newFilling(t, n)
 		limit := n / 3
 		f.beforeApply = func(records []node.Record) error {

@@ -86,7 +86,7 @@ func (c *cluster) insist(when string, p *process, op node.Op) node.Result {
 func (c *cluster) write(when string, ttl time.Duration) (keys []*life) {
 	c.t.Helper()
 	procs := c.all()
-	for i := range 12 {
+	for i := range testtier.Pick(4, 12) {
 		key := fmt.Sprint(when, " ", ttl, " ", i)
 		c.insist(when, procs[i%len(procs)], expiring(key, "value", ttl))
 		keys = append(keys, &life{key: key, ends: time.Now().Add(ttl)})
@@ -115,7 +115,7 @@ func TestOneWrongClock(t *testing.T) {
 					}
 				}
 				wrong := procs[1]
-				for _, ahead := range []time.Duration{off, off / 2, off / 100, off / 10000, 0} {
+				for _, ahead := range testtier.Pick([]time.Duration{off, off / 10000, 0}, []time.Duration{off, off / 2, off / 100, off / 10000, 0}) {
 					wrong.ahead.Store(int64(ahead))
 					check(fmt.Sprint(ahead, " ahead"))
 				}

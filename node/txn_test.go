@@ -403,7 +403,7 @@ func TestBank(t *testing.T) {
 			inTaggedCluster(t, seed, 5, func(c *cluster) { c.peers = func(w *wire) node.Peers { return piecemeal{w, b} } }, func(c *cluster, _ []*process) {
 				b.c = c
 				rng := rand.New(rand.NewPCG(seed, 99))
-				for range testtier.Pick(3, 5) {
+				for range testtier.Pick(1, 5) {
 					c.hearAll() // enables near reads
 					b.left.Store(int64(1 + rng.IntN(200)))
 					b.open.Store(4)
