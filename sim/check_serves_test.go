@@ -51,7 +51,7 @@ func TestPartialFaultsInRandomRings(t *testing.T) {
 	if base.Node != node.DefaultConfig() || base.VNodes != 8 || !base.Gossip.On {
 		t.Errorf("the scenario does not have the settings of chordd: %+v", base)
 	}
-	for seed := range testtier.Pick[uint64](3, 40) {
+	for seed := range testtier.Pick[uint64](1, 40) {
 		s := sim.Swarm(base, seed)
 		if _, err := sim.Run(t.Context(), s, sim.Observer{}); err != nil {
 			t.Errorf("%s\n%v", s.Header(), err)

@@ -54,6 +54,7 @@ func TestChurnHasItsOwnChance(t *testing.T) {
 
 // The rates of Poisson churn are what they say, and each kind of event has its own stream.
 func TestPoissonChurn(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 80\nchurn: [{kind: poisson, joins: 0.2, leaves: 0.1, crashes: 0.1}]\n")
 	events, res := eventsOf(t, s)
@@ -96,6 +97,7 @@ func TestChurnFloor(t *testing.T) {
 // Sessions keep the fraction of members that their means say. Whoever is replaced is so by a newcomer on another
 // machine.
 func TestSessionChurn(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 120\nwarmup: 2m\nchurn: [{kind: sessions, on: {mean: 2m}, off: {mean: 1m}, absent: 0.3333, leave: 0.5}]\n")
 	_, res := eventsOf(t, s)
@@ -149,6 +151,7 @@ churn: [{kind: flash-crowd, from: 1m, count: 60, within: 5s, stay: {kind: consta
 
 // Groups fail as a whole.
 func TestGroupChurn(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 60\ngroups: 6\nchurn: [{kind: groups, interval: 1m, until: 9m, off: {kind: constant, mean: 20s}, floor: 20}]\n")
 	events, res := eventsOf(t, s)
@@ -190,7 +193,7 @@ node: {successors: 12}
 churn: [{kind: groups, interval: 15s, share: 0.5}]
 checks: {data: true}
 `)
-	for s.Seed = range uint64(3) {
+	for s.Seed = range testtier.Pick[uint64](1, 3) {
 		gone, _ := eventsOf(t, s, "crash")
 		back, _ := eventsOf(t, s, "restart")
 		if len(back) == 0 || len(back) >= len(gone) {

@@ -32,6 +32,9 @@ func TestCommandsAreServedFairly(t *testing.T) {
 	skipUnderRace(t)
 	for _, op := range []string{sim.OpQueue, sim.OpHash, sim.OpBank} {
 		t.Run(op, func(t *testing.T) {
+			if op != sim.OpQueue {
+				testtier.FullOnly(t)
+			}
 			s := parse(t, `
 nodes: 8
 placement: slot
@@ -42,7 +45,7 @@ heal: 1m
 workload: [{op: `+op+`, clients: 48, keys: 1, from: 5s}]
 checks: {data: true, replies: true}
 `)
-			s.Duration = 5*time.Second + testtier.Pick(2*time.Second, 5*time.Second)
+			s.Duration = 5*time.Second + testtier.Pick(time.Second, 5*time.Second)
 			done := make([]int, s.Nodes)
 			runScenario(t, s, sim.Observer{End: func(op *sim.Operation) {
 				done[op.From]++

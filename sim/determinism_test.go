@@ -69,21 +69,21 @@ func same(t *testing.T, name string, sum, want uint64, steps, wantSteps []sim.St
 
 // TestDeterminism: one seed, one run, whatever suspends the tasks and however many processors there are.
 func TestDeterminism(t *testing.T) {
-	length := testtier.Pick(15*time.Second, time.Minute)
+	nodes, length := testtier.Pick(12, 24), testtier.Pick(15*time.Second, time.Minute)
 	for seed := range testtier.Pick[uint64](1, 2) {
-		want, wantSteps := disturbed(t, 24, seed, length, nil)
+		want, wantSteps := disturbed(t, nodes, seed, length, nil)
 		if len(wantSteps) < testtier.Pick(1_000, 5_000) {
 			t.Errorf("seed %d: %d steps, want a run that is worth the name", seed, len(wantSteps))
 		}
 		for _, kind := range []sim.TaskKind{sim.Coroutines, sim.Goroutines} {
 			for _, procs := range []int{1, 2} {
 				before := runtime.GOMAXPROCS(procs)
-				got, steps := disturbed(t, 24, seed, length, func(o *sim.Options) { o.Tasks = kind })
+				got, steps := disturbed(t, nodes, seed, length, func(o *sim.Options) { o.Tasks = kind })
 				runtime.GOMAXPROCS(before)
 				same(t, fmt.Sprintf("seed %d, task kind %d, %d processors", seed, kind, procs), got, want, steps, wantSteps)
 			}
 		}
-		if other, _ := disturbed(t, 24, seed+100, length, nil); other == want {
+		if other, _ := disturbed(t, nodes, seed+100, length, nil); other == want {
 			t.Errorf("seeds %d and %d have the same checksum", seed, seed+100)
 		}
 	}

@@ -56,7 +56,7 @@ func TestExploreShippedDrills(t *testing.T) {
 	if raced.Enabled {
 		departures = 1
 	}
-	for _, name := range testtier.Pick([]string{"join-before-crash", "join-behind-crash", "join-among-six"}, sim.Drills()) {
+	for _, name := range testtier.Pick([]string{"join-behind-crash"}, sim.Drills()) {
 		for _, d := range grains(t, name) {
 			out := explore(t, d, sim.ExploreOptions{Departures: departures})
 			t.Logf("%s, sections %v: %d schedules, %d states, %d steps in %v", name, d.Sections, out.Schedules, out.States, out.Steps, out.Took)
@@ -72,9 +72,9 @@ func TestExploreShippedDrills(t *testing.T) {
 
 // What an exploration does is the same however many worlds run side by side.
 func TestExploreIsDeterministic(t *testing.T) {
-	for _, d := range grains(t, "join-before-crash") {
+	for _, d := range grains(t, testtier.Pick("join-behind-crash", "join-before-crash")) {
 		var last sim.ExploreStats
-		for _, workers := range []int{1, 2, 3} {
+		for _, workers := range testtier.Pick([]int{1, 3}, []int{1, 2, 3}) {
 			out := explore(t, d, sim.ExploreOptions{Departures: 1, Workers: workers})
 			if last.Schedules > 0 && out.ExploreStats != last {
 				t.Errorf("with %d workers: got %+v, want %+v", workers, out.ExploreStats, last)

@@ -108,6 +108,7 @@ func TestFaultsBeginAndEnd(t *testing.T) {
 
 // Loss and duplication hold while they last; of two at once the one that began last counts.
 func TestLossAndDuplication(t *testing.T) {
+	testtier.FullOnly(t)
 	s := parse(t, `
 nodes: 40
 duration: 40s
@@ -146,6 +147,7 @@ faults:
 
 // Slow processes take longer, by the product of the factors.
 func TestSlowness(t *testing.T) {
+	testtier.FullOnly(t)
 	s := parse(t, `
 nodes: 20
 duration: 40s

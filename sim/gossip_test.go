@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -80,6 +81,7 @@ func TestGossipOfAQuickRestart(t *testing.T) {
 // TestGossipOfAPartition: each side takes the other for dead, hears nothing of it, and everybody hears of everybody
 // when it is over.
 func TestGossipOfAPartition(t *testing.T) {
+	testtier.FullOnly(t)
 	o := sim.DefaultOptions()
 	o.Gossip = sim.DefaultGossip()
 	o.Gossip.On = true

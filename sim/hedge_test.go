@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
@@ -42,6 +43,7 @@ func getThere(t *testing.T, w *sim.World, gets int, but *sim.Host) (took []time.
 // in one case of twenty, and where another process has become slow, a read waits for it hardly longer than for the
 // others; where that is the owner's heir, two others are asked one after the other, once a second.
 func TestHedgedReads(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderQuickRace(t)
 	const mean = 20 * time.Millisecond // one way
 	o := sim.DefaultOptions()

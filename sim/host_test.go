@@ -183,7 +183,7 @@ func TestLeave(t *testing.T) {
 // All replicas of some keys leave at once while messages are lost, so the new owner may never have heard of those keys.
 func TestConcurrentLeaves(t *testing.T) {
 	skipUnderQuickRace(t)
-	for seed := range testtier.Pick[uint64](8, 40) {
+	for seed := range testtier.Pick[uint64](2, 40) {
 		o := sim.DefaultOptions()
 		o.Seed, o.Config.Successors = seed, 4
 		w := newRing(t, 12, o)

@@ -146,7 +146,7 @@ churn:
 // linearizable runs a scenario with some seeds, or those that CHORD_HISTORY_SEEDS names (101-200), and checks the
 // histories.
 func linearizable(t *testing.T, scenario string) {
-	first, last := uint64(1), testtier.Pick[uint64](3, 10)
+	first, last := uint64(1), testtier.Pick[uint64](1, 10)
 	if text := os.Getenv("CHORD_HISTORY_SEEDS"); text != "" {
 		if _, err := fmt.Sscanf(text, "%d-%d", &first, &last); err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -57,6 +58,7 @@ func TestRecursiveLookups(t *testing.T) {
 // TestRecursiveLookupsAmongFaults: where messages get lost and come twice, every lookup ends, and no query multiplies:
 // there are a few more on the way than the nodes that they name.
 func TestRecursiveLookupsAmongFaults(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderQuickRace(t)
 	o := sim.DefaultOptions()
 	o.Seed, o.Loss, o.Duplicate = 3, 0.02, 0.3 // in which no live node is taken for dead at the moment of a lookup

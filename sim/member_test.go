@@ -91,7 +91,7 @@ func TestSlowRefill(t *testing.T) {
 // TestYoungRing: as soon as those who join a ring together are ready, three processes keep each key: any one may die.
 func TestYoungRing(t *testing.T) {
 	skipUnderQuickRace(t)
-	for seed := range testtier.Pick[uint64](10, 50) {
+	for seed := range testtier.Pick[uint64](2, 50) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes, o.Latency = seed, 8, sim.Constant(time.Millisecond)
 		w := newRing(t, 1, o)
@@ -159,7 +159,7 @@ func TestDeathInAYoungRing(t *testing.T) {
 func TestDiskLostTwice(t *testing.T) {
 	skipUnderQuickRace(t)
 	const keys = 100
-	for seed := range testtier.Pick[uint64](5, 20) {
+	for seed := range testtier.Pick[uint64](1, 20) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes, o.Latency, o.Config.Grace = seed, 8, sim.Constant(time.Millisecond), 2*time.Minute
 		w := newRing(t, 5, o)

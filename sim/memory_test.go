@@ -14,11 +14,12 @@ import (
 
 // The estimate is near what a run takes, whatever the shape of the processes.
 func TestEstimateMemory(t *testing.T) {
+	testtier.FullOnly(t)
 	if raced.Enabled {
 		t.Skip("the race detector takes memory too")
 	}
 	shapes := []struct{ nodes, vnodes, successors, candidates int }{{2000, 1, 16, 1}, {2000, 1, 40, 1}, {400, 8, 16, 1}, {2000, 1, 16, 16}}
-	for _, shape := range testtier.Pick(shapes[:1], shapes) {
+	for _, shape := range shapes {
 		s := DefaultScenario()
 		s.Nodes, s.VNodes, s.Node.Successors = shape.nodes, shape.vnodes, shape.successors
 		s.Node.FingerCandidates = shape.candidates

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -124,7 +125,7 @@ func TestDuplicate(t *testing.T) {
 // TestPartition splits a ring in two, which both go on as rings, though only one has a key, and lets it grow together
 // again.
 func TestPartition(t *testing.T) {
-	w := newRing(t, 24, sim.DefaultOptions())
+	w := newRing(t, testtier.Pick(10, 24), sim.DefaultOptions())
 	converge(t, w, time.Minute)
 	a, b := w.Host(0), w.Host(1)
 	for i, h := range w.Hosts() {

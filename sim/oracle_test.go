@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
 )
@@ -41,7 +42,8 @@ func TestOracle(t *testing.T) {
 	o := sim.NewOracle(time.Minute, 4)
 	var b book
 	right, wrong := 0, 0
-	for step := range 3000 {
+	steps := testtier.Pick(600, 3000)
+	for step := range steps {
 		now := time.Duration(step) * time.Second
 		n := ring.Ref{ID: point(), Addr: fmt.Sprint("n", r.IntN(40))}
 		serving := slices.IndexFunc(b, func(e entry) bool { return e.till == stillServes && e.node.ID == n.ID })
@@ -83,7 +85,7 @@ func TestOracle(t *testing.T) {
 			wrong++
 		}
 	}
-	if right < 500 || wrong < 500 {
+	if right < steps/6 || wrong < steps/6 {
 		t.Errorf("%d candidates were right and %d wrong: the test proves less than it says", right, wrong)
 	}
 }

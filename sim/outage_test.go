@@ -166,6 +166,9 @@ func TestOutageOfOneServer(t *testing.T) {
 	}
 	for _, kind := range []string{"pause", "isolated", "mute", "deaf"} {
 		t.Run(kind, func(t *testing.T) {
+			if kind != "pause" {
+				testtier.FullOnly(t)
+			}
 			for seed := range testtier.Pick[uint64](1, seeds) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					if err := outageOf(kind, seed).check(t); err != nil {
@@ -180,8 +183,9 @@ func TestOutageOfOneServer(t *testing.T) {
 // In a ring of nine, a server that returns claims keys of which it has never been a replica. With slow messages, the
 // other servers send it operations before it has found its place. Its refusals must not reach their clients.
 func TestReturnToABusyRing(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
-	for _, seed := range testtier.Pick([]uint64{4}, []uint64{0, 1, 2, 3, 4, 5}) {
+	for seed := range uint64(6) {
 		c := outage{kind: "deaf", servers: 9, gossip: true, seed: seed, slow: true}
 		if cost := c.run(t); cost.err != nil || cost.atReturn > 500*time.Millisecond {
 			t.Errorf("%+v: %v", c, cost)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
@@ -61,7 +62,7 @@ func TestBatchUnderFaults(t *testing.T) {
 	w.Net().SetLoss(0.1)
 	w.Net().SetDuplicate(0.3)
 	done, unknown := 0, 0
-	for round := range 20 {
+	for round := range testtier.Pick(4, 20) {
 		ops := putsOf(40)
 		answers := make([]int, len(ops))
 		for i := range ops {

@@ -29,7 +29,7 @@ func TestPipelinesTakeProductionPaths(t *testing.T) {
 	}
 	taken := map[string]int64{"HeldLocal": 0}
 	var checksums []uint64
-	for _, s.Seed = range testtier.Pick([]uint64{1, 1, 2}, []uint64{1, 1, 2, 3, 4, 5, 6, 7, 8}) {
+	for _, s.Seed = range testtier.Pick([]uint64{1, 1}, []uint64{1, 1, 2, 3, 4, 5, 6, 7, 8}) {
 		var w *sim.World
 		_, err := sim.Run(t.Context(), s, sim.Observer{
 			Start: func(started *sim.World) { w = started },

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
 )
@@ -52,6 +53,7 @@ func TestChorddPresetAndPeerToPeer(t *testing.T) {
 
 // A crashed node is returned until its predecessor's next round, which is half an interval later on average.
 func TestPaperFailuresFollowTheory(t *testing.T) {
+	testtier.FullOnly(t)
 	const nodes, crashes = 60, 0.05
 	for i, interval := range []time.Duration{15 * time.Second, time.Minute} {
 		s := parse(t, fmt.Sprintf(`
@@ -94,6 +96,7 @@ workload: [{op: lookup, rate: 20}]
 
 // In a ring at rest, the preset's traffic does not fall with time, and the workload's lookups are not maintenance.
 func TestPaperMaintenanceIsConstant(t *testing.T) {
+	testtier.FullOnly(t)
 	var rates []float64
 	for _, text := range []string{
 		"duration: 10m",

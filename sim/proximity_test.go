@@ -159,6 +159,7 @@ checks: {ring: true, lookups: true, every: 10s}
 
 // Where gossip tells of everybody, distances change nothing: a lookup asks the owner.
 func TestOneHopIsOneHop(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, s := range []int{1, 16} {
 		o := spaceOptions(1, s)
 		o.Gossip = sim.DefaultGossip()

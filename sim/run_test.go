@@ -89,9 +89,9 @@ func cutFaults(s *sim.Scenario, duration time.Duration) {
 }
 
 // Every shipped scenario runs to its end without a violation. The full tier runs each one a second time on goroutines
-// and requires the same checksum. The quick tier parses all scenarios and runs five.
+// and requires the same checksum. The quick tier parses all scenarios and runs the beginning of four.
 func TestShippedScenarios(t *testing.T) {
-	quick := []string{"first", "standard-faults", "gossip", "crash-during-sync", "commands"}
+	quick := []string{"first", "standard-faults", "gossip", "crash-during-sync"}
 	for _, name := range sim.Shipped() {
 		t.Run(name, func(t *testing.T) {
 			s, err := sim.ReadScenario("shipped:" + name + ".yaml")
@@ -109,6 +109,7 @@ func TestShippedScenarios(t *testing.T) {
 				skipUnderRace(t)
 			}
 			shorten(&s)
+			s.Duration = testtier.Pick(min(s.Duration, s.Warmup+time.Minute), s.Duration)
 			var rows []sim.Row
 			res := runScenario(t, s, sim.Observer{Row: func(r sim.Row) { rows = append(rows, r) }})
 			if !slices.Equal(rows, res.Rows) || len(rows) < int(s.Duration/s.Series) {
@@ -140,6 +141,7 @@ func TestShippedScenarios(t *testing.T) {
 // TestStaleReadsAreCounted: where processes soon go on without those that they miss, each part of a ring that is cut
 // does, and does not read what the other acknowledges. In a ring that is whole, nothing is missed.
 func TestStaleReadsAreCounted(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderQuickRace(t)
 	for cut, faults := range map[bool]string{false: "[]", true: "[{kind: partition, at: 30s, for: 2m, shares: [0.5, 0.5]}]"} {
 		s := parse(t, `
@@ -334,6 +336,7 @@ faults:
 // A lost message is not a death: with one message in twenty lost, lookups find their owners, and processes keep their
 // neighbors.
 func TestLossIsNoDeath(t *testing.T) {
+	testtier.FullOnly(t)
 	s := parse(t, `
 nodes: 100
 duration: 10m
@@ -349,6 +352,7 @@ workload: [{op: lookup, rate: 10}]
 // One process in ten is three times as slow as it was, and two of them among themselves nine times: lookups go round
 // it, or wait for it, but end at the right node.
 func TestSlowIsNoDeath(t *testing.T) {
+	testtier.FullOnly(t)
 	s := parse(t, `
 nodes: 100
 duration: 10m
@@ -446,7 +450,7 @@ func TestSmallRings(t *testing.T) {
 	}
 	for _, gossip := range []bool{false, true} {
 		s.Gossip.On = gossip
-		for seed := range testtier.Pick[uint64](5, 50) {
+		for seed := range testtier.Pick[uint64](2, 50) {
 			s.Seed = seed + 1
 			runScenario(t, s, sim.Observer{})
 		}
@@ -456,6 +460,7 @@ func TestSmallRings(t *testing.T) {
 // TestLostKeysAreNotDenied: a get of a key whose replicas are all gone for good fails; one that finds nothing after a
 // delete does not.
 func TestLostKeysAreNotDenied(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderQuickRace(t)
 	for _, tt := range []struct {
 		name, scenario string

@@ -89,6 +89,7 @@ func saturate(t *testing.T, w *sim.World, hosts []*sim.Host) *writeLoad {
 
 // Busy owners send a batch to only a few of their replicas at once.
 func TestMessagesPerWriteAmongNine(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
 	w := dataCenter(t, 9, 1)
 	load := saturate(t, w, w.Hosts())
@@ -197,8 +198,9 @@ func TestReadinessWithHungPartner(t *testing.T) {
 // The background traffic of a server hardly grows with the ring. Each server checks its readiness every second, as
 // chordd does while it has clients. With -v, the test prints the table in docs/measurements.md.
 func TestBackgroundTraffic(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
-	sizes := testtier.Pick([]int{10}, []int{10, 30, 100})
+	sizes := []int{10, 30, 100}
 	if testtier.Long() {
 		sizes = []int{10, 30, 100, 300, 1000}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -30,6 +31,7 @@ checks: {every: 10s, data: true}
 func TestShrink(t *testing.T) {
 	skipUnderRace(t)
 	s := parse(t, impossible)
+	s.Nodes, s.Duration = testtier.Pick(10, s.Nodes), testtier.Pick(30*time.Second, s.Duration)
 	_, found := sim.Run(t.Context(), s, sim.Observer{})
 	var v *sim.Violation
 	if !errors.As(found, &v) || v.Check != sim.CheckHeal {

@@ -8,9 +8,9 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// The scenarios that expose mutants find nothing in the unmodified code. The quick tier runs one seed of each: the
-// regression seed if the scenario has one.
+// The scenarios that expose mutants find nothing in the unmodified code. Some have a regression seed.
 func TestSituations(t *testing.T) {
+	testtier.FullOnly(t)
 	skipUnderRace(t)
 	found := map[string]uint64{"clocks-ahead": 61, "joins-abreast": 2, "leaving": 4, "sweeps": 3}
 	files, err := filepath.Glob("testdata/mutants/*.yaml")
@@ -26,7 +26,7 @@ func TestSituations(t *testing.T) {
 		if seed, ok := found[s.Name]; ok {
 			seeds = append(seeds, seed)
 		}
-		for _, s.Seed = range testtier.Pick(seeds[len(seeds)-1:], seeds) {
+		for _, s.Seed = range seeds {
 			if _, err := sim.Run(t.Context(), s, sim.Observer{}); err != nil {
 				t.Errorf("%s, seed %d: %v", s.Name, s.Seed, err)
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -28,7 +29,7 @@ func TestSwarm(t *testing.T) {
 	headers := make(map[string]bool)
 	kinds := make(map[string]int)
 	shapes := make(map[[2]int]bool) // servers and virtual nodes
-	const seeds = 300
+	seeds := testtier.Pick(100, 300)
 	for seed := range uint64(seeds) {
 		s := sim.Swarm(base, seed)
 		if err := s.Validate(); err != nil {
@@ -106,6 +107,7 @@ func TestSwarmKeepsCrashesApart(t *testing.T) {
 }
 
 func TestSwarmOfEveryShippedScenario(t *testing.T) {
+	testtier.FullOnly(t)
 	paths, err := filepath.Glob("scenarios/*.yaml")
 	if err != nil || len(paths) == 0 {
 		t.Fatal("found no scenarios:", err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestUncheckedIsNoSuccess: a check that the scenario asks for and that was never active is told by exit code and
@@ -49,6 +50,7 @@ func TestSummaryCountsLostData(t *testing.T) {
 
 // TestSweepOverMoreSeeds: without --out, a sweep over more seeds takes over what an earlier one has run.
 func TestSweepOverMoreSeeds(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	write(t, "small.yaml", small)
 	w := newWorld()
@@ -70,6 +72,7 @@ func TestSweepOverMoreSeeds(t *testing.T) {
 
 // A run that loses a quorum for good names the setting that lets it recover.
 func TestLostQuorumSuggestsRevive(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	write(t, "lost.yaml", `
 nodes: 5

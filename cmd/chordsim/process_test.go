@@ -17,11 +17,13 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/testutil/posix"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
 // TestRunLeavesADirectory runs a scenario as a user would, and again by the command that the first run has left.
 func TestRunLeavesADirectory(t *testing.T) {
+	testtier.FullOnly(t)
 	dir := t.TempDir()
 	t.Chdir(dir)
 	write(t, "small.yaml", small)
@@ -109,7 +111,8 @@ func interrupt(t *testing.T, sig os.Signal, dir, file string, args ...string) st
 }
 
 func TestInterruptedRunLeavesWhatThereIs(t *testing.T) {
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGHUP}
+	for _, sig := range testtier.Pick(signals[:1], signals) {
 		t.Run(sig.String(), func(t *testing.T) { interruptRun(t, sig) })
 	}
 }
@@ -182,6 +185,7 @@ func TestBrokenPromise(t *testing.T) {
 
 // TestWireChangesNothing: a run whose messages pass through protobuf is the same run, and has its bytes counted.
 func TestWireChangesNothing(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	write(t, "small.yaml", small+data)
 	w := newWorld()
@@ -250,9 +254,13 @@ func TestSweepInShards(t *testing.T) {
 }
 
 func TestBench(t *testing.T) {
-	w := newWorld()
+	// The command measures the heap, which in this process could shrink as the memory of earlier tests is freed.
+	out, err := process(t, t.TempDir(), "bench", "--nodes", "300", "--duration", "40s", "-o", "json").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var got benched
-	if err := json.Unmarshal([]byte(w.must(t, cli.ExitOK, "bench", "--nodes", "300", "--duration", "40s", "-o", "json")), &got); err != nil {
+	if err := json.Unmarshal(out, &got); err != nil {
 		t.Fatal(err)
 	}
 	if got.Nodes != 300 || got.Events < 300 || got.EventsPerSecond <= 0 || got.BytesPerNode < 100 || got.MeanHops < 1 || len(got.Checksum) != 16 {

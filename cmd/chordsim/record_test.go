@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 func TestRecord(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	w := newWorld()
 	w.must(t, cli.ExitOK, "run", "classroom", "-o", "json", "--out", "out", "--record")
@@ -29,6 +31,7 @@ func TestRecord(t *testing.T) {
 }
 
 func TestHeadlineOfAPartitionedRun(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	newWorld().must(t, cli.ExitOK, "run", "classroom", "--out", "out", "--set", "faults=[{kind: partition, at: 30s, for: 10s}]")
 	if !strings.Contains(read(t, "out", "report.html"), "the correct owner is the one among the reachable nodes") {

@@ -7,10 +7,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // Reports begin with a sentence and the plots, and list the protocol parameters that were in effect.
 func TestReportsLeadWithTheResult(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	w := newWorld()
 	scaled := []string{"paper", "--nodes", "40", "--duration", "8m"}

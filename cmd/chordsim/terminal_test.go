@@ -8,10 +8,12 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/chordkv/chord/internal/testutil/clitest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestTerminal runs the command lines of TestGolden, and the help of all commands, on a terminal.
 func TestTerminal(t *testing.T) {
+	testtier.FullOnly(t)
 	scripts, err := filepath.Abs("testdata/golden")
 	if err != nil {
 		t.Fatal(err)

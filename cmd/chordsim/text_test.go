@@ -7,10 +7,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // Reports fit 80 columns and show shares as percentages, while the data files keep fractions.
 func TestReportsAreReadable(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Chdir(t.TempDir())
 	write(t, "small.yaml", small+data)
 	w := newWorld()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/sim"
 	"github.com/chordkv/chord/sim/experiment"
 )
@@ -179,6 +180,7 @@ func sameTree(t *testing.T, what, got, want string) {
 // TestSweepIsTheSameInParts: one run, an interrupted one that is resumed, and shards that are merged leave the same
 // bytes.
 func TestSweepIsTheSameInParts(t *testing.T) {
+	testtier.FullOnly(t)
 	s := smallSweep(t)
 	dir := t.TempDir()
 	whole := filepath.Join(dir, "whole")

@@ -185,10 +185,8 @@ func TestExposureEqualsSecondFailure(t *testing.T) {
 
 // TestJoinRangesHold draws other rings than the rehearsal did, with and without a cluster of half the records.
 func TestJoinRangesHold(t *testing.T) {
-	rings := 5
-	if testtier.Full() {
-		rings = 200
-	}
+	testtier.FullOnly(t)
+	const rings = 200
 	clustered := []Segment{{formatPosition(1 << 60), 500_000, 0}, {formatPosition(1<<60 + 1), 500_000, 0}}
 	m := modelOf(t, unzoned(3))
 	added := m.newcomers(2, "")
