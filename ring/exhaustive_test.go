@@ -151,7 +151,7 @@ func TestLossOfTheBase(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if tt.search.n > 5 || tt.search.n == 5 && tt.search.rules == (ton{}) {
+			if tt.search.n > 5 || tt.search.n == 5 && tt.depth > 11 {
 				testtier.FullOnly(t)
 			}
 			t.Parallel()
@@ -232,6 +232,9 @@ func TestMutants(t *testing.T) {
 func TestProgress(t *testing.T) {
 	for _, tt := range []struct{ n, r int }{{5, 1}, {5, 2}, {5, 3}} {
 		t.Run(fmt.Sprintf("n=%d,r=%d", tt.n, tt.r), func(t *testing.T) {
+			if tt.r != 2 {
+				testtier.FullOnly(t)
+			}
 			s := search{n: tt.n, r: tt.r, rules: shipped{}, members: firstMembers(tt.r + 1), f1: true, f2: true, reuse: true, rotate: tt.r > 1}
 			mustHold(t, &s)
 			if err := s.converges(); err != nil {

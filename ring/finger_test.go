@@ -183,7 +183,7 @@ func TestChosenFingers(t *testing.T) {
 		for _, base := range []int{2, 16} {
 			members := randomMembers(rng, n)
 			owner := successorIn(members)
-			for range 20 {
+			for range testtier.Pick(5, 20) {
 				self := members[rng.IntN(n)]
 				s, ideal := NewState(self, 3), NewState(self, 3)
 				for _, s := range []*State{s, ideal} {

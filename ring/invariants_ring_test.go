@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -104,7 +105,7 @@ var allProperties = []ring.Property{
 // checks that each property was often broken and often held.
 func TestCheckRing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
-	const states = 10_000
+	states := testtier.Pick(2000, 10_000)
 	seen := make(map[ring.Property]int)
 	for range states {
 		views, r := randomViews(rng)

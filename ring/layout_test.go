@@ -81,7 +81,8 @@ func TestChosenRingsAreEven(t *testing.T) {
 	if testtier.Long() {
 		seeds = 300
 	}
-	for _, c := range []struct{ servers, zones int }{{3, 1}, {3, 3}, {5, 1}, {5, 5}, {10, 1}, {10, 2}, {10, 5}} {
+	rings := []struct{ servers, zones int }{{3, 1}, {3, 3}, {5, 1}, {5, 5}, {10, 1}, {10, 2}, {10, 5}}
+	for _, c := range testtier.Pick(rings[1:3], rings) {
 		for _, how := range []string{"founded", "joined"} {
 			var worstOwned, worstStored float64
 			var uneven uint64

@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -88,6 +89,7 @@ func (b *batches) increments(members int) func() []string {
 
 // A sorted set has large pages while it only grows, and small ones once its scores change.
 func TestCostOfChangingScores(t *testing.T) {
+	testtier.FullOnly(t)
 	const members, commands = 10_000, 1000
 	b := newBatches()
 	if b.fill(t, members); len(b.records) > members/60 {
@@ -101,6 +103,7 @@ func TestCostOfChangingScores(t *testing.T) {
 
 // A batch that ends when the value is crowded fits in the head, so no page moves to a new key. Its size is predictable.
 func TestCrowdedValueFitsInTheHead(t *testing.T) {
+	testtier.FullOnly(t)
 	b := newBatches()
 	b.sizes.Most = 256 << 10
 	b.fill(t, 10_000)

@@ -125,6 +125,7 @@ func longStream() int {
 }
 
 func TestCostOfStreamAdd(t *testing.T) {
+	testtier.FullOnly(t)
 	const commands = 2000
 	payload := strings.Repeat("x", 50)
 	list, log := newBatches(), newBatches()
@@ -144,7 +145,7 @@ func TestCostOfStreamAdd(t *testing.T) {
 
 // A capped stream with a consumer group stops creating keys, so it leaves no tombstones.
 func TestCappedStreamKeepsItsKeys(t *testing.T) {
-	for _, size := range []int{50, 5000} {
+	for _, size := range testtier.Pick([]int{5000}, []int{50, 5000}) {
 		b, n := newBatches(), 0
 		b.run(t, 1, 1, repeat("xgroup create k g 0 mkstream"))
 		entries := min(1000, 200_000/size)

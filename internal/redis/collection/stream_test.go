@@ -56,7 +56,7 @@ func TestLongOperations(t *testing.T) {
 					f.lossy = rand.New(rand.NewPCG(seed, 7))
 				}
 				want := collection.Of(form, nil, nil, nil, collection.SizesFor(1<<30))
-				for round := range 6 {
+				for round := range testtier.Pick(2, 6) {
 					for want.Len() < 1200 {
 						refill(t, rng, f, form, want)
 					}

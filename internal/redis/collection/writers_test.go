@@ -285,7 +285,7 @@ func TestSeveralClients(t *testing.T) {
 				if seed%2 == 1 {
 					w.bad = 20
 				}
-				w.run(6, 5000)
+				w.run(6, testtier.Pick(2000, 5000))
 			})
 		}
 	}

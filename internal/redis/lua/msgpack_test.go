@@ -1,9 +1,14 @@
 package lua
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
+)
 
 // The default limits have room for a list and a map of 100,000 items each, and for two decoded copies of both.
 func TestLargeMessagePack(t *testing.T) {
+	testtier.FullOnly(t)
 	const source = `
 		local list, map = {}, {}
 		for i = 1, 1e5 do list[i], map[tostring(i)] = i, i end

@@ -257,7 +257,8 @@ func verify(file []byte) (checksummed bool, err error) {
 func TestEveryCutAndChangeIsDetected(t *testing.T) {
 	for _, server := range []string{"redis-6.2", "redis-8.8"} {
 		file := snapshotOf(t, server)
-		for i := range file {
+		stride := testtier.Pick(7, 1) // odd, so that the changed bit takes every position in a byte
+		for i := 0; i < len(file); i += stride {
 			if _, err := verify(file[:i]); !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Fatalf("%s cut to %d bytes: %v", server, i, err)
 			}
