@@ -61,6 +61,6 @@ Redis collections that were renamed, unless you have rewritten them.`,
 			return err
 		},
 	}
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

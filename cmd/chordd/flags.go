@@ -159,8 +159,12 @@ func groupFlags(f *pflag.FlagSet) {
 		"stabilize-interval fix-fingers-interval repair-interval repair-rate scrub-interval hold-data-format")...)
 }
 
-// registerCompletions offers values, files and directories for the flags.
-func registerCompletions(cmd *cobra.Command, flags *pflag.FlagSet) {
+// registerCompletions offers values, files and directories for the flags, if a shell asks for them. Cobra keeps each
+// registered flag in a global table forever, which slows down a test that runs thousands of command lines.
+func (s environment) registerCompletions(cmd *cobra.Command, flags *pflag.FlagSet) {
+	if !slices.Contains(s.args, cobra.ShellCompRequestCmd) && !slices.Contains(s.args, cobra.ShellCompNoDescRequestCmd) {
+		return
+	}
 	flags.VisitAll(func(f *pflag.Flag) {
 		var complete cobra.CompletionFunc = cobra.NoFileCompletions
 		words := strings.Split(f.Value.Type(), "|")

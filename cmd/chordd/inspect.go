@@ -55,7 +55,7 @@ other replicas.`,
 		},
 	}
 	cmd.Flags().VarP(newChoice(&output, "table", "json"), "output", "o", "format")
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }
 

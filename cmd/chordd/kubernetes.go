@@ -100,7 +100,7 @@ The environment variables POD and POD_UID must contain the pod's name and UID.`,
 	f.StringVar(&from.file, flagSecretFile, "", "read the ring's secret from `FILE` instead of from the data directory")
 	f.StringVar(&server, "server", host.DefaultConfig().Listen, "`HOST:PORT` of the pod's server")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait at most")
-	registerCompletions(cmd, f)
+	env.registerCompletions(cmd, f)
 	return cmd
 }
 
@@ -187,7 +187,7 @@ The command exits with code 2 if the Secret lacks that key, or if it is missing 
 		},
 	}
 	cmd.Flags().StringVar(&former, "former-name", "", "fail if the namespace has the volumes of a ring with this `NAME`")
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }
 

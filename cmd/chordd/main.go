@@ -131,7 +131,7 @@ the YAML file given by --config. Flags override the environment, which overrides
 	}
 	root.Flags().SortFlags = false
 	root.Flags().AddFlagSet(s.flags)
-	registerCompletions(root, s.flags)
+	env.registerCompletions(root, s.flags)
 	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newDowngradeCommand(env), newTokenCommand(env), newSecretCommand(env), newAuthorityCommand(env), newVersionCommand(env))
 	root.AddCommand(newPreStopCommand(env), newCreateSecretCommand(env))
 	return root

@@ -85,6 +85,6 @@ keys with "chord import".`,
 		},
 	}
 	cmd.Flags().BoolVar(&damaged, "damaged", false, "restore the readable records of a corrupt backup")
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

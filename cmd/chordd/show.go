@@ -40,7 +40,7 @@ The YAML output is a valid configuration file: chordd config -o yaml > chord.yam
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().VarP(newChoice(&output, "table", "json", "yaml"), "output", "o", "output format")
-	registerCompletions(cmd, cmd.Flags()) // those of s.flags are registered with the root command already
+	env.registerCompletions(cmd, cmd.Flags()) // those of s.flags are registered with the root command already
 	cmd.Flags().AddFlagSet(s.flags)
 	return cmd
 }
@@ -143,6 +143,6 @@ func newVersionCommand(env environment) *cobra.Command {
 		},
 	}
 	cmd.Flags().VarP(newChoice(&output, "text", "json"), "output", "o", "output format")
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

@@ -97,7 +97,7 @@ also pass --ttl, the token needs no login: give it to a program in the CHORD_TOK
 	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
 	f.IntSliceVar(&grant.Databases, "db", nil, "limit the client to Redis database `N` (0 to 31); --read, --write, --all and --read-all then apply within that database. Databases 16 to 31 are those that --resp-single shows as 0 to 15. Can be repeated")
 	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or \"never\" for a token that does not expire. With --for, this flag creates a token that an application can use directly, without \"chord login\"")
-	registerCompletions(cmd, f)
+	env.registerCompletions(cmd, f)
 	return cmd
 }
 
@@ -146,7 +146,7 @@ until the secret is replaced.`,
 		},
 	}
 	from.flags(cmd)
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }
 
@@ -172,6 +172,6 @@ because anyone who has the ring's secret could then impersonate any website.`,
 		},
 	}
 	from.flags(cmd)
-	registerCompletions(cmd, cmd.Flags())
+	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }
