@@ -37,8 +37,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(beChordd) != "" {
 		main()
 	}
-	if signal.Ignored(syscall.SIGHUP) { // by nohup: the processes of the tests are to start without that
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	// nohup ignores SIGHUP, and a script's background job ignores SIGINT. Child processes would inherit that, unless
+	// this process handles the signal.
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
 	}
 	// The parallel tests mostly wait for timers, so more of them can run than there are cores. -parallel overrides this.
 	if err := flag.Set("test.parallel", "6"); err != nil {
