@@ -2,6 +2,7 @@ package door_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"testing"
@@ -59,10 +60,14 @@ func TestAbandonedPipeline(t *testing.T) {
 			c := dial().(*net.TCPConn)
 			say(t, c, "slow\nwrite\n")
 			<-began
-			if err := leave(c); err != nil {
-				t.Error(err)
-			}
+			err := leave(c)
 			close(left)
+			if errors.Is(err, unix.EPERM) {
+				t.Skip("this kernel needs root to filter the packets of a TCP socket")
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			if name == "closed in a partition" { // the server gets the FIN, but no acknowledgment
 				time.Sleep(silence + timeout)
 				_ = c.CloseWrite() // never fails
