@@ -48,6 +48,7 @@ func testRoutineWorkKeepsClientCaches(t *testing.T) {
 	}
 
 	evicting, operator, began := connect(1, 1), client(t, r[2].Addr()), time.Now()
+	written := 0
 	for n := 0; time.Since(began) < duration && !t.Failed(); n++ {
 		for _, w := range workers {
 			job := fmt.Sprint("job", n)
@@ -59,6 +60,7 @@ func testRoutineWorkKeepsClientCaches(t *testing.T) {
 			w.want(":1", "del", job)
 		}
 		evicting.must("set", n, strings.Repeat("v", testtier.Pick(32<<10, 16<<10)))
+		written++
 		if n%int(duration/pace/4) == 0 {
 			if _, err := takeVersions(t, operator, func() {}); err != nil {
 				t.Fatal(err)
@@ -70,7 +72,14 @@ func testRoutineWorkKeepsClientCaches(t *testing.T) {
 		time.Sleep(pace)
 	}
 
-	evicting.want(":0", "exists", 0, 1, 2)
+	// The quick tier writes only twice the cache's size. That forces evictions, but a server that owns few of the keys
+	// may keep even the oldest.
+	if got := evicting.must("dbsize"); got == fmt.Sprint(":", written) {
+		t.Errorf("none of the %d keys was evicted", written)
+	}
+	if testtier.Full() {
+		evicting.want(":0", "exists", 0, 1, 2)
+	}
 	if old, err := r[0].core.Do(t.Context(), node.Op{Kind: node.OpGet, Key: []byte("job0")}); err != nil || !old.Version.IsZero() {
 		t.Errorf("the first tombstone has not been purged: %v, %v", old.Version, err)
 	}
