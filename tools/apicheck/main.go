@@ -30,7 +30,12 @@ type release struct {
 }
 
 var releases = []release{
-	{"133ab21", true}, {"8c8b22b", true}, {"a0ab3395", true}, {"2c016d55", false}, {"ec927ce1", false}, {"271a8bd2", false},
+	{"133ab21", true},
+	{"8c8b22b", true},
+	{"a0ab3395", true},
+	{"2c016d55", false},
+	{"ec927ce1", false},
+	{"271a8bd2", false},
 	{"b9519aa5", false},
 }
 
