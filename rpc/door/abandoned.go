@@ -45,6 +45,10 @@ func (c *conn) checkClient(needed bool) {
 	}
 }
 
+// outlivedClient reports whether the client is gone and its last timeout has passed. The connection must then close,
+// even without any input left. If a partition healed, it would give all new commands a deadline in the past.
+func (c *conn) outlivedClient() bool { return c.abandoned && Expired(c.latest.ctx) }
+
 // awaitAck reports whether the client acknowledges so many bytes within the timeout. Other packets do not count: when a
 // partition heals, the first one may announce that the client closed the connection long ago.
 func (c *conn) awaitAck(written uint64) bool {

@@ -359,7 +359,7 @@ func (c *conn) work() (closes bool) {
 				c.drop(n)
 			}
 			if n := len(c.waiting()); n == 0 || n < c.need {
-				return false
+				return c.outlivedClient()
 			}
 			if ready := c.ready(); !ready || c.dismissed.Load() {
 				return true
@@ -368,7 +368,7 @@ func (c *conn) work() (closes bool) {
 				c.checkClient(c.latest.needsClient)
 				c.renewDeadline(time.Now())
 			}
-			if c.abandoned && Expired(c.latest.ctx) {
+			if c.outlivedClient() {
 				return true
 			}
 			c.beginRun()
@@ -385,7 +385,7 @@ func (c *conn) work() (closes bool) {
 			return true
 		}
 		if taken == 0 && run.Skip == 0 {
-			return false
+			return c.outlivedClient()
 		}
 	}
 }
