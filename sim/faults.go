@@ -17,6 +17,7 @@ type faultState struct {
 	loss       []*override
 	duplicate  []*override
 	late       []*override
+	clocks     []*clockFault
 	ends       []*func() // of all that is under way
 	unbearable int       // faults under way that suspend Checks.Serves
 
@@ -30,6 +31,13 @@ type override struct{ probability float64 }
 type slowness struct {
 	hosts  []*Host
 	factor float64
+}
+
+// clockFault is a set of hosts whose clocks are wrong.
+type clockFault struct {
+	hosts         []*Host
+	began, offset time.Duration
+	drift         float64
 }
 
 // startFaults schedules what goes wrong. Each entry has its own stream of chance.
@@ -311,17 +319,30 @@ func (r *runner) crashHosts(f Fault, hosts []*Host, _ *Rand) func() {
 	}
 }
 
-// setClocks makes clocks wrong; those of all hosts if none is hit. They are right again at the end.
+// setClocks makes the clocks of hosts wrong, or all clocks if there are no hosts. If several faults affect a clock, the
+// one that began last applies.
 func (r *runner) setClocks(f Fault, hosts []*Host, _ *Rand) func() {
 	if len(hosts) == 0 {
 		hosts = slices.Clone(r.w.Hosts())
 	}
-	for _, h := range hosts {
-		h.SetClock(f.Offset, f.Drift)
-	}
+	c := &clockFault{hosts: hosts, began: r.w.Now(), offset: f.Offset, drift: f.Drift}
+	r.faults.clocks = append(r.faults.clocks, c)
+	r.updateClocks(hosts)
 	return func() {
-		for _, h := range hosts {
-			h.SetClock(0, 0)
+		r.faults.clocks = slices.DeleteFunc(r.faults.clocks, func(o *clockFault) bool { return o == c })
+		r.updateClocks(hosts)
+	}
+}
+
+// updateClocks corrects the clocks of hosts, and then applies all current faults in order.
+func (r *runner) updateClocks(hosts []*Host) {
+	for _, h := range hosts {
+		h.SetClock(0, 0)
+	}
+	for _, c := range r.faults.clocks {
+		for _, h := range c.hosts {
+			t := h.trait()
+			t.offset, t.since, t.drift = c.offset, c.began, c.drift
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/sim"
 )
@@ -27,6 +28,27 @@ faults:
 	runScenario(t, s, sim.Observer{Start: func(world *sim.World) { w = world }, Row: func(sim.Row) { got = append(got, w.Host(1).Paused()) }})
 	if want := []bool{true, false, false, true, true, false, true, false}; !slices.Equal(got, want) {
 		t.Errorf("paused after each second: got %v, want %v", got, want)
+	}
+}
+
+// The end of a clock fault leaves the overlapping faults in effect, whether they began before or after it.
+func TestOverlappingClockFaults(t *testing.T) {
+	s := parse(t, `
+nodes: 2
+duration: 6s
+series: 1s
+faults:
+  - {kind: clock, nodes: [1], at: 500ms, for: 4s, offset: 100ms, drift: 0.01}
+  - {kind: clock, nodes: [1], at: 1500ms, for: 1s, offset: -50ms}
+  - {kind: clock, nodes: [1], at: 3500ms, for: 2s, offset: 200ms}
+`)
+	var w *sim.World
+	var got []int64
+	runScenario(t, s, sim.Observer{Start: func(world *sim.World) { w = world }, Row: func(sim.Row) {
+		got = append(got, w.Host(1).Now().Sub(w.Host(0).Now()).Round(time.Millisecond).Milliseconds())
+	}})
+	if want := []int64{105, -50, 125, 200, 200, 0}; !slices.Equal(got, want) {
+		t.Errorf("milliseconds ahead after each second: got %v, want %v", got, want)
 	}
 }
 
