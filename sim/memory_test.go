@@ -2,8 +2,10 @@ package sim
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +19,13 @@ func TestEstimateMemory(t *testing.T) {
 	testtier.FullOnly(t)
 	if raced.Enabled {
 		t.Skip("the race detector takes memory too")
+	}
+	// The heap could shrink as the memory of earlier tests is freed, so the test needs its own process.
+	if alone := "-test.run=^" + t.Name() + "$"; !slices.Contains(os.Args, alone) {
+		if out, err := exec.CommandContext(t.Context(), os.Args[0], alone).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
 	}
 	shapes := []struct{ nodes, vnodes, successors, candidates int }{{2000, 1, 16, 1}, {2000, 1, 40, 1}, {400, 8, 16, 1}, {2000, 1, 16, 16}}
 	for _, shape := range shapes {

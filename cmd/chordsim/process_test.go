@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,8 +51,14 @@ func TestRunLeavesADirectory(t *testing.T) {
 	if want := "chordsim run small.yaml --seed 9 --set network.loss=0.01"; strings.Join(p.Command, " ") != want || !p.Complete || p.Commit == "" {
 		t.Errorf("params.json: %+v, want the command %s", p, want)
 	}
-	if host, err := os.Hostname(); err == nil && len(host) > 3 && strings.Contains(read(t, "first", "params.json"), host) {
-		t.Error("params.json names the host")
+	// No field may describe the machine. A search for the host's name would also find words such as "chord" or "seed".
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(read(t, "first", "params.json")), &fields); err != nil {
+		t.Fatal(err)
+	}
+	const want = "command commit complete files go kind made_by name seed settings version"
+	if got := strings.Join(slices.Sorted(maps.Keys(fields)), " "); got != want {
+		t.Errorf("params.json has the fields %q, want %q", got, want)
 	}
 	again := append(p.Command[1:], "--out", "second", "-q")
 	if out, err := process(t, dir, again...).CombinedOutput(); err != nil || len(out) > 0 {
