@@ -94,6 +94,7 @@ func TestRecallClock(t *testing.T) {
 				if ahead := v.Millis() - time.Now().Add(-back).UnixMilli(); ahead > 450 { // peers reject a version that is 500 ms ahead
 					t.Errorf("the version lies %d ms ahead of the clock", ahead)
 				}
+				// The saved bound is up to 1 s ahead. Clock.CatchUp sleeps until it is 450 ms ahead, which takes at most 551 ms.
 				if took := time.Since(began); back <= 2*time.Second && took > back+600*time.Millisecond {
 					t.Errorf("the first write took %v", took)
 				}

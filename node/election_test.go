@@ -116,7 +116,9 @@ func TestLeaveWithoutAGap(t *testing.T) {
 					longest = max(longest, time.Since(began))
 				}
 				c.t.Logf("the longest put took %v", longest)
-				if longest > 200*time.Millisecond {
+				// A put may wait as for a server that steps aside, and then for the election after the next leave. A wait for
+				// the old owner's writes to time out would take 250 ms.
+				if longest > stepAsideGap-countPause+handoverTrips {
 					t.Errorf("a put took %v", longest)
 				}
 				for range size.leave {

@@ -17,6 +17,26 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
+// Limits on the time between two increments of a counter. They allow for one election. Competing elections have no upper
+// bound, and an orderly handover must not keep clients waiting for them.
+const (
+	countPause = 20 * time.Millisecond // the client's own
+	// earlyRetries covers the pauses before an operation's first four retries: 5 ms each, and up to 25% of jitter.
+	earlyRetries = 25 * time.Millisecond
+	// handoverTrips is an allowance for the round trips of the election and of the operation's five attempts.
+	handoverTrips = 27 * delay
+	// handoverGap is less than Config.MinTimeout, so a client that has waited for any timeout exceeds it.
+	handoverGap = countPause + earlyRetries + handoverTrips
+
+	// rejectionPause is Config.MinTimeout. After a minority has rejected an owner, the owner ignores further rejections
+	// for that long (see owner.Node.Refused), and so may notice late that it has been replaced.
+	rejectionPause = 100 * time.Millisecond
+	// lateRetry is the pause between retries by then: 20 ms, and the jitter.
+	lateRetry = 25 * time.Millisecond
+	// stepAsideGap ends with the round trips to the new owner and to its replicas.
+	stepAsideGap = countPause + rejectionPause + lateRetry + 2*delay
+)
+
 // counts holds the results of clients that each keep incrementing one counter.
 type counts struct {
 	tasks   sync.WaitGroup
@@ -40,7 +60,7 @@ func (c *cluster) countOn(keys []string, ask []*process) *counts {
 				}
 				k.note(key, time.Since(last), err)
 				last = time.Now()
-				time.Sleep(20 * time.Millisecond)
+				time.Sleep(countPause)
 			}
 		})
 	}
@@ -105,7 +125,7 @@ func TestJoinsWithoutAGap(t *testing.T) {
 				time.Sleep(500 * time.Millisecond)
 			}
 			c.converge(5 * time.Minute)
-			c.wantNoGap(k, 100*time.Millisecond+10*far)
+			c.wantNoGap(k, handoverGap+10*far) // ten of the round trips may go to the distant server
 		})
 	}
 }
@@ -141,7 +161,7 @@ func TestOneRefusalIsNoMajority(t *testing.T) {
 			t.Fatal("the newcomer has all already")
 		}
 		c.converge(5 * time.Minute)
-		c.wantNoGap(k, 100*time.Millisecond)
+		c.wantNoGap(k, handoverGap)
 	})
 }
 
@@ -174,7 +194,7 @@ func TestStepAside(t *testing.T) {
 			}
 			c.converge(time.Minute)
 		}
-		c.wantNoGap(k, 150*time.Millisecond) // includes a backoff of 100 ms after a rejection
+		c.wantNoGap(k, stepAsideGap)
 	})
 }
 
@@ -238,7 +258,7 @@ func TestRelief(t *testing.T) {
 		if procs[0].Owned() == 0 {
 			t.Error("it has not taken its places back")
 		}
-		c.wantNoGap(k, 150*time.Millisecond)
+		c.wantNoGap(k, stepAsideGap)
 	})
 }
 
@@ -310,7 +330,7 @@ func TestReliefOneByOne(t *testing.T) {
 			t.Error("more than one of three has stepped aside")
 		}
 		time.Sleep(15 * time.Second)
-		c.wantNoGap(k, 150*time.Millisecond)
+		c.wantNoGap(k, stepAsideGap)
 	})
 }
 

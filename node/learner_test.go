@@ -22,7 +22,10 @@ import (
 const (
 	coldRecordTime = 20 * time.Millisecond
 	writeInterval  = 10 * time.Millisecond
-	shortElection  = 600 * time.Millisecond
+
+	// An election waits up to 500 ms for the old owner (see Owner.ownerTimeout), and then proceeds like any handover.
+	// Copying the 300 cold records would take 6 s.
+	shortElection = 500*time.Millisecond + handoverGap
 )
 
 // busyRing is a ring whose keys all belong to one virtual node, as in a single-shard database.
