@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -84,4 +85,47 @@ func TestAbandonedPipeline(t *testing.T) {
 		cases.Go(func() { t.Run(name, test) }) // t.Parallel would let only one case sleep for each processor
 	}
 	cases.Wait()
+}
+
+// A connection that is abandoned during its last run closes too. Otherwise, it would outlast the partition with a
+// deadline in the past.
+func TestAbandonedDuringLastRun(t *testing.T) {
+	testtier.FullOnly(t)
+	type replySender interface {
+		SendReplies(out []byte, answered bool) (context.Context, bool)
+	}
+	var sender replySender
+	began, left := make(chan struct{}), make(chan struct{})
+	session := &closingLines{closed: make(chan struct{}), lines: lines{map[string]func(context.Context, *door.Run){
+		"slow": func(_ context.Context, r *door.Run) {
+			close(began)
+			<-left
+			time.Sleep(600 * time.Millisecond)
+			r.OwnTimeout = true
+		},
+		"parts": func(_ context.Context, r *door.Run) {
+			r.NeedsClient = true
+			sender.SendReplies([]byte("part\n"), true)
+		},
+	}}}
+	_, dial := serve(t, door.Config{Timeout: time.Second, Open: func(c net.Conn) door.Session {
+		sender = c.(replySender)
+		return session
+	}}, nil)
+	c := dial().(*net.TCPConn)
+	say(t, c, "slow\nparts\n")
+	<-began
+	err := dropPackets(c)
+	close(left)
+	if errors.Is(err, unix.EPERM) {
+		t.Skip("this kernel needs root to filter the packets of a TCP socket")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-session.closed:
+	case <-time.After(time.Minute):
+		t.Fatal("the connection is still open")
+	}
 }
