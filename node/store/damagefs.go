@@ -11,16 +11,23 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/internal/base/platform"
 )
 
 // damageFS is a file system that verifies block checksums itself, in tables that are known to be corrupt. Pebble also
 // detects a corrupt block, but each time it then searches the block for a flipped bit, which costs about 100 ms of CPU
 // time. Until salvage has removed the block, every nearby read, write and digest reads the block again. With damageFS,
 // only the first corrupt read of a table pays for the search.
+//
+// It also reports a bad sector as corruption; see badsector.go.
 type damageFS struct {
 	vfs.FS
 	damaged sync.Map     // set of the file names of corrupt tables
 	count   atomic.Int32 // number of entries in damaged
+
+	badBlocks sync.Map // set of badBlock
+	failures  failures
 }
 
 // note records that the file at path is corrupt.
@@ -40,7 +47,7 @@ func (f *damageFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return file, err
 	}
-	return &table{File: file, fs: f, name: filepath.Base(name)}, nil
+	return &table{File: file, fs: f, dir: f.PathDir(name), name: filepath.Base(name)}, nil
 }
 
 // Remove implements vfs.FS.
@@ -49,6 +56,9 @@ func (f *damageFS) Remove(name string) error {
 	if known {
 		f.count.Add(-1)
 	}
+	for _, block := range f.badBlocksOf(filepath.Base(name)) {
+		f.badBlocks.Delete(block)
+	}
 	return f.FS.Remove(name)
 }
 
@@ -56,6 +66,7 @@ func (f *damageFS) Remove(name string) error {
 type table struct {
 	vfs.File
 	fs   *damageFS
+	dir  string
 	name string
 }
 
@@ -66,6 +77,12 @@ const maxFooter = 64
 // ReadAt implements vfs.File.
 func (t *table) ReadAt(b []byte, offset int64) (n int, err error) {
 	n, err = t.File.ReadAt(b, offset)
+	if err != nil {
+		if platform.IsIOError(err) {
+			n, err = t.reread(b, offset, err)
+		}
+		t.fs.failures.note(err)
+	}
 	if err != nil || t.fs.count.Load() == 0 || n <= maxFooter {
 		return n, err
 	}

@@ -70,3 +70,6 @@ func readCached(f vfs.File, b []byte, offset int64) bool {
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{b}, offset, unix.RWF_NOWAIT)
 	return err == nil && n == len(b)
 }
+
+// dropFromPageCache makes the next read of a file reach the disk, if the file system allows that.
+func dropFromPageCache(f vfs.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }

@@ -38,3 +38,6 @@ type durableDir struct {
 }
 
 func (d durableDir) Sync() error { return platform.SyncDir(d.path) }
+
+// dropFromPageCache is implemented only for Linux.
+func dropFromPageCache(vfs.File) {}

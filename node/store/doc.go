@@ -101,7 +101,8 @@
 //   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.
 //   - pebble_cache.go, cache*.go: the caches.
 //   - pebble_readahead.go: concurrent reads of uncached keys.
-//   - pebble_scrub.go, pebble_lost.go, damagefs.go: finding and recording corruption.
+//   - pebble_scrub.go, pebble_lost.go, damagefs.go, badsector.go, pebble_mismatch.go: finding and recording corruption.
+//   - pebble_deleted.go, pebble_failures.go: noticing deleted files and recurring errors.
 //   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.
 //   - space.go, spacefs.go, pebble_reclaim.go: full disks.
 //   - disksize.go: small disks.

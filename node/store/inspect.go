@@ -155,7 +155,7 @@ func (r *Inspection) readAll(ctx context.Context, p *Pebble, read *atomic.Int64)
 	case !known:
 		r.Tree = "missing or corrupt: it will be rebuilt from the records at the next start"
 	case uint64(root.count.Load()) != sum.Count || root.hash.Load() != sum.Hash:
-		r.Tree = fmt.Sprintf("does not match the records (the tree counts %d): the next scrub will correct it", root.count.Load())
+		r.Tree = fmt.Sprintf("does not match the records (the tree counts %d): the next scrub will mark the affected key ranges for repair", root.count.Load())
 	}
 	return errors.Join(err, failed, closeWalked(it))
 }

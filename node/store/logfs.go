@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,7 +19,8 @@ import (
 // by the stale data in a reused log.
 type logFS struct {
 	vfs.FS
-	open sync.Map // the *logFile of each log that is open for writing, by name
+	open    sync.Map // the *logFile of each log that is open for writing, by name
+	created sync.Map // like open, but a log stays until Pebble removes or reuses it; see lostLogs
 
 	mu       sync.Mutex
 	retiring bool     // see withoutReuse
@@ -50,8 +52,12 @@ func (f *logFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 func (f *logFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.created.Delete(oldname)
 	if !f.retiring {
 		file, err := f.FS.ReuseForWrite(oldname, newname, category)
+		if errors.Is(err, fs.ErrNotExist) { // another program has deleted the obsolete log, and Pebble would panic
+			return f.Create(newname, category)
+		}
 		return f.padded(newname, file, err)
 	}
 	file, err := f.Create(newname, category)
@@ -59,6 +65,12 @@ func (f *logFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCat
 		f.retired = append(f.retired, oldname)
 	}
 	return file, err
+}
+
+// Remove implements vfs.FS.
+func (f *logFS) Remove(name string) error {
+	f.created.Delete(name)
+	return f.FS.Remove(name)
 }
 
 // withoutReuse calls rotate, and meanwhile gives Pebble an empty file whenever it asks to reuse an old log. It deletes
@@ -73,7 +85,9 @@ func (f *logFS) withoutReuse(rotate func() error) error {
 	f.retiring, f.retired = false, nil
 	f.mu.Unlock()
 	for _, name := range retired {
-		err = errors.Join(err, f.Remove(name))
+		if failed := f.Remove(name); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
 	}
 	return err
 }
@@ -89,6 +103,7 @@ func (f *logFS) padded(name string, file vfs.File, err error) (vfs.File, error) 
 	}
 	l := &logFile{File: file, fs: f, name: name, size: info.Size()}
 	f.open.Store(name, l)
+	f.created.Store(name, l)
 	return l, nil
 }
 
@@ -122,6 +137,7 @@ type logFile struct {
 	synced  int64        // the end of the log at the last sync
 	size    int64        // the end of the padding, or of the stale data in a reused file
 	syncs   int
+	checked int64 // the end of the log when isLost last read it
 }
 
 // Write implements io.Writer.

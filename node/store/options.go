@@ -196,18 +196,23 @@ func (p *Pebble) listener() *pebble.EventListener {
 	log := p.opts.Log
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
-			log := log
-			if isCorrupt(err) {
-				log = p.corruptLog // Pebble retries some of its work without a pause
-				if pebble.ExtractDataCorruptionInfo(err) == nil {
-					p.corrupt.Add(1)
-					p.suspects.add(anyTable)
-				}
+			if errors.Is(err, pebble.ErrCancelledCompaction) {
+				return
 			}
-			log.Error().Err(err).Msg("flush or compaction failed")
+			if isCorrupt(err) && pebble.ExtractDataCorruptionInfo(err) == nil {
+				p.corrupt.Add(1)
+				p.suspects.add(anyTable)
+			}
+			p.damage.failures.note(err)
+			p.corruptLog.Error().Err(err).Msg("flush or compaction failed") // Pebble retries some of its work without a pause
+		},
+		ManifestCreated: func(info pebble.ManifestCreateInfo) {
+			if info.Err == nil {
+				p.manifest.Store(&info.Path)
+			}
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
-			if isCorrupt(info.Err) && p.compactions != nil { // offline tools use Pebble's scheduler
+			if (isCorrupt(info.Err) || isFailure(info.Err)) && p.compactions != nil { // offline tools use Pebble's scheduler
 				p.compactions.backOff()
 			}
 		},

@@ -31,6 +31,8 @@ type Pebble struct {
 	syncs  syncs
 	timers sync.Pool // stopped timers of watchDisk
 
+	manifest atomic.Pointer[string] // the path of the current manifest
+
 	compactions *compactions
 	churn       churn
 
@@ -135,7 +137,7 @@ func (p *Pebble) open() error {
 		return err
 	}
 	p.db = db
-	if err := errors.Join(p.removeUningested(), p.space.opened()); err != nil {
+	if err := errors.Join(p.findManifest(), p.removeUningested(), p.space.opened()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {
@@ -151,6 +153,8 @@ func (p *Pebble) open() error {
 	p.helpers.Go(func() { p.maintainTree(ctx) })
 	p.helpers.Go(func() { p.maintainCensus(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
+	p.helpers.Go(func() { p.checkFilesAlways(ctx) })
+	p.helpers.Go(func() { p.scrubAfterMismatches(ctx) })
 	p.helpers.Go(func() { p.reclaimAlways(ctx) })
 	p.helpers.Go(func() { p.sweepAlways(ctx) })
 	p.helpers.Go(func() { p.shrinkAlways(ctx) })

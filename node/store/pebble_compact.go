@@ -79,7 +79,7 @@ func (c *compactions) Done() {
 	c.grant()
 }
 
-// corruptionPause is how long no compaction starts after one has met a corrupt block.
+// corruptionPause is how long no compaction starts after one has met a corrupt block or a disk error.
 const corruptionPause = 250 * time.Millisecond
 
 // backOff pauses compactions. Pebble retries the compaction of a corrupt table of level 0 at once, and on a full disk no

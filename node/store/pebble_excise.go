@@ -28,6 +28,10 @@ const maxCutKeys = 4_000_000
 var errOnlyCopy = errors.New("the table's index or metadata is corrupt, and removing it would discard intact records " +
 	`that have no other replica; start any servers that are down, restore a backup, or give the records up with "chord recover"`)
 
+// errOnlyCopyUnreadable keeps a block that a later read, or a tool for data recovery, may still get from the disk.
+var errOnlyCopyUnreadable = errors.New("the disk cannot read a block whose records have no other replica; " +
+	`start any servers that are down, restore a backup, or give the records up with "chord recover"`)
+
 // keySpan is a range of disk keys. It includes start and excludes end.
 type keySpan struct{ start, end []byte }
 
@@ -161,7 +165,7 @@ func (p *Pebble) invalidateMeta() error {
 
 // keysWithin returns the readable keys of all tables in a range. It fails if a table cannot be cut at the ends of the
 // range. That table becomes a suspect, so the next attempt extends the range over the table's corrupt blocks. If
-// onlyCopy is set, it also fails if the range has intact blocks that cannot be located.
+// onlyCopy is set, it also fails if the range has intact blocks that cannot be located, or a bad sector.
 func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (keys [][]byte, err error) {
 	overlaps := func(info *pebble.SSTableInfo) bool {
 		_, ok := gap.intersect(boundsOf(info))
@@ -173,13 +177,16 @@ func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (ke
 			return fmt.Errorf("read the data next to the corrupt block: %w", err)
 		}
 		within, _ := gap.intersect(t.bounds)
-		_, err := t.scan(within, func(key []byte) error {
+		gaps, err := t.scan(within, func(key []byte) error {
 			if len(keys) == maxCutKeys {
 				return fmt.Errorf("the corruption affects more than %d keys", maxCutKeys)
 			}
 			keys = append(keys, bytes.Clone(key))
 			return nil
 		})
+		if onlyCopy && len(gaps) > 0 && len(p.damage.badBlocksOf(t.name)) > 0 {
+			return errOnlyCopyUnreadable
+		}
 		if err == nil && onlyCopy && t.skippedIntact {
 			return errOnlyCopy
 		}

@@ -37,6 +37,7 @@ func (p *Pebble) maintainTree(ctx context.Context) {
 			err = p.checkpointIfDue()
 		}
 		if err != nil && ctx.Err() == nil {
+			p.damage.failures.note(err)
 			p.opts.Log.Error().Err(err).Msg("hash tree maintenance failed")
 		}
 	}
@@ -94,9 +95,24 @@ type recounted struct {
 //
 // The optional deltas are the records that the leaf is about to get, in order. The leaf is split to make room for them.
 func (p *Pebble) recount(prefix digits, expected ...delta) (recounted, error) {
+	p.tree.recounts.Lock()
+	defer p.tree.recounts.Unlock()
+	found, err := p.recountLocked(prefix, expected)
+	if !errors.Is(err, errMismatch) {
+		return found, err
+	}
+	if err := p.recordMismatch(found); err != nil {
+		return found, err
+	}
+	return p.recountLocked(prefix, expected)
+}
+
+var errMismatch = errors.New("the hash tree does not match the records")
+
+// recountLocked does the work of recount. If no known damage explains a correction, it leaves the leaf as it is, and
+// returns errMismatch.
+func (p *Pebble) recountLocked(prefix digits, expected []delta) (recounted, error) {
 	t := &p.tree
-	t.recounts.Lock()
-	defer t.recounts.Unlock()
 	t.pause()
 	leaf, at := t.root.leaf(site{}, prefix)
 	found := recounted{span: at.span()}
@@ -139,6 +155,9 @@ func (p *Pebble) recount(prefix digits, expected ...delta) (recounted, error) {
 	var entry []byte
 	found.off = delta{prefix: prefix, count: int64(found.sum.Count) - leaf.count.Load(), hash: found.sum.Hash - leaf.hash.Load()}
 	if found.off.count != 0 || found.off.hash != 0 {
+		if len(unsound) == 0 && !p.lost.overlaps(found.span) {
+			return found, errMismatch
+		}
 		t.root.add(site{}, found.off)
 		entry = appendDelta(entry, found.off)
 	}

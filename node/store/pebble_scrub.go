@@ -11,14 +11,13 @@ import (
 type ScrubReport struct {
 	Records int64 // readable records
 	Corrupt int64 // unreadable records
-	// Corrected is the number of hash tree leaves that did not match their records. If no records are corrupt, a mismatch
-	// indicates a bug.
+	// Corrected is the number of hash tree leaves that did not match their records.
 	Corrected int
 }
 
 // Scrub verifies the checksums of all records and checks each hash tree leaf against its records. If a leaf does not
-// match, Scrub corrects the leaf, so that repair detects any difference from other replicas. Reads and writes continue
-// during a scrub.
+// match, Scrub corrects the leaf, and [Pebble.Lost] returns the affected key range until it is refilled. Reads and
+// writes continue during a scrub.
 func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scrub(ctx, 0) }
 
 // scrub is like Scrub, but sleeps after each leaf so that the whole pass takes about the given duration.
@@ -33,7 +32,7 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 		if found.off.count != 0 || found.off.hash != 0 {
 			r.Corrected++
 			p.treeErrors.Add(1)
-			p.opts.Log.Error().Int64("records", found.off.count).Int("corrupt", found.corrupt).Stringer("from", found.span.first).
+			p.corruptLog.Error().Int64("records", found.off.count).Int("corrupt", found.corrupt).Stringer("from", found.span.first).
 				Msg("the disk scrub found that the hash tree did not match the records")
 			// The census shares the tree's journal, so it is probably wrong too.
 			if err := p.discardCensus(); err != nil {
@@ -90,6 +89,7 @@ func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
+			p.damage.failures.note(err)
 			p.opts.Log.Error().Err(err).Msg("the disk scrub failed; it will be retried")
 			delay = min(max(2*delay, time.Second), interval)
 			_ = sleep(ctx, delay)

@@ -56,6 +56,8 @@ type treeState struct {
 	overflowed atomic.Bool // a request was dropped because toRecount was full
 	// due signals that the journal is long enough for a checkpoint.
 	due chan struct{}
+	// mismatched signals that a leaf did not match its records; see recordMismatch.
+	mismatched chan struct{}
 
 	generation uint64 // of the current checkpoint; only one goroutine at a time writes checkpoints
 
@@ -163,6 +165,7 @@ func appendMetaKey(dst []byte, space byte, number uint64) []byte {
 func (p *Pebble) openTree() error {
 	t := &p.tree
 	t.toRecount, t.due = make(chan due, 1024), make(chan struct{}, 1)
+	t.mismatched = make(chan struct{}, 1)
 	t.asked, t.unsure = make(map[site]bool), make(map[site][]damage)
 	t.recent.maxBytes = int(min(max(p.opts.CacheBytes/4, minRecentBytes), maxRecentBytes))
 	format, err := p.readTree()

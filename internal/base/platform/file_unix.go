@@ -67,5 +67,8 @@ func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
+// IsIOError reports whether err means that a device has failed to transfer data.
+func IsIOError(err error) bool { return errors.Is(err, syscall.EIO) }
+
 // IsBrokenPipe reports whether err means that the reader of a pipe has closed it.
 func IsBrokenPipe(err error) bool { return errors.Is(err, syscall.EPIPE) }

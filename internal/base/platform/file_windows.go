@@ -139,6 +139,12 @@ func IsNoSpace(err error) bool {
 	return isAny(err, windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED, syscall.ENOSPC)
 }
 
+// IsIOError also accepts syscall.EIO, which a file system that is written in Go may return.
+func IsIOError(err error) bool {
+	return isAny(err, windows.ERROR_CRC, windows.ERROR_SECTOR_NOT_FOUND, windows.ERROR_READ_FAULT, windows.ERROR_IO_DEVICE,
+		windows.ERROR_DATA_CHECKSUM_ERROR, syscall.EIO)
+}
+
 // IsBrokenPipe also accepts syscall.EPIPE, which a writer that is written in Go may return.
 func IsBrokenPipe(err error) bool {
 	return isAny(err, windows.ERROR_BROKEN_PIPE, windows.ERROR_NO_DATA, windows.ERROR_PIPE_NOT_CONNECTED, syscall.EPIPE)

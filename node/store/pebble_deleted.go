@@ -1,0 +1,134 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Writes and syncs of a deleted file succeed for as long as it is open. A store whose files a cleanup job has deleted
+// would therefore keep acknowledging writes, and lose them at its next start.
+
+const (
+	fileCheckInterval = 2 * time.Second
+	// maxFlushWait keeps a flush that fails forever from ending the checks.
+	maxFlushWait = 30 * time.Second
+)
+
+// checkFilesAlways calls checkFiles until ctx ends or the store is broken.
+func (p *Pebble) checkFilesAlways(ctx context.Context) {
+	for p.usable() == nil {
+		if err := sleep(ctx, fileCheckInterval); err != nil {
+			return
+		}
+		if err := p.checkFiles(ctx); err != nil && ctx.Err() == nil {
+			p.damage.failures.note(err)
+			p.opts.Log.Error().Err(err).Msg("recent writes are only in memory")
+		}
+	}
+}
+
+// checkFiles breaks the store if it could not be opened again. If only logs are lost, their writes are still in the
+// memtables, so a flush makes them durable again. The flush also starts a new log.
+func (p *Pebble) checkFiles(ctx context.Context) error {
+	lost := p.wal.lostLogs(p.dir) // first, because Pebble panics if it cannot create a log in a deleted directory
+	if err := p.checkManifestExists(); err != nil {
+		p.fail(err)
+		return nil
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	err := errors.New("the disk is too full or too busy for a flush")
+	if p.mayFlush() {
+		ctx, cancel := context.WithTimeout(ctx, maxFlushWait)
+		defer cancel()
+		err = p.flush(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("replace the deleted or truncated write-ahead log %s: %w", lost[0], err)
+	}
+	for _, name := range lost {
+		p.wal.created.Delete(name)
+	}
+	p.opts.Log.Error().Strs("files", lost).
+		Msg("another program has deleted or truncated write-ahead logs; their writes were saved from memory; keep cleanup jobs away from the data directory")
+	return nil
+}
+
+// findManifest sets p.manifest, unless Pebble has already reported a new manifest.
+func (p *Pebble) findManifest() error {
+	found, err := pebble.Peek(p.dir, p.fs)
+	if err == nil && found.Exists {
+		p.manifest.CompareAndSwap(nil, &found.ManifestFilename)
+	}
+	return err
+}
+
+// checkManifestExists returns an error if the current manifest is certainly gone, alone or with its directory.
+func (p *Pebble) checkManifestExists() error {
+	path := p.manifest.Load()
+	if path == nil {
+		return nil
+	}
+	_, err := p.fs.Stat(*path)
+	if !errors.Is(err, fs.ErrNotExist) || path != p.manifest.Load() {
+		return nil
+	}
+	gone := *path
+	if _, err := p.fs.Stat(p.dir); errors.Is(err, fs.ErrNotExist) {
+		gone = p.dir
+	}
+	return fmt.Errorf("%s was deleted or moved while it was in use", gone)
+}
+
+// lostLogs returns the logs in dir that another program has deleted or truncated. That includes closed logs, because
+// Pebble does not flush a small memtable when it starts the next log.
+func (f *logFS) lostLogs(dir string) (lost []string) {
+	for _, value := range f.created.Range {
+		l := value.(*logFile)
+		if f.PathJoin(f.PathDir(l.name)) != f.PathJoin(dir) { // it belongs to a backup
+			f.created.Delete(l.name)
+			continue
+		}
+		isLost := l.isLost()
+		if _, needed := f.created.Load(l.name); isLost && needed { // Pebble may have just removed or reused it
+			lost = append(lost, l.name)
+		}
+	}
+	return lost
+}
+
+// isLost reports whether the file with the log's name certainly lacks data that was written to the log.
+func (l *logFile) isLost() bool {
+	written := l.written.Load()
+	info, err := l.fs.Stat(l.name)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if info.Size() < written {
+		return true
+	}
+	if written == l.checked {
+		return false
+	}
+	// A write to an emptied file restores its size, and leaves zeros in place of the first record's header.
+	file, err := l.fs.FS.Open(l.name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	var header [11]byte
+	if _, err := file.ReadAt(header[:], 0); err != nil {
+		return false
+	}
+	if header == [len(header)]byte{} {
+		return true
+	}
+	l.checked = written
+	return false
+}

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"context"
+	"slices"
+)
+
+// The hash tree is written together with the records, so a leaf that does not match them shows that records have
+// vanished or reverted, even if every checksum is right. Merely correcting the leaf would let this replica pass the loss
+// on to the others. Its key range is therefore damaged. A table holds records of many leaves, so the other leaves
+// cannot wait for the periodic scrub.
+
+// overlaps reports whether any part of s may have lost records.
+func (l *lost) overlaps(s span) bool {
+	return slices.ContainsFunc(l.all(), func(k span) bool { return !s.last.Less(k.first) && !k.last.Less(s.first) })
+}
+
+// recordMismatch marks a leaf as damaged, and requests a check of the whole store.
+func (p *Pebble) recordMismatch(leaf recounted) error {
+	p.corrupt.Add(1)
+	p.corruptLog.Error().Int64("records", leaf.off.count).Stringer("from", leaf.span.first).Stringer("to", leaf.span.last).
+		Msg("the records of a key range do not match the hash tree; checking the whole store")
+	err := p.recordLost(leaf.span)
+	p.cache.clear()
+	wake(p.tree.mismatched)
+	return err
+}
+
+// scrubAfterMismatches scrubs at full speed whenever recordMismatch requests it.
+func (p *Pebble) scrubAfterMismatches(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.tree.mismatched:
+		}
+		if _, err := p.Scrub(ctx); err != nil && ctx.Err() == nil {
+			p.damage.failures.note(err)
+			p.opts.Log.Error().Err(err).Msg("the check of the whole store failed; it will be retried")
+			wake(p.tree.mismatched)
+			_ = sleep(ctx, maxSalvageDelay) // the loop handles ctx
+		}
+	}
+}
