@@ -10,6 +10,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/commandcases"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/netcost"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -112,7 +113,7 @@ func (r *distantRing) fresh() *strings.Replacer {
 	return strings.NewReplacer("%", fmt.Sprint(r.names))
 }
 
-// instances returns n commands for a case of keyCases, each with a hash tag of its own, and creates their keys from
+// instances returns n commands for a case of commandcases.Keys, each with a hash tag of its own, and creates their keys from
 // payloads.
 func (r *distantRing) instances(c *redisClient, words []string, n int, payloads map[string]string) (commands [][]string) {
 	var restores [][]string
@@ -153,7 +154,7 @@ func TestRoundTripsOfKeyCommands(t *testing.T) {
 			for _, kind := range strings.Fields("@str @hll @list @set @hash @zset @stream") {
 				payloads[kind] = c.must("DUMP", fixture(c, []string{kind}, 0, nil)[0])
 			}
-			for _, words := range parseCases(keyCases) {
+			for _, words := range parseCases(commandcases.Keys) {
 				r.checkPipeline(fmt.Sprint(way.many, " x ", strings.Join(words, " ")), way.db, func() [][]string {
 					return r.instances(c, words, way.many, payloads)
 				})
@@ -166,7 +167,7 @@ func TestRoundTripsOfKeyCommands(t *testing.T) {
 func TestRoundTripsOfOtherCommands(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		r := startDistantRing(t, "other.txt")
-		for _, words := range parseCases(otherCases) {
+		for _, words := range parseCases(commandcases.Others) {
 			for _, n := range []int{1, 20} {
 				if words[0] == "quit" && n > 1 {
 					continue
