@@ -41,6 +41,7 @@ type tally struct {
 	began, ended time.Time
 	writes       int
 	latencies    []time.Duration // of the pipelines of steady
+	longest      time.Duration   // of those pipelines, from when it was sent
 	errors       int
 	firstError   error
 }
@@ -191,10 +192,12 @@ func (c *clients) steady(ctx context.Context, rate float64) {
 					sleep(ctx, early)
 					began = c.now()
 				}
+				sent := c.now()
 				_ = c.send(ctx, i, &conn, c.draw(i, int(size))) // the tally has the error
-				took := c.now().Sub(began)
+				ended := c.now()
 				c.mu.Lock()
-				c.tally.latencies = append(c.tally.latencies, took)
+				c.tally.latencies = append(c.tally.latencies, ended.Sub(began))
+				c.tally.longest = max(c.tally.longest, ended.Sub(sent))
 				c.mu.Unlock()
 			}
 		})

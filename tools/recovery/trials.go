@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,6 +21,7 @@ var trials = []trial{
 	{"rebuild", "the owner loses its disk, under 200 writes per second", (*bench).rebuild},
 	{"start", "the owner starts after kill -9", (*bench).startAfterKill},
 	{"grow", "the ring grows from three servers to five, under load", (*bench).grow},
+	{"grow-light", "the same under 300 writes per second, three times", (*bench).growLightly},
 	{"rolling", "all servers restart in turn, under load", (*bench).rollingRestart},
 	{"snapshot", "five servers are saved, and restored into three and into one", (*bench).snapshot},
 }
@@ -28,6 +30,7 @@ const (
 	missedWrites = 5000
 	probeWrites  = 512 // end an outage; in an ordinary database, they spread over the key ranges
 	lightRate    = 200 // writes per second during a rebuild
+	growthRate   = 300 // writes per second in grow-light
 	downtime     = 10 * time.Second
 	warmup       = 2 * time.Second
 )
@@ -185,14 +188,35 @@ func (b *bench) startAfterKill(ctx context.Context) error {
 }
 
 func (b *bench) grow(ctx context.Context) error {
-	return b.maintain(ctx, "Growing from three servers to five", func(ctx context.Context, r loadedRing) error {
-		for i := replicas; i < maxServers; i++ {
-			if err := r.startReady(ctx, i); err != nil {
-				return err
-			}
+	return b.maintain(ctx, "Growing from three servers to five", addServers)
+}
+
+func addServers(ctx context.Context, r loadedRing) error {
+	for i := replicas; i < maxServers; i++ {
+		if err := r.startReady(ctx, i); err != nil {
+			return err
 		}
-		return r.awaitSync(ctx)
-	})
+	}
+	return r.awaitSync(ctx)
+}
+
+// growLightly measures the stalls that growth itself causes. It reports a median, because one stall of the disk can
+// determine the longest write of a round.
+func (b *bench) growLightly(ctx context.Context) error {
+	var longest []float64
+	for range 3 {
+		err := b.onRing(ctx, b.data, func(ctx context.Context, r loadedRing) error {
+			t, err := b.underLoad(ctx, r, growthRate, "Growing under a light load", addServers)
+			longest = append(longest, t.longest.Seconds())
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	slices.Sort(longest)
+	b.report(row{title: "  longest write", value: longest[1], unit: "s", floor: atMost(0.7), goal: atMost(0.1), note: fmt.Sprintf("the median of %.2f", longest)})
+	return nil
 }
 
 func (b *bench) rollingRestart(ctx context.Context) error {
@@ -218,20 +242,26 @@ func (b *bench) rollingRestart(ctx context.Context) error {
 // maintain measures a planned change under a sixth of the peak write rate.
 func (b *bench) maintain(ctx context.Context, title string, change func(context.Context, loadedRing) error) error {
 	return b.onRing(ctx, b.data, func(ctx context.Context, r loadedRing) error {
-		r.avoid()
-		r.clients.steady(ctx, r.peak/6)
-		sleep(ctx, warmup)
-		r.clients.lap()
-		if err := change(ctx, r); err != nil {
-			return err
-		}
-		t := r.clients.lap()
-		b.report(row{title: title, value: t.seconds(), unit: "s", note: fmt.Sprintf("%.0f writes/s, p99 %.1f ms", t.rate(), t.p99())})
-		failures := row{title: "  client errors", value: float64(t.errors), floor: atMost(0)}
-		if t.firstError != nil {
-			failures.note = t.firstError.Error()
-		}
-		b.report(failures)
-		return nil
+		_, err := b.underLoad(ctx, r, r.peak/6, title, change)
+		return err
 	})
+}
+
+// underLoad makes a change under a write rate, and reports its duration and the clients' errors.
+func (b *bench) underLoad(ctx context.Context, r loadedRing, rate float64, title string, change func(context.Context, loadedRing) error) (tally, error) {
+	r.avoid()
+	r.clients.steady(ctx, rate)
+	sleep(ctx, warmup)
+	r.clients.lap()
+	if err := change(ctx, r); err != nil {
+		return tally{}, err
+	}
+	t := r.clients.lap()
+	b.report(row{title: title, value: t.seconds(), unit: "s", note: fmt.Sprintf("%.0f writes/s, p99 %.1f ms", t.rate(), t.p99())})
+	failures := row{title: "  client errors", value: float64(t.errors), floor: atMost(0)}
+	if t.firstError != nil {
+		failures.note = t.firstError.Error()
+	}
+	b.report(failures)
+	return t, nil
 }
