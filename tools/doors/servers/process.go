@@ -66,6 +66,9 @@ func (p *Process) Output() string {
 	return text[max(0, len(text)-4096):]
 }
 
+// Log returns all of the process's output.
+func (p *Process) Log() string { return p.output.String() }
+
 // until waits until a newly started process meets a condition.
 func (p *Process) until(condition func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -24,6 +24,24 @@ func redis(program, dir, appendOnly string) (*Process, string, error) {
 	return listening(p, socket, err)
 }
 
+// DurableValkey starts a valkey-server that syncs every write, and returns its loopback address.
+func DurableValkey(dir string, args ...string) (*Process, string, error) {
+	// Valkey cannot choose a free port itself. It exits if another program takes this one first.
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, "", err
+	}
+	l.Close()
+	addr, socket := l.Addr().String(), filepath.Join(dir, "redis.sock")
+	host, port, _ := net.SplitHostPort(addr) // a listener's address is valid
+	p, err := start(dir, "valkey-server", append([]string{
+		"--bind", host, "--port", port, "--unixsocket", socket, "--save", "", "--dir", dir,
+		"--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0",
+	}, args...)...)
+	p, _, err = listening(p, socket, err)
+	return p, addr, err
+}
+
 // Memcached starts a memcached that listens only on a Unix socket in dir, and returns the socket's path.
 func Memcached(dir string) (*Process, string, error) {
 	socket := filepath.Join(dir, "memcached.sock")

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	pipelineBytes = 4_000_000  // of values in a pipeline, unless -depth is set
+	dataBytes     = 32_000_000 // of values that are loaded before a trial
+	loadedKeys    = 5000       // at most
+	// A request that needs no existing key spreads over this many times as many keys.
+	unloadedSpread = 20
+)
+
+// A workload is the requests of a draw.
+type workload struct {
+	request driver
+	setup   driver // creates the keys with one number; nil if the request needs none
+	addrs   []string
+	timeout time.Duration // the default of the protocol
+}
+
+// A dataset describes the keys of a workload.
+type dataset struct {
+	prefix string
+	keys   int
+	value  string
+}
+
+func newDataset(prefix string, size int) dataset {
+	r, value := rand.New(rand.NewPCG(1, 1)), make([]byte, size)
+	for i := range value {
+		value[i] = 'a' + byte(r.IntN(26))
+	}
+	return dataset{prefix, min(loadedKeys, dataBytes/size), string(value)}
+}
+
+// ownKeys returns the number of private keys for each client. It lets a pipeline use different keys.
+func (data dataset) ownKeys(d draw) int {
+	return max(1, data.keys*unloadedSpread/max(d.connections, 200))
+}
+
+// prepare returns the workload of a draw, after creating its keys.
+func prepare(ctx context.Context, r *ring, d draw, data dataset) (w workload, err error) {
+	addrs := r.addrs(d)
+	switch d.protocol {
+	case "redis":
+		w, err = redisWorkload(ctx, addrs[0], d, data)
+	case "memcached":
+		w = memcachedWorkload(d, data)
+	case "go":
+		w = callWorkload(dialGo, goCases, d, data)
+	case "grpc":
+		w = callWorkload(dialGRPC, grpcCases, d, data)
+	}
+	w.addrs = addrs
+	if err != nil || w.setup == nil {
+		return w, err
+	}
+	loader := newCrowd(ctx, w.setup, addrs, 1)
+	defer loader.close()
+	step := max(1, data.keys/25)
+	for loaded := 0; loaded < data.keys; loaded += step {
+		if err := loader.must(ctx, step); err != nil {
+			return w, fmt.Errorf("create the keys: %w", err)
+		}
+	}
+	return w, nil
+}
