@@ -41,7 +41,7 @@ var baseLib = map[string]lua.LGFunction{
 	"getmetatable": func(L *lua.LState) int {
 		switch anyArg(L, 1).Type() {
 		case lua.LTTable, lua.LTString:
-			L.Push(L.GetMetatable(L.Get(1)))
+			L.Push(getMetatable(L, L.Get(1)))
 		default:
 			L.Push(lua.LNil)
 		}
@@ -65,12 +65,9 @@ var baseLib = map[string]lua.LGFunction{
 	},
 	"pcall":    func(L *lua.LState) int { anyArg(L, 1); return protected(L, L.GetTop()-1, nil) },
 	"rawequal": func(L *lua.LState) int { L.Push(lua.LBool(L.RawEqual(anyArg(L, 1), anyArg(L, 2)))); return 1 },
-	"rawget":   func(L *lua.LState) int { L.Push(tableArg(L, 1).RawGet(anyArg(L, 2))); return 1 },
+	"rawget":   func(L *lua.LState) int { L.Push(rawGet(L, tableArg(L, 1), anyArg(L, 2))); return 1 },
 	"rawset": func(L *lua.LState) int {
-		t, key, value := tableArg(L, 1), anyArg(L, 2), anyArg(L, 3)
-		if grow(L, t, key, value) {
-			L.RawSet(t, key, value)
-		}
+		rawSet(L, tableArg(L, 1), anyArg(L, 2), anyArg(L, 3))
 		L.SetTop(1)
 		return 1
 	},
@@ -99,7 +96,7 @@ var baseLib = map[string]lua.LGFunction{
 		if L.GetMetaField(t, "__metatable") != lua.LNil {
 			fail(L, "cannot change a protected metatable")
 		}
-		t.Metatable = meta
+		setMetatable(L, t, meta)
 		L.SetTop(1)
 		return 1
 	},
@@ -118,7 +115,7 @@ var baseLib = map[string]lua.LGFunction{
 		}
 		of(L).work(L, to-from)
 		for i := from; i <= to; i++ {
-			L.Push(t.RawGet(lua.LNumber(i)))
+			L.Push(rawGet(L, t, lua.LNumber(i)))
 		}
 		return to - from + 1
 	},
@@ -131,7 +128,7 @@ var baseLib = map[string]lua.LGFunction{
 
 func nextItem(L *lua.LState) int {
 	i := intArg(L, 2) + 1
-	v := tableArg(L, 1).RawGet(lua.LNumber(i))
+	v := rawGet(L, tableArg(L, 1), lua.LNumber(i))
 	if v == lua.LNil {
 		L.Push(lua.LNil)
 		return 1
@@ -161,7 +158,7 @@ const slotsPerStep = 16
 // after is t.Next, and counts the empty slots between two integer keys as steps. It cannot see those at the end of the
 // array, so only the deadline limits them.
 func after(L *lua.LState, t *lua.LTable, previous lua.LValue) (key, value lua.LValue) {
-	key, value = t.Next(previous)
+	key, value = t.Next(storedKey(L, t, previous))
 	from, _ := previous.(lua.LNumber)
 	to, _ := key.(lua.LNumber)
 	skipped := 0
@@ -169,7 +166,7 @@ func after(L *lua.LState, t *lua.LTable, previous lua.LValue) (key, value lua.LV
 		skipped = int(to - from)
 	}
 	of(L).work(L, skipped/slotsPerStep)
-	return key, value
+	return scriptKey(key), value
 }
 
 func toString(L *lua.LState, v lua.LValue) string {

@@ -106,7 +106,7 @@ func (e *encoder) array(t *lua.LTable, n, depth int) {
 		if i > 0 {
 			e.add(",")
 		}
-		e.value(t.RawGet(lua.LNumber(i+1)), depth+1)
+		e.value(rawGet(e.L, t, lua.LNumber(i+1)), depth+1)
 	}
 	e.add("]")
 }

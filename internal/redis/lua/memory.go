@@ -78,37 +78,55 @@ func metamethod(L *lua.LState, event string, a, b lua.LValue) (result lua.LValue
 	return nil, false
 }
 
-// assign is t[k] = v.
+// maxHandlers is Lua's limit on a chain of __newindex tables.
+const maxHandlers = 100
+
+// assign is t[k] = v. It follows __newindex itself, so that the table which receives the value goes through rawSet.
 func assign(L *lua.LState) int {
-	t, ok := L.Get(1).(*lua.LTable)
-	if !ok {
-		return wrong("index")(L)
+	target, key, value := L.Get(1), L.Get(2), L.Get(3)
+	for range maxHandlers {
+		t, ok := target.(*lua.LTable)
+		if !ok {
+			fail(L, "attempt to index a %s value", target.Type())
+		}
+		target = lua.LNil
+		if t.Metatable != lua.LNil && rawGet(L, t, key) == lua.LNil {
+			checkWritable(L, t)
+			target = L.GetMetaField(t, "__newindex")
+		}
+		if target == lua.LNil {
+			rawSet(L, t, key, value)
+			return 0
+		}
+		if target.Type() == lua.LTFunction {
+			L.Push(target)
+			L.Push(t)
+			L.Push(key)
+			L.Push(value)
+			L.Call(3, 0)
+			return 0
+		}
 	}
-	key, value := L.Get(2), L.Get(3)
-	if grow(L, t, key, value) || t.Metatable != lua.LNil {
-		L.SetTable(t, key, value)
-	}
+	fail(L, "loop in settable")
 	return 0
 }
 
-// grow counts the memory of a write to a table. It returns false if there is nothing to write: nil, where nothing is.
-func grow(L *lua.LState, t *lua.LTable, key, value lua.LValue) bool {
+// rawSet is t[key] = value, without metamethods. It counts the memory of a new key.
+func rawSet(L *lua.LState, t *lua.LTable, key, value lua.LValue) {
 	r := of(L)
-	if _, ok := r.machine.fixed[t]; ok {
-		fail(L, "Attempt to modify a readonly table")
-	}
-	if t.RawGet(key) != lua.LNil {
-		return true
-	}
-	if value == lua.LNil {
-		return false
-	}
-	if n, _ := key.(lua.LNumber); arrayIndex(float64(n)) > 0 {
-		r.take(L, itemBytes*max(1, int(n)-t.MaxN()))
-	} else {
+	checkWritable(L, t)
+	r.sparse.updateProxy(t, key, value)
+	n, _ := key.(lua.LNumber)
+	switch stored := storedKey(L, t, key); {
+	case t.RawGet(stored) != lua.LNil:
+		t.RawSet(stored, value)
+	case value == lua.LNil: // the interpreter would grow the array even for nil
+	case arrayIndex(float64(n)) > 0:
+		addItem(L, t, int(n), value)
+	default:
 		r.take(L, fieldBytes)
+		L.RawSet(t, key, value)
 	}
-	return true
 }
 
 // reserve counts the memory of a table that is about to be built, given its numbers of items and fields.
@@ -117,15 +135,8 @@ func reserve(L *lua.LState) int {
 	return 0
 }
 
-// index counts the memory that a computed key of a table constructor may need, and returns the key.
-func index(L *lua.LState) int {
-	n, _ := L.Get(1).(lua.LNumber)
-	of(L).take(L, itemBytes*arrayIndex(float64(n)))
-	return 1
-}
-
-// arrayIndex returns the position of a key in a table's array, or 0 if the key is stored in a map. The array has a slot
-// for every lower position.
+// arrayIndex returns the position of a key in a table's array, or 0 if the array cannot hold the key. The array has a
+// slot for every lower position.
 func arrayIndex(key float64) int {
 	if key >= 1 && key < float64(lua.MaxArrayIndex) && key == float64(int(key)) {
 		return int(key)
@@ -138,9 +149,14 @@ func arrayIndex(key float64) int {
 func extend(L *lua.LState) int {
 	t, n, values := L.Get(1).(*lua.LTable), int(L.Get(2).(lua.LNumber)), L.GetTop()-2
 	of(L).take(L, itemBytes*values)
+	length := t.MaxN()
 	for i := 1; i <= values; i++ {
+		if t.Metatable != lua.LNil { // an item replaces a sparse key of the same constructor
+			t.RawSetH(sparseKey(n+i), lua.LNil)
+		}
 		t.RawSetInt(n+i, L.Get(2+i))
 	}
+	absorb(L, t, length)
 	L.Push(t)
 	return 1
 }

@@ -273,9 +273,7 @@ func (u *unpacker) fields(n uint64, depth int) lua.LValue {
 		} else if key == lua.LNil {
 			u.L.Error(lua.LString("table index is nil"), 0)
 		}
-		if grow(u.L, t, key, v) {
-			t.RawSet(key, v)
-		}
+		rawSet(u.L, t, key, v)
 	}
 	return t
 }

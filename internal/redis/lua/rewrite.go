@@ -21,7 +21,7 @@ type tooDeep struct{ line int }
 //	a .. b .. c           concat(a, b, c)
 //	t[k] = v              assign(t, k, v)
 //	{1, 2, x = 3}         {[""] = reserve(2, 1), 1, 2, x = 3}, which adds no field, because reserve returns nothing
-//	{[k] = v}             {[index(k)] = v}
+//	{[k] = v}             indexed({[index(k, 0)] = v}), where 0 is the number of items
 //	{1, f()}              extend({1}, 1, f())
 //	function() end        closure(function() end)
 //
@@ -44,7 +44,7 @@ var helpers = map[helper]*lua.LFunction{}
 func init() {
 	for name, f := range map[helper]lua.LGFunction{
 		"concat": concat, "assign": assign, "reserve": reserve, "extend": extend, "closure": closure, "limit": limit,
-		"all": all, "index": index,
+		"all": all, "index": index, "indexed": indexed,
 	} {
 		helpers[name] = &lua.LFunction{IsG: true, GFunction: f}
 	}
@@ -323,6 +323,7 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	fields, items := []*ast.Field{reserved}, 0
 	var rest ast.Expr
 	highest := 0 // of the constant keys
+	var maybeSparse []*ast.Field
 	for i, f := range e.Fields {
 		if f.Key != nil {
 			w.cost.count(f.Key)
@@ -330,9 +331,13 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 		switch key := f.Key.(type) {
 		case nil, *ast.StringExpr:
 		case *ast.NumberExpr:
-			highest = max(highest, constantIndex(key))
+			if n := constantIndex(key); n > alwaysDense {
+				maybeSparse = append(maybeSparse, f)
+			} else {
+				highest = max(highest, n)
+			}
 		default:
-			f.Key = invoke(line, "index", single(w.expr(key)))
+			f.Key, maybeSparse = single(w.expr(key)), append(maybeSparse, f)
 		}
 		f.Value = w.expr(f.Value)
 		if f.Key == nil && i == len(e.Fields)-1 && multiple(f.Value) {
@@ -353,8 +358,15 @@ func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	}
 	reserved.Value = invoke(line, "reserve", count(line, max(items, highest)), count(line, len(fields)-1-items))
 	e.Fields = fields
-	if rest != nil {
-		return invoke(line, "extend", e, count(line, items), rest)
+	for _, f := range maybeSparse {
+		f.Key = invoke(line, "index", f.Key, count(line, items))
 	}
-	return e
+	var built ast.Expr = e
+	if len(maybeSparse) > 0 {
+		built = invoke(line, "indexed", e)
+	}
+	if rest != nil {
+		return invoke(line, "extend", built, count(line, items), rest)
+	}
+	return built
 }

@@ -45,6 +45,8 @@ type run struct {
 	keys, args [][]byte
 	writer     writer // of the script's reply
 
+	sparse sparseTables
+
 	machine *machine
 	command Command
 	stop    func() error  // see Call.Stop

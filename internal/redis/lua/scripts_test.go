@@ -107,6 +107,7 @@ func TestClock(t *testing.T) {
 func TestBounds(t *testing.T) {
 	s := New()
 	s.steps, s.bytes = maxSteps/50, maxBytes/15
+	const lastOfMany = `local t = cmsgpack.unpack('\220\255\255' .. string.rep('\192', 65534) .. '\1') `
 	for _, c := range []struct{ source, want string }{
 		{"while true do end", "too many steps"},
 		{"local function f() return f() end return f()", "too many steps"},
@@ -120,11 +121,11 @@ func TestBounds(t *testing.T) {
 		{"while true do loadstring(string.rep(' ', 1e5)) end", "not enough memory"},
 		{"while true do loadstring('return 1') end", "too many steps"},
 		{"local t, f = {}, function() end for i = 1, 1e9 do t[i] = {i, f, x = i} end", "not enough memory"},
-		{"local t = {} t[6e7] = 1", "not enough memory"},
-		{"return #{[6e7] = 1}", "not enough memory"},
-		{"local i = 6e7 return #{[i] = 1}", "not enough memory"},
-		{"local t = {} t[1e5] = 1 while true do for _ in pairs(t) do end end", "too many steps"},
-		{"local t = {} t[1e5] = 1 while true do cmsgpack.pack(t) end", "too many steps"},
+		{"local t = {} t[6e7] = 1 return #t", ":0"},
+		{"return #{[6e7] = 1}", ":0"},
+		{"local i = 6e7 return #{[i] = 1}", ":0"},
+		{lastOfMany + "while true do for _ in pairs(t) do end end", "too many steps"},
+		{lastOfMany + "while true do cmsgpack.pack(t) end", "too many steps"},
 		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = select(2, pcall(error, s)) end", "not enough memory"},
 		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = select(2, pcall(function() return _G[s] end)) end", "not enough memory"},
 		{"local s, t = string.rep('a', 1e6), {} for i = 1, 100 do t[i] = redis.error_reply(s) end", "not enough memory"},
@@ -132,7 +133,7 @@ func TestBounds(t *testing.T) {
 		{"local function f() return pcall(f) end return f()", "not enough memory"},
 		{"local t = {} t[6e7] = nil return #t", ":0"},
 		{"local t = {} table.insert(t, -1e15, 1)", "too many steps"},
-		{"local t = {} table.insert(t, 2^62, 1)", "not enough memory"},
+		{"local t = {} table.insert(t, 2^62, 1) return #t", ":0"},
 		{"local f while true do local g = f f = function() return g end end", "too many steps"},
 		{"local t = {} for i = 1, 7000 do t[i] = i end local l = {} while true do l = {l, unpack(t)} end", "not enough memory"},
 		{"local function f(...) local l while true do l = {l, ...} end end f(1, 2, 3)", "not enough memory"},
@@ -143,7 +144,7 @@ func TestBounds(t *testing.T) {
 		{"local t = {} for i = 1, 100 do t[i] = t end return cmsgpack.pack(t)", "too many steps"},
 		{`return cmsgpack.unpack('\221\255\255\255\255')`, "Missing bytes"},
 		{`return cmsgpack.unpack('\221\255\255\255\255' .. string.rep('\144', 1e5))`, "not enough memory"},
-		{`return cmsgpack.unpack('\129\206\3\255\255\255\1')`, "not enough memory"},
+		{`return cmsgpack.unpack('\129\206\3\255\255\255\1')[2^26 - 1]`, ":1"},
 		{`return cmsgpack.unpack(string.rep('\145', 1e6))`, "stack overflow"},
 		{`return cmsgpack.unpack(string.rep('\1', 1e6))`, "too many return values"},
 		{"local s = string.rep('a', 1e6) return struct.pack(string.rep('s', 200), " + strings.Repeat("s, ", 100) + "s)", "not enough memory"},
@@ -202,7 +203,7 @@ func TestDeadline(t *testing.T) {
 	s := New()
 	s.steps = min(1<<50, math.MaxInt)
 	const (
-		holes = "local t = {} t[1e5] = 1 t[1e5] = nil "
+		holes = `local t = cmsgpack.unpack('\220\255\255' .. string.rep('\192', 65535)) `
 		long  = "local a = string.rep('1', 1e6) local b = a .. '1' "
 		many  = long + "local t = {} for i = 1, 7000 do t[i] = i % 2 == 0 and a or b end "
 	)

@@ -1,7 +1,6 @@
 package lua
 
 import (
-	"math"
 	"math/bits"
 	"sort"
 	"strings"
@@ -16,7 +15,7 @@ var tableLib = map[string]lua.LGFunction{
 		t := tableArg(L, 1)
 		of(L).work(L, t.MaxN())
 		t.ForEach(func(key, _ lua.LValue) {
-			if n, ok := key.(lua.LNumber); ok && n > highest {
+			if n, ok := scriptKey(key).(lua.LNumber); ok && n > highest {
 				highest = n
 			}
 		})
@@ -33,13 +32,17 @@ var tableLib = map[string]lua.LGFunction{
 			t.Insert(end, L.Get(2))
 		case 3:
 			at := intArg(L, 2)
-			beyond := int64(at) - int64(end)
-			r.take(L, int(min(itemBytes*max(1, beyond), math.MaxInt)))
-			r.work(L, int(max(0, -beyond)/32))
+			if at > end {
+				rawSet(L, t, lua.LNumber(at), L.Get(3))
+				return 0
+			}
+			r.take(L, itemBytes)
+			r.work(L, int((int64(end)-int64(at))/32))
 			t.Insert(at, L.Get(3))
 		default:
 			fail(L, "wrong number of arguments to 'insert'")
 		}
+		absorb(L, t, end-1)
 		return 0
 	},
 	"remove": func(L *lua.LState) int {
@@ -59,10 +62,14 @@ var tableLib = map[string]lua.LGFunction{
 // writable is the first argument, if a script may write to it.
 func writable(L *lua.LState) *lua.LTable {
 	t := tableArg(L, 1)
+	checkWritable(L, t)
+	return t
+}
+
+func checkWritable(L *lua.LState, t *lua.LTable) {
 	if _, ok := of(L).machine.fixed[t]; ok {
 		readOnly(L)
 	}
-	return t
 }
 
 func joined(L *lua.LState) int {
@@ -76,9 +83,9 @@ func joined(L *lua.LState) int {
 	r := of(L)
 	var b strings.Builder
 	for i := from; i <= to; i++ {
-		s, ok := str(t.RawGet(lua.LNumber(i)))
+		s, ok := str(rawGet(L, t, lua.LNumber(i)))
 		if !ok {
-			fail(L, "invalid value (%s) at index %d in table for 'concat'", t.RawGet(lua.LNumber(i)).Type(), i)
+			fail(L, "invalid value (%s) at index %d in table for 'concat'", rawGet(L, t, lua.LNumber(i)).Type(), i)
 		}
 		if i == to {
 			separator = ""
