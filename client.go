@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -26,7 +27,7 @@ import (
 // never applies a write twice.
 type Client struct {
 	ring  *rpc.Client
-	locks *lockQueues // a pointer keeps Client comparable, as it was released
+	locks *lock.Queues // a pointer keeps Client comparable, as it was released
 }
 
 // Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,
@@ -67,7 +68,7 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{ring: c, locks: new(lockQueues)}, nil
+	return &Client{ring: c, locks: new(lock.Queues)}, nil
 }
 
 // Close cancels the operations in flight and closes all connections.

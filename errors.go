@@ -1,14 +1,11 @@
 package chord
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -44,21 +41,14 @@ var (
 	ErrStranger = access.ErrStranger
 )
 
-// unavailable lists the causes of ErrUnavailable.
-var unavailable = []error{
-	node.ErrConsistency, node.ErrKeysClosed, node.ErrMinority, node.ErrNoRoute, node.ErrNotOwner, node.ErrSuperseded,
-	node.ErrNotReady, node.ErrNoNode, node.ErrUnreachable, context.DeadlineExceeded,
-}
-
 // classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its
 // causes, and its text except for internal keys.
 func classify(err error) error {
 	err = hideInternalKeys(err)
-	is := func(target error) bool { return errors.Is(err, target) }
-	if err == nil || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrStranger) {
-		return err
+	if err == nil {
+		return nil
 	}
-	if slices.ContainsFunc(unavailable, is) {
+	if clienterr.Unavailable(err) {
 		return &classifiedError{err, ErrUnavailable}
 	}
 	var c *node.ConditionError
@@ -66,14 +56,6 @@ func classify(err error) error {
 		return &classifiedError{err, ErrWrongType}
 	}
 	return err
-}
-
-// combine is like errors.Join, but keeps the text on one line.
-func combine(first, second error) error {
-	if first == nil || second == nil {
-		return cmp.Or(first, second)
-	}
-	return fmt.Errorf("%w: %w", first, second)
 }
 
 // classifiedError is an error that also matches a sentinel of this package.

@@ -3,6 +3,8 @@ package chord
 import (
 	"context"
 	"errors"
+
+	"github.com/chordkv/chord/internal/clienterr"
 )
 
 // Lead waits until no other program leads under the key, and then calls f as the leader. When f returns, Lead steps
@@ -20,13 +22,13 @@ func (c *Client) Lead(ctx context.Context, key string, f func(ctx context.Contex
 	}
 	defer func() {
 		if lost := l.Unlock(); errors.Is(lost, ErrDeposed) { // after another error, the lease expires by itself
-			err = combine(lost, err)
+			err = clienterr.Combine(lost, err)
 		}
 	}()
 	term, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
-	return f(term, l.fence)
+	defer context.AfterFunc(l.Context(), func() { cancel(context.Cause(l.Context())) })()
+	return f(term, l.Fence())
 }
 
 // Fenced returns a condition for [Client.Txn]: fence must be the current fencing token of the lock or election with the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
+	"github.com/chordkv/chord/internal/lock"
 )
 
 // A member's lease is a key with a TTL. The key is created before the member's ID appears in any other key, and a
@@ -29,7 +30,7 @@ var (
 
 // acquireLease creates the lease key.
 func (m *member) acquireLease(ctx context.Context) error {
-	m.validUntil.Store(new(leaseDeadline(m.lease)))
+	m.validUntil.Store(new(lock.LeaseDeadline(m.lease)))
 	return m.store.Put(ctx, m.leaseKey(m.id), []byte(m.addr), ExpireIn(m.lease), inReserve)
 }
 
@@ -38,7 +39,7 @@ func (m *member) renewLease() {
 	expiry := time.AfterFunc(time.Until(*m.validUntil.Load()), func() { m.end(errLeaseLate) })
 	defer expiry.Stop()
 	for pause := m.lease / 5; sleep(m.ctx, pause); {
-		until := leaseDeadline(m.lease)
+		until := lock.LeaseDeadline(m.lease)
 		err := m.store.Touch(m.ctx, m.leaseKey(m.id), m.lease)
 		switch {
 		case err == nil:

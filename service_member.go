@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
+	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/node"
 )
 
@@ -258,7 +259,7 @@ func (m *member) shard(index int) *Shard {
 // so that the next membership can inherit its shards. If cleanUp fails, the lease expires and another member removes
 // the row.
 func (m *member) cleanUp(rejoining bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), lock.ReleaseTimeout)
 	defer cancel()
 	if err := m.store.Delete(ctx, m.leaseKey(m.id)); err == nil && !rejoining {
 		_ = m.updateTable(ctx, func(t *shardtable.Table) bool { return t.Remove(m.id) })

@@ -1,0 +1,2 @@
+// Package clienterr classifies and combines the errors of a ring's client, for package chord and for its lock.
+package clienterr
