@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestTwoCommands types the commands of docs/deployment.md: the first one on a machine, and what that prints on others.
+// TestTwoCommands starts a server on one machine, and types the command that it prints on the others.
 // Then clients read and write, from one more machine, by the port of nodes and by those of Redis and memcached, and
 // nobody in between sees a key, a value or a token.
 func TestTwoCommands(t *testing.T) {
