@@ -84,7 +84,7 @@ func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 				t.Fatalf("--%s has the new type %s", f.Name, f.Value.Type())
 			}
 			env := map[string]string{cli.EnvName(program, f.Name): value}
-			if f.Name == "help" {
+			if f.Name == "help" || f.Name == "prefix" && c.Name() != "watch" { // see TestPrefixIgnoresEnvironment
 				return
 			}
 			err := cli.SetFromEnv(program, c.Flags(), func(name string) (string, bool) { v, ok := env[name]; return v, ok })

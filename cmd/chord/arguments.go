@@ -101,9 +101,14 @@ func isStdout(path string) bool {
 	return slices.Contains([]string{"/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, path)
 }
 
+func addLiteralFlag(cmd *cobra.Command, on *bool) {
+	cmd.Flags().BoolVar(on, "literal", false, `take values exactly as given, even "-" and those that start with "@" or a backslash`)
+}
+
 // readValue reads the VALUE argument: "-" is stdin, @FILE a file, and a leading \@ or \- stands for itself.
-func (a *app) readValue(arg string) ([]byte, error) {
+func (a *app) readValue(arg string, literal bool) ([]byte, error) {
 	switch {
+	case literal:
 	case arg == "-":
 		return readAll(a.stdin, "standard input", defaultMaxRead)
 	case strings.HasPrefix(arg, "@"):

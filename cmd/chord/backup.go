@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,8 +19,8 @@ import (
 
 func newBackup(a *app) *cobra.Command {
 	var (
-		all  bool
-		wait time.Duration
+		all, strict bool
+		wait        time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
@@ -35,7 +36,7 @@ the backup to another machine, then delete DIR.
 
 If the server is catching up after a restart or a pause, the command waits up to a minute for it to
 finish. If the server is still behind after that minute, the backup is taken anyway and the
-command prints a warning.
+command prints a warning. With --strict, it also exits with code 1, and leaves the backup in DIR.
 
 To verify a backup, run "chordd inspect DIR". To restore a backup into a new data directory
 named NEW, run "chordd restore DIR NEW".
@@ -47,8 +48,8 @@ the servers.
 To save the whole ring to one file instead, use "chord snapshot save".
 
 See https://github.com/chordkv/chord/blob/main/docs/server-backups.md`,
-		Example: `  chord backup /var/lib/chord/backup/monday
-  chord backup /var/lib/chord/backup/monday --all`,
+		Example: `  chord backup /var/lib/chord/backup/monday --strict
+  chord backup /var/lib/chord/backup/monday --all --strict`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -60,12 +61,13 @@ See https://github.com/chordkv/chord/blob/main/docs/server-backups.md`,
 				return cli.Usagef("--wait must be positive, but is %v", wait)
 			}
 			if all {
-				return a.backupAll(cmd.Context(), args[0], wait)
+				return a.backupAll(cmd.Context(), args[0], wait, strict)
 			}
-			return a.backup(cmd.Context(), args[0], wait)
+			return a.backup(cmd.Context(), args[0], wait, strict)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "back up every server in the ring")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if a backup is not up to date")
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "timeout for each server's backup")
 	return cmd
 }
@@ -78,7 +80,7 @@ type backupJSON struct {
 }
 
 // backup has the process at --server back itself up.
-func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error {
+func (a *app) backup(ctx context.Context, dir string, wait time.Duration, strict bool) error {
 	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
 		done, err := call(ctx, c, "backup", wait, c.Backup, &chordv1.BackupRequest{Dir: dir})
 		if err != nil {
@@ -88,19 +90,26 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 		if a.globals.admin != "" {
 			addr = a.globals.admin
 		}
+		var stale error
+		if strict && done.GetWarning() != "" {
+			stale = &cli.Failure{
+				Exit: cli.ExitOther, Code: "STALE", Retryable: true,
+				Message: fmt.Sprintf("the backup of %s in %s is not up to date", addr, dir),
+			}
+		}
 		if a.JSON() {
-			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()})
+			return cmp.Or(stale, a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()}))
 		}
 		if warning := done.GetWarning(); warning != "" { // also with --quiet
 			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt Redis collections (hashes, lists, sets, sorted sets and streams), so take another backup when the ring is healthy.\n", addr, warning)
 		}
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
-		return nil
+		return stale
 	})
 }
 
 // backupAll has every process of the ring back itself up. One that fails does not keep the others from it.
-func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration) error {
+func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration, strict bool) error {
 	addrs, silent, err := a.processes(ctx)
 	if err != nil {
 		return err
@@ -113,12 +122,15 @@ func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration) err
 	for _, addr := range addrs {
 		one := *a
 		one.globals.servers = []string{addr}
-		if err := one.backup(ctx, path.Join(dir, strings.ReplaceAll(addr, ":", "_")), wait); err != nil {
+		if err := one.backup(ctx, path.Join(dir, strings.ReplaceAll(addr, ":", "_")), wait, strict); err != nil {
 			miss(err)
 		}
 	}
 	for _, addr := range slices.Sorted(maps.Keys(silent)) {
 		miss(silent[addr])
+	}
+	if missing > 0 && strict {
+		return fmt.Errorf("%d of %d servers have no up-to-date backup", missing, len(addrs)+len(silent))
 	}
 	if missing > 0 {
 		return fmt.Errorf("%d of %d servers were not backed up", missing, len(addrs)+len(silent))

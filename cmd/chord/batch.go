@@ -24,7 +24,7 @@ failed keys have the same kind of error, the command exits with that error's cod
 differ, it exits with code 1.`
 
 func newMGet(a *app) *cobra.Command {
-	var formatName string
+	var in batchInput
 	cmd := &cobra.Command{
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
@@ -44,18 +44,18 @@ object also has an "expires" field. If the read failed, the fields are "key" and
 value that is not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
-  cut -f1 pairs.tsv | chord mget -`,
+  chord keys -0 jobs/ | chord mget -0 -`,
 		Args: batchArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpGet}, args, formatName)
+			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpGet}, args, in)
 		},
 	}
-	addKeysFormat(cmd, &formatName)
+	in.addKeyFlags(cmd)
 	return cmd
 }
 
 func newMDel(a *app) *cobra.Command {
-	var formatName string
+	var in batchInput
 	cmd := &cobra.Command{
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
@@ -72,15 +72,15 @@ If the delete failed, the fields are "key" and "error".`,
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
 		Args: batchArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpDelete}, args, formatName)
+			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpDelete}, args, in)
 		},
 	}
-	addKeysFormat(cmd, &formatName)
+	in.addKeyFlags(cmd)
 	return cmd
 }
 
 func newMPut(a *app) *cobra.Command {
-	var formatName string
+	var in batchInput
 	var ttl ttlFlag
 	cmd := &cobra.Command{
 		Use:   "mput KEY=VALUE...|-",
@@ -104,10 +104,10 @@ If the write failed, the fields are "key" and "error".`,
 			if err := ttl.apply(&op); err != nil {
 				return err
 			}
-			return a.runBatch(cmd.Context(), op, args, formatName)
+			return a.runBatch(cmd.Context(), op, args, in)
 		},
 	}
-	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `format of standard input, as for "chord import"`)
+	cmd.Flags().StringVar(&in.format, "format", string(format.Auto), `format of standard input, as for "chord import"`)
 	ttl.add(cmd, " (default: the TTL given in the input, or forever if there is none)")
 	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), func(name string) bool {
 		return isKeys(name) || name == string(format.RDB)
@@ -117,8 +117,15 @@ If the write failed, the fields are "key" and "error".`,
 
 func isKeys(formatName string) bool { return formatName == string(format.Keys) }
 
-func addKeysFormat(cmd *cobra.Command, formatName *string) {
-	cmd.Flags().StringVar(formatName, "format", string(format.Keys), "format of standard input: keys, json or tsv")
+// batchInput describes a batch's standard input.
+type batchInput struct {
+	format string
+	null   bool // keys end with a NUL instead of a newline
+}
+
+func (in *batchInput) addKeyFlags(cmd *cobra.Command) {
+	addNullFlag(cmd, &in.null)
+	cmd.Flags().StringVar(&in.format, "format", string(format.Keys), "format of standard input: keys, json or tsv")
 	cli.CompleteWith(cmd, "format", "keys", "json", "tsv")
 }
 
@@ -139,12 +146,19 @@ const (
 )
 
 // runBatch applies an operation to many keys, a bounded number at a time, because standard input may not fit in memory.
-func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatName string) error {
-	if err := checkBatchFormat(op.Kind, formatName); err != nil {
+func (a *app) runBatch(ctx context.Context, op node.Op, args []string, in batchInput) error {
+	if err := checkBatchFormat(op.Kind, in.format); err != nil {
 		return err
 	}
+	fromStdin := slices.Equal(args, []string{"-"})
+	switch {
+	case in.null && !fromStdin:
+		return cli.Usagef(`-0 reads standard input, so the only argument must be "-"`)
+	case in.null && !isKeys(in.format):
+		return cli.Usagef("-0 and --format cannot be used together")
+	}
 	var pairs []format.Pair // of the command line, all of which is checked before anything is sent
-	if args[0] != "-" {
+	if !fromStdin {
 		for _, arg := range args {
 			p, err := format.Pair{Key: []byte(arg)}, error(nil)
 			if op.Kind == node.OpPut {
@@ -165,9 +179,11 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatNam
 	}
 	defer c.Close()
 	op.Level = a.globals.level
-	m := &batch{a: a, c: c, op: op, leftOut: make(map[string]int64)}
-	if args[0] == "-" {
-		err = m.addInput(ctx, format.Name(formatName), limitsOf(hello))
+	m := &batch{a: a, c: c, op: op, name: a.command, mayBeEscaped: !in.null && isKeys(in.format), leftOut: make(map[string]int64)}
+	if in.null {
+		err = m.addNullKeys(ctx, limitsOf(hello))
+	} else if fromStdin {
+		err = m.addInput(ctx, format.Name(in.format), limitsOf(hello))
 	}
 	for _, p := range pairs {
 		err = errors.Join(err, m.add(ctx, p))
@@ -204,6 +220,10 @@ type batch struct {
 	a  *app
 	c  client
 	op node.Op // without its key and value
+
+	name         string // of the command
+	mayBeEscaped bool   // the keys may be lines of "chord keys"
+	absentHint   string
 
 	ops      []node.Op // of the page
 	bytes    int       // that it has
@@ -275,8 +295,8 @@ func (m *batch) flush(ctx context.Context) error {
 	}
 	for i, answer := range answers {
 		r, err := answer.Result, answer.Err
-		if err == nil && m.a.JSON() {
-			r, err = chunk.Whole(ctx, m.c, m.ops[i].Key, r) // one at a time: many may not fit into memory
+		if err == nil {
+			r, err = m.whole(ctx, m.ops[i].Key, r) // one at a time: many may not fit into memory
 		}
 		if err := m.show(m.ops[i].Key, r, err); err != nil {
 			return err
@@ -284,6 +304,14 @@ func (m *batch) flush(ctx context.Context) error {
 	}
 	m.ops, m.bytes = m.ops[:0], 0
 	return nil
+}
+
+// whole adds the elements of a large collection to a result, if the output can show them.
+func (m *batch) whole(ctx context.Context, key []byte, r node.Result) (node.Result, error) {
+	if !m.a.JSON() {
+		return r, nil
+	}
+	return chunk.Whole(ctx, m.c, key, r)
 }
 
 // batchJSON is a line of the output with -o json.
@@ -310,7 +338,7 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 	case err != nil || m.op.Kind != node.OpGet:
 	case r.Manifest:
 		err = &cli.Failure{
-			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: the value is stored in blocks (chunked), so mget cannot print it", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
+			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: the value is stored in blocks (chunked), so %s cannot print it", format.QuoteKey(key), m.name), Hint: `Read it with "chord get".`,
 		}
 	case r.Form != node.Plain && !m.a.JSON():
 		err = notPlain(key, r.Form)
@@ -320,6 +348,9 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 		m.fail(failure)
 	} else if !r.Found && m.op.Kind != node.OpPut {
 		m.absent++
+		if m.mayBeEscaped && m.absentHint == "" {
+			m.absentHint = escapeHint(key)
+		}
 	}
 	if err == nil && r.Replaced != nil {
 		m.left++
@@ -379,17 +410,19 @@ func (m *batch) outcome() error {
 		m.a.Note("The output omits the TTL of %s. Use -o json to keep TTLs.", cli.Plural(m.expiring, "key"))
 	}
 	m.a.noteLeftOut(m.leftOut)
-	name := map[node.Kind]string{node.OpGet: "mget", node.OpPut: "mput", node.OpDelete: "mdel"}[m.op.Kind]
+	if m.absentHint != "" {
+		m.a.Note("%s", m.absentHint)
+	}
 	switch {
 	case m.failed > 0:
 		f := *m.worst
-		f.Message = fmt.Sprintf("%s: %s of %s failed", name, cli.GroupDigits(m.failed), cli.Plural(m.keys, "key"))
+		f.Message = fmt.Sprintf("%s: %s of %s failed", m.name, cli.GroupDigits(m.failed), cli.Plural(m.keys, "key"))
 		f.Err = nil // what is said of the addresses of one operation does not hold for all
 		return &f
 	case m.absent > 0 && !m.a.JSON():
 		return &cli.Failure{
 			Exit: cli.ExitNotFound, Code: "NOT_FOUND", Err: errNotFound,
-			Message: fmt.Sprintf("%s: %s of %s not found", name, cli.GroupDigits(m.absent), cli.Plural(m.keys, "key")),
+			Message: fmt.Sprintf("%s: %s of %s not found", m.name, cli.GroupDigits(m.absent), cli.Plural(m.keys, "key")),
 		}
 	case m.absent > 0:
 		return errSilent{cli.ExitNotFound} // each has been said to be

@@ -101,6 +101,7 @@ func (a *app) showWritten(r node.Result) {
 func newCas(a *app) *cobra.Command {
 	var key keyFlags
 	var ttl ttlFlag
+	var literal bool
 	cmd := &cobra.Command{
 		Use:   "cas KEY OLD NEW",
 		Short: "Replace a value if it still equals OLD",
@@ -117,12 +118,12 @@ compare versions instead of values, use "chord put --if-version".`,
 			if err != nil {
 				return err
 			}
-			if rest[0] == "-" && rest[1] == "-" {
+			if rest[0] == "-" && rest[1] == "-" && !literal {
 				return cli.Usagef("OLD and NEW cannot both be standard input")
 			}
 			var values [2][]byte
 			for i := range values {
-				if values[i], err = a.readValue(rest[i]); err != nil {
+				if values[i], err = a.readValue(rest[i], literal); err != nil {
 					return fmt.Errorf("cas %s: %w", format.QuoteKey(k), err)
 				}
 			}
@@ -135,6 +136,7 @@ compare versions instead of values, use "chord put --if-version".`,
 	}
 	key.add(cmd)
 	ttl.add(cmd, keepsExpiry)
+	addLiteralFlag(cmd, &literal)
 	return cmd
 }
 
@@ -250,6 +252,7 @@ func newPrepend(a *app) *cobra.Command {
 func newExtend(a *app, kind node.Kind, short, example string) *cobra.Command {
 	var key keyFlags
 	var ttl ttlFlag
+	var literal bool
 	cmd := &cobra.Command{
 		Use:   kind.String() + " KEY VALUE|-|@FILE",
 		Short: short,
@@ -264,7 +267,7 @@ If a response is lost, chord retries the request. The change is still applied on
 			if err != nil {
 				return err
 			}
-			v, err := a.readValue(rest[0])
+			v, err := a.readValue(rest[0], literal)
 			if err != nil {
 				return fmt.Errorf("%v %s: %w", kind, format.QuoteKey(k), err)
 			}
@@ -279,6 +282,7 @@ If a response is lost, chord retries the request. The change is still applied on
 	}
 	key.add(cmd)
 	ttl.add(cmd, keepsExpiry)
+	addLiteralFlag(cmd, &literal)
 	return cmd
 }
 

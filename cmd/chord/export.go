@@ -32,6 +32,7 @@ type exportFlags struct {
 	resume     bool
 	force      bool
 	checkpoint string
+	prefix     string
 
 	skipUnavailable bool
 	setAside        bool
@@ -53,6 +54,9 @@ export is not atomic: it may or may not reflect writes made while it runs.
 
 The format is tsv if FILE ends in .tsv, rdb if it ends in .rdb, and json otherwise. A suffix such as a
 date may follow the extension. --format overrides this. "chord import" reads all three.
+
+With --prefix, the export covers only the keys that start with that literal prefix, in one database.
+It is database 0 unless --db names another.
 
 The export fails at a key range that has no quorum. With --skip-unavailable, it continues, lists the
 skipped ranges at the end, and exits with code 1. With --set-aside, it exports the records that one
@@ -82,6 +86,7 @@ FILE.checkpoint every second, so --resume can continue an interrupted export. If
 device, chord writes to it directly.`,
 		Example: `  chord export dump.jsonl
   chord export dump.tsv
+  chord export users.jsonl --prefix users/
   chord export dump.rdb --single-shard
   chord export | gzip > dump.jsonl.gz
   chord export dump.jsonl --resume`,
@@ -97,6 +102,7 @@ device, chord writes to it directly.`,
 			if err := f.checkRDB(cmd.Flags().Changed, a.LookupEnv); err != nil {
 				return err
 			}
+			a.globals.dbNamed = a.globals.dbNamed || f.prefix != ""
 			if isStdout(path) {
 				path = "-"
 			}
@@ -108,6 +114,8 @@ device, chord writes to it directly.`,
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.format, "format", string(format.Auto), "output format: auto, json, tsv or rdb")
+	fl.StringVar(&f.prefix, "prefix", "", "export only the keys that start with this `text`")
+	cli.CommandLineOnly(cmd, "prefix")
 	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted export from its checkpoint file")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
@@ -171,7 +179,7 @@ func (a *app) openSource(ctx context.Context, f exportFlags, skipped *[]ring.Arc
 }
 
 func (a *app) export(ctx context.Context, path string, f exportFlags) error {
-	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format)}}
+	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format), Prefix: []byte(f.prefix)}}
 	c, hello, err := a.openSource(ctx, f, &x.state.Skipped.Unavailable)
 	if err != nil {
 		return err // before a file is made for nothing
@@ -199,7 +207,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	})
 	bar := a.startProgress("export", "keys", x.gauge)
 	start := time.Now()
-	err = x.run(ctx, c)
+	err = x.run(ctx, a.narrowed(c, f))
 	if saved := x.save(); !errors.Is(err, saved) { // the first failure to write is that of all later attempts too
 		err = errors.Join(err, saved)
 	}
@@ -213,6 +221,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 		a.suggestSkipping(err, f)
 		return err
 	}
+	a.notePattern(x.state.Prefix, x.state.Keys)
 	a.noteExpiring(x.state.Format, x.expiring)
 	if x.flagged > 0 && x.state.Format != format.JSON {
 		a.Note("The file omits the memcached flags of %s. Use --format json to keep them.", cli.Plural(x.flagged, "key"))
@@ -239,6 +248,9 @@ func (x *exporter) incomplete() error {
 	}
 	if s.Oversized > 0 {
 		parts = append(parts, cli.Plural(s.Oversized, "collection")+" larger than 256 MiB")
+	}
+	for _, key := range s.CorruptChunked {
+		parts = append(parts, fmt.Sprintf("the corrupt chunked value %q", key))
 	}
 	if len(s.Corrupt) > 0 {
 		list := []byte(cli.Plural(int64(len(s.Corrupt)), "corrupt collection") + ":")
@@ -317,10 +329,12 @@ func (x *exporter) run(ctx context.Context, c client) error {
 		if x.leavesOut(&r) {
 			return nil
 		}
-		there, err := wholeRecord(ctx, c, &r)
+		there, err := x.complete(ctx, c, &r)
 		switch skipped := &x.state.Skipped; {
 		case errors.Is(err, collection.ErrTooMuch):
 			skipped.Oversized++
+		case errors.Is(err, node.ErrCorrupt) && r.Form == node.Plain:
+			skipped.CorruptChunked = append(skipped.CorruptChunked, bytes.Clone(r.Key))
 		case errors.Is(err, node.ErrCorrupt):
 			skipped.Corrupt = append(skipped.Corrupt, bytes.Clone(r.Key))
 		case err != nil || !there:
@@ -369,20 +383,15 @@ func (x *exporter) add(r node.Record) error {
 	if x.state.Database != nil {
 		_, p.Key = format.SplitKey(p.Key)
 	}
-	x.line = x.state.Format.AppendLine(x.line[:0], p)
-	if x.terminal && x.state.Format == format.JSON { // TSV is always escaped
-		x.line = cli.EscapeJSON(x.line)
-	}
 	if r.Expires != 0 {
 		x.expiring++
 	}
 	if r.Flags != 0 {
 		x.flagged++
 	}
-	if _, err := x.out.Write(x.line); err != nil {
+	if err := x.write(p); err != nil {
 		return err
 	}
-	x.state.Offset += int64(len(x.line))
 	x.pass(&r)
 	x.state.Keys++
 	x.added++
@@ -391,6 +400,18 @@ func (x *exporter) add(r node.Record) error {
 		x.saved = time.Now()
 		return x.save()
 	}
+	return nil
+}
+
+func (x *exporter) write(p format.Pair) error {
+	x.line = x.state.Format.AppendLine(x.line[:0], p)
+	if x.terminal && x.state.Format == format.JSON { // TSV is always escaped
+		x.line = cli.EscapeJSON(x.line)
+	}
+	if _, err := x.out.Write(x.line); err != nil {
+		return err
+	}
+	x.state.Offset += int64(len(x.line))
 	return nil
 }
 

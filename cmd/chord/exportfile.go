@@ -29,7 +29,8 @@ type exportCheckpoint struct {
 	Force   bool        `json:"force"`             // a FILE that is there may be replaced
 	Cluster string      `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
 
-	Database *int   `json:"db,omitempty"`        // the only one to export; nil for all
+	Database *int   `json:"db,omitempty"` // the only one to export; nil for all
+	Prefix   []byte `json:"prefix,omitempty"`
 	SetAside string `json:"set_aside,omitempty"` // the server whose set-aside records are exported
 
 	Skipped exportSkipped `json:"skipped,omitzero"` // up to LastKey, so that a resumed export still reports them
@@ -42,6 +43,8 @@ type exportSkipped struct {
 	Oversized   int64      `json:"oversized,omitempty"`   // collections larger than format.MaxCollection
 	Corrupt     [][]byte   `json:"corrupt,omitempty"`     // keys of collections that cannot be read
 	Unavailable []ring.Arc `json:"unavailable,omitempty"` // key ranges without a quorum
+
+	CorruptChunked [][]byte `json:"corrupt_chunked,omitempty"` // keys; only an export of a prefix verifies blocks
 }
 
 // openFile opens or makes what becomes FILE when it is whole, cut to where the checkpoint says that it is complete.
@@ -88,9 +91,12 @@ func (x *exporter) check(f exportFlags, hello rpc.Hello) error {
 	part := x.to + outfile.PartSuffix
 	if f.resume {
 		db, setAside := x.state.Database, x.state.SetAside
-		x.state.Database, x.state.SetAside = nil, ""
+		x.state.Database, x.state.SetAside, x.state.Prefix = nil, "", nil
 		if err := loadCheckpoint(x.path, &x.state); err != nil {
 			return err
+		}
+		if string(x.state.Prefix) != f.prefix {
+			return cli.Usagef("export: cannot resume, because --prefix differs from the interrupted export (according to the checkpoint file %s)", x.path).WithHint("Use the same flags, or start over with --force.")
 		}
 		if was := x.state.Database; db != nil && (was == nil || *was != *db) {
 			return cli.Usagef("export: cannot resume, because --db differs from the interrupted export (according to the checkpoint file %s)", x.path).WithHint("Use the same flags, or start over with --force.")

@@ -45,6 +45,8 @@ func (f *exportFlags) checkRDB(changed func(flag string) bool, lookupEnv func(st
 		return cli.Usagef("--resume and --checkpoint cannot be used with the rdb format")
 	case given("single-shard") && changed("db"):
 		return cli.Usagef("--single-shard and --db cannot be used together")
+	case isRDB && f.singleShard && f.prefix != "" && !changed("db"):
+		return cli.Usagef("--prefix covers one database, so it needs --db instead of --single-shard")
 	case !known:
 		return cli.Usagef(`--listpacks must be "portable", "old" or "new", but is %q`, f.listpacks)
 	}
@@ -65,6 +67,7 @@ func (a *app) exportRDB(ctx context.Context, path string, f exportFlags) error {
 		return err
 	}
 	defer c.Close()
+	c = a.narrowed(c, f)
 	x.values = rdbexport.Exporter{Ring: c, MaxValue: hello.MaxValueBytes, Listpacks: listpackVariants[f.listpacks]}
 	defer x.values.Close()
 	if a.globals.dbNamed {
@@ -85,6 +88,7 @@ func (a *app) exportRDB(ctx context.Context, path string, f exportFlags) error {
 		return err
 	}
 	x.noteLosses(a)
+	a.notePattern([]byte(f.prefix), x.keys.Load()+x.skipped)
 	if err := a.reportExport(summary, x.keys.Load(), x.keys.Load(), time.Since(start)); err != nil {
 		return err
 	}

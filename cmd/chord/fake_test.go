@@ -265,6 +265,7 @@ type fakeAdmin struct {
 	repaired                    []*chordv1.RepairProgress
 	err                         error // of all calls but Status
 	asked                       []string
+	backupWarning               string
 }
 
 func (f *fakeAdmin) Status(context.Context, *chordv1.StatusRequest, ...grpc.CallOption) (*chordv1.StatusResponse, error) {
@@ -303,7 +304,7 @@ func (f *fakeRepair) Recv() (*chordv1.RepairProgress, error) {
 
 func (f *fakeAdmin) Backup(_ context.Context, r *chordv1.BackupRequest, _ ...grpc.CallOption) (*chordv1.BackupResponse, error) {
 	f.asked = append(f.asked, "backup "+r.GetDir())
-	return &chordv1.BackupResponse{Records: 12345}, f.err
+	return &chordv1.BackupResponse{Records: 12345, Warning: f.backupWarning}, f.err
 }
 
 func (f *fakeAdmin) Dashboard(context.Context, *chordv1.DashboardRequest, ...grpc.CallOption) (*chordv1.DashboardResponse, error) {

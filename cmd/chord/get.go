@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 func newGet(a *app) *cobra.Command {
 	var key keyFlags
 	var to string
+	var prefix bool
 	var retryFor time.Duration
 	cmd := &cobra.Command{
 		Use:        "get KEY",
@@ -39,6 +41,10 @@ Redis collections are printed as JSON: a hash as an object, a list or set as an 
 set as an array of [member, score] pairs. If any element is not valid UTF-8, all elements are
 base64-encoded.
 
+With --prefix, KEY is a literal prefix. The matching keys and their values are printed in hash order,
+as by "chord mget": collections need -o json, and chunked values are reported as errors. If no key
+matches, the exit code is 0.
+
 With --consistency one, a single replica responds, so the value may be stale.
 
 With -o json, the output is an object with the fields "key", "value", "version" and "acks" (the
@@ -47,6 +53,7 @@ number of replicas that responded). If the key has a TTL, the object also has "e
 "form" gives the type of a Redis collection. A key or value that is not valid UTF-8 appears as
 key_base64 or value_base64.`,
 		Example: `  chord get hello
+  chord get --prefix config/
   chord get photo > cat.jpg
   chord get backup --to backup.tar
   chord get cart | jq .apples
@@ -57,10 +64,17 @@ key_base64 or value_base64.`,
 			if err != nil {
 				return err
 			}
+			if prefix && to != "" {
+				return cli.Usagef("--prefix and --to cannot be used together").WithHint(`Use "chord export --prefix".`)
+			}
+			if prefix {
+				return a.getPrefix(cmd.Context(), k)
+			}
 			return a.get(cmd.Context(), k, to, retryFor)
 		},
 	}
 	key.add(cmd)
+	addPrefixFlag(cmd, &prefix, "print")
 	cmd.Flags().StringVar(&to, "to", "", "write the value to this `file`")
 	addRetryFor(cmd, &retryFor)
 	return cmd
@@ -96,7 +110,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.
 			return err
 		}
 		if !r.Found {
-			return notFound("get", key).WithHint("%s", a.singleShardKeyHint(ctx, c, key))
+			return notFound("get", key).WithHint("%s", cmp.Or(a.singleShardKeyHint(ctx, c, key), escapeHint(key)))
 		}
 		if isLarge(r.Form, r.Value) {
 			return &cli.Failure{

@@ -15,13 +15,17 @@ import (
 
 // noteLeftOut names what of a file the ring has no place for.
 func (a *app) noteLeftOut(leftOut map[string]int64) {
+	if len(leftOut) > 0 {
+		a.Note("Left out: %s", describeLeftOut(leftOut))
+	}
+}
+
+func describeLeftOut(leftOut map[string]int64) string {
 	var all []string
 	for _, what := range slices.Sorted(maps.Keys(leftOut)) {
 		all = append(all, fmt.Sprintf("%s (%s)", format.DescribeLeftOut(what), cli.GroupDigits(leftOut[what])))
 	}
-	if len(all) > 0 {
-		a.Note("Left out: %s", strings.Join(all, ", "))
-	}
+	return strings.Join(all, ", ")
 }
 
 // reportImport prints what became of the lines.

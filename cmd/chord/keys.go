@@ -26,7 +26,7 @@ const keysPage = 1000
 // listing is what "chord keys" lists.
 type listing struct {
 	prefix, after []byte
-	long          bool
+	long, null    bool
 	limit         int // 0: all
 }
 
@@ -40,7 +40,11 @@ func newKeys(a *app) *cobra.Command {
 		Long: `List all keys, or those that start with PREFIX, one per line. Keys are listed in hash order, not
 sorted. The command scans the whole database even when given a prefix, which can take a while.
 
-On a terminal, the list stops after 1,000 keys and shows how to continue.`,
+On a terminal, the list stops after 1,000 keys and shows how to continue.
+
+Backslashes, control characters and invalid UTF-8 are escaped. With -0, each key is printed as it is
+and ends with a NUL, for "chord mget -0", "chord del -0" and "xargs -0". Keys that contain a NUL are
+then omitted, and the exit code is 1.`,
 		Example: `  chord keys
   chord keys jobs/ --long
   chord keys --limit 0 -o json`,
@@ -50,6 +54,9 @@ On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 				l.prefix = []byte(args[0])
 			}
 			l.prefix = a.storedKey(l.prefix)
+			if l.null && (l.long || a.JSON()) {
+				return cli.Usagef("-0 cannot be used with --long or -o json")
+			}
 			if l.limit < 0 {
 				return cli.Usagef("--limit must not be negative, but is %d", l.limit)
 			}
@@ -67,6 +74,7 @@ On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "also show each value's size in bytes and its expiry time (UTC)")
+	cmd.Flags().BoolVarP(&l.null, "null", "0", false, "end each key with a NUL instead of a newline, and do not escape it")
 	cmd.Flags().IntVar(&l.limit, "limit", 0, "maximum number of keys to list; 0 lists all")
 	cmd.Flags().StringVar(&after, "after", "", "continue after this `key`, as printed by an earlier listing")
 	return cmd
@@ -83,7 +91,7 @@ type keyJSON struct {
 
 func (a *app) keys(ctx context.Context, l listing) error {
 	var last []byte
-	listed := 0
+	listed, omitted := 0, int64(0)
 	c, _, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err
@@ -107,11 +115,27 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		}
 		listed++
 		last = append(last[:0], a.shownKey(r.Key)...)
-		return a.printKey(&r, size, l.long)
+		switch {
+		case !l.null:
+			return a.printKey(&r, size, l.long)
+		case bytes.IndexByte(last, 0) >= 0: // the reader would take it for two other keys
+			omitted++
+			return nil
+		}
+		return a.printValue(append(last, 0))
 	})
 	if errors.Is(err, errEnoughKeys) {
 		a.Note("There are more keys. Continue with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
-		return nil
+		err = nil
+	}
+	if err == nil && omitted > 0 {
+		return &cli.Failure{
+			Exit: cli.ExitOther, Code: "INCOMPLETE", Message: "keys: omitted " + cli.Plural(omitted, "key") + " with a NUL byte",
+			Hint: `Omit -0, and read the list with "chord mget --format tsv -" or "chord mdel --format tsv -".`,
+		}
+	}
+	if err == nil && l.after == nil {
+		a.notePattern(a.shownKey(l.prefix), int64(listed))
 	}
 	if emptyDatabase := err == nil && listed == 0 && len(a.shownKey(l.prefix)) == 0 && l.after == nil; emptyDatabase {
 		a.noteSingleShardKeys(ctx, c)
@@ -122,15 +146,25 @@ func (a *app) keys(ctx context.Context, l listing) error {
 // wholeRecord gives what a scan has met all of its elements, if it is a large collection. If that has changed since, it
 // is as it is now. It returns false if there is none any more, and collection.ErrTooMuch if it is over MaxCollection.
 func wholeRecord(ctx context.Context, c client, r *node.Record) (there bool, err error) {
-	found := node.Result{Found: true, Value: r.Value, Version: r.Version, Expires: r.Expires, Manifest: r.Manifest, Flags: r.Flags, Form: r.Form}
-	if found, err = chunk.Whole(ctx, c, r.Key, found); err != nil {
+	found, err := chunk.Whole(ctx, c, r.Key, resultOf(r))
+	if err != nil {
 		return false, err
 	}
 	if found.Form != node.Plain && len(found.Value) > format.MaxCollection {
 		return false, collection.ErrTooMuch
 	}
-	r.Value, r.Version, r.Expires, r.Manifest, r.Flags, r.Form = found.Value, found.Version, found.Expires, found.Manifest, found.Flags, found.Form
+	setResult(r, found)
 	return found.Found, nil
+}
+
+// resultOf returns the result of a get that finds a record.
+func resultOf(r *node.Record) node.Result {
+	return node.Result{Found: true, Value: r.Value, Version: r.Version, Expires: r.Expires, Manifest: r.Manifest, Flags: r.Flags, Form: r.Form}
+}
+
+// setResult is the inverse of resultOf.
+func setResult(r *node.Record, found node.Result) {
+	r.Value, r.Version, r.Expires, r.Manifest, r.Flags, r.Form = found.Value, found.Version, found.Expires, found.Manifest, found.Flags, found.Form
 }
 
 const unknownSize = -1

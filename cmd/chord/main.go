@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/job"
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
@@ -19,6 +20,9 @@ import (
 )
 
 func main() {
+	if guarded := job.Guard(os.Args[1:], os.Stdin); guarded {
+		return
+	}
 	ctx, _ := cli.Interruptible(context.Background())
 	a, stderr := newApp(), cli.NewStderr()
 	a.Stderr = stderr

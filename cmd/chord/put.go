@@ -14,6 +14,7 @@ func newPut(a *app) *cobra.Command {
 	var key keyFlags
 	var ttl ttlFlag
 	var condition conditionFlags
+	var literal bool
 	var chunked chunkedFlags
 	cmd := &cobra.Command{
 		Use:        "put KEY VALUE|-|@FILE",
@@ -30,6 +31,10 @@ Keys and values may contain any bytes. VALUE can be given in these ways:
   chord put k -- -12      stores "-12", which would otherwise be read as a flag
   chord put k '\@home'    stores "@home"
   chord put k '\-'        stores "-"
+
+In a script, use --literal and "--", so that no key or value has a special meaning:
+
+  chord put --literal -- "$key" "$value"
 
 With --ttl, the key expires after the given duration. Without --ttl, a write clears the key's
 existing TTL, but a write with --if-version keeps the TTL.
@@ -61,10 +66,13 @@ nothing changes, the exit code is 4, and the error shows the current version.`,
 			if chunked.on && a.globals.db != 0 {
 				return cli.Usagef("--chunked cannot be used with --db, because %v", errChunkedInDatabase)
 			}
+			if chunked.on && literal {
+				return cli.Usagef("--chunked cannot be used with --literal, because it takes a file name")
+			}
 			if chunked.on {
 				return a.putChunked(cmd.Context(), k, rest[0], condition, chunked)
 			}
-			v, err := a.readValue(rest[0])
+			v, err := a.readValue(rest[0], literal)
 			if err != nil {
 				return fmt.Errorf("put %s: %w", format.QuoteKey(k), err)
 			}
@@ -82,5 +90,6 @@ nothing changes, the exit code is 4, and the error shows the current version.`,
 	ttl.add(cmd, " (default: forever; with --if-version, the key keeps its current TTL)")
 	condition.add(cmd, true)
 	chunked.add(cmd)
+	addLiteralFlag(cmd, &literal)
 	return cmd
 }

@@ -42,5 +42,5 @@ func (a *app) opResult(key []byte, r node.Result) opJSON {
 }
 
 func notFound(op string, key []byte) *cli.Failure {
-	return &cli.Failure{Exit: cli.ExitNotFound, Code: "NOT_FOUND", Message: fmt.Sprintf("%s %s: not found", op, format.QuoteKey(key)), Err: errNotFound}
+	return &cli.Failure{Exit: cli.ExitNotFound, Code: "NOT_FOUND", Message: fmt.Sprintf("%s %s: not found", op, format.QuoteKey(key)), Hint: escapeHint(key), Err: errNotFound}
 }

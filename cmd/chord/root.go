@@ -28,7 +28,7 @@ one. On a server's machine, "sudo chord" needs neither an address nor a login.
   chord ring                   list all virtual nodes
 
 Every flag has an environment variable: CHORD_TIMEOUT for --timeout, CHORD_SERVER for --server
-(separate addresses with commas), and so on.
+(separate addresses with commas), and so on. The exception is --prefix of get, del and export.
 
 Exit codes:
   0    success
@@ -67,7 +67,7 @@ func newRoot(a *app) *cobra.Command {
 		newPut(a), newGet(a), newDel(a), newKeys(a), newWatch(a), newCas(a), newIncr(a), newDecr(a), newAppend(a), newPrepend(a), newTouch(a), newTTL(a),
 	}
 	bulk := []*cobra.Command{newMGet(a), newMPut(a), newMDel(a), newImport(a), newExport(a)}
-	cli.AddGroup(root, "data", "Data:", data...)
+	cli.AddGroup(root, "data", "Data:", append(data, newLock(a))...)
 	for _, c := range slices.Concat(data, bulk) {
 		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long to wait for a key that is unavailable because it has no quorum; this time does not count toward --timeout")
 		a.addDatabaseFlag(c)

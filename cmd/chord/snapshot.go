@@ -69,7 +69,8 @@ func (a *app) verifySnapshot(ctx context.Context, path string) error {
 }
 
 const snapshotInputHelp = `If FILE is -, the snapshot is read from standard input. If FILE is a directory, the command uses the
-newest snapshot that "chord snapshot save --keep" has written there.`
+newest snapshot that "chord snapshot save --keep" has written there. If several rings have saved
+snapshots there, it ignores the rings that have never had a key in one.`
 
 // openSnapshot opens a file, a pipe, or the newest snapshot in a directory.
 func (a *app) openSnapshot(ctx context.Context, path string) (_ *input, err error) {
@@ -77,7 +78,7 @@ func (a *app) openSnapshot(ctx context.Context, path string) (_ *input, err erro
 		return &input{ctx: ctx, from: a.stdin, name: "standard input", close: func() error { return nil }}, nil
 	}
 	if isDirectory(path) {
-		if path, err = newestSnapshot(path); err != nil {
+		if path, err = a.newestSnapshot(path); err != nil {
 			return nil, err
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -38,14 +39,23 @@ func keptSnapshots(dir string) (map[string][]string, error) {
 	return byRing, err
 }
 
-func newestSnapshot(dir string) (string, error) {
+// newestSnapshot chooses the file to restore. A scheduled job may already have saved the empty ring that waits for this
+// restore, so such a ring does not make the choice ambiguous.
+func (a *app) newestSnapshot(dir string) (string, error) {
 	byRing, err := keptSnapshots(dir)
 	if err != nil {
 		return "", err
 	}
-	var newest []string
+	var newest, withKeys []string
 	for _, paths := range byRing {
 		newest = append(newest, paths[len(paths)-1])
+		if len(byRing) > 1 && slices.ContainsFunc(paths, mayHaveKeys) {
+			withKeys = append(withKeys, paths[len(paths)-1])
+		}
+	}
+	if len(withKeys) == 1 {
+		a.Note("Ignoring the snapshots of %s.", cli.Plural(int64(len(byRing)-1), "empty ring"))
+		return withKeys[0], nil
 	}
 	slices.Sort(newest)
 	switch len(newest) {
@@ -56,6 +66,20 @@ func newestSnapshot(dir string) (string, error) {
 	}
 	return "", cli.Usagef("the directory %s has snapshots of %d rings", dir, len(newest)).
 		WithHint("Name a file. These are the newest of each ring: %s", strings.Join(newest, " "))
+}
+
+// mayHaveKeys returns false only for an intact snapshot without keys.
+func mayHaveKeys(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	r, err := snapshot.NewReader(f)
+	for err == nil && r.Totals().Keys == 0 {
+		_, err = r.Next()
+	}
+	return err != io.EOF || r.Totals().Keys > 0
 }
 
 // pruneSnapshots leaves keep snapshots of the ring that has just been saved. The new one always stays, even if a wrong

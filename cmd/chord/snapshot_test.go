@@ -246,6 +246,7 @@ func TestSnapshotFiles(t *testing.T) {
 		for _, verb := range []string{"verify", "restore"} {
 			wantContains(t, fresh.chord(cli.ExitUsage, "", "snapshot", verb, named), "checksum")
 		}
+		fresh.chord(0, "", "snapshot", "save", "--keep", "1", dir) // a scheduled job does not wait for the restore
 		fresh.chord(0, "", "snapshot", "restore", dir)
 		if got := fresh.do("GET", "n"); got != "4" {
 			t.Errorf("got %s, want the value of the newest snapshot", got)

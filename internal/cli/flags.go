@@ -24,7 +24,7 @@ func EnvName(program, flag string) string {
 func SetFromEnv(program string, flags *pflag.FlagSet, lookupEnv func(string) (string, bool)) error {
 	var err error
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" || err != nil {
+		if _, excluded := f.Annotations[commandLineOnly]; excluded || f.Name == "help" || err != nil {
 			return
 		}
 		variable := EnvName(program, f.Name)
@@ -41,6 +41,16 @@ func SetFromEnv(program string, flags *pflag.FlagSet, lookupEnv func(string) (st
 		}
 	})
 	return err
+}
+
+// commandLineOnly annotates the flags that were passed to CommandLineOnly.
+const commandLineOnly = "command line only"
+
+// CommandLineOnly makes SetFromEnv ignore a flag, whose variable already has a meaning for another command.
+func CommandLineOnly(cmd *cobra.Command, flag string) {
+	if err := cmd.Flags().SetAnnotation(flag, commandLineOnly, []string{}); err != nil {
+		panic(err) // no such flag
+	}
 }
 
 // CompleteWith offers values for a flag to the shell.
@@ -66,6 +76,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	var (
 		unknown *pflag.NotExistError
 		refused *pflag.InvalidValueError
+		syntax  *pflag.InvalidSyntaxError
 		near    string
 	)
 	switch {
@@ -83,7 +94,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 			}
 		}
 		cmd.Flags().VisitAll(add)
-	case errors.As(err, &unknown) && slices.ContainsFunc(strings.Fields(cmd.Use)[1:], dataWord.MatchString):
+	case (errors.As(err, &unknown) || errors.As(err, &syntax)) && slices.ContainsFunc(strings.Fields(cmd.Use)[1:], dataWord.MatchString):
 		return Usagef("%s%v", commandPrefix(cmd), err).WithHint(`Run %q to list the flags. Put "--" before a key or value that starts with a dash.`, cmd.CommandPath()+" --help")
 	case errors.As(err, &refused):
 		err = fmt.Errorf("--%s %q: %w", refused.GetFlag().Name, refused.GetValue(), refused.Unwrap())

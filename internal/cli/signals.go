@@ -28,11 +28,14 @@ func Interruptible(parent context.Context) (context.Context, context.CancelFunc)
 	ctx, cancel := context.WithCancel(parent)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, append(Hangup(), os.Interrupt, syscall.SIGTERM)...)
+	for _, hangup := range Hangup() {
+		signal.Notify(make(chan os.Signal, 1), hangup) // stays in effect after the Stop below
+	}
 	go func() {
 		<-signals
 		cancel()
 		time.Sleep(EchoTime)
-		signal.Reset(os.Interrupt, syscall.SIGTERM)
+		signal.Stop(signals) // unlike Reset, this leaves the signals to a command that handles them itself
 	}()
 	return ctx, cancel
 }

@@ -91,7 +91,7 @@ func parseJSON(text []byte, o readOptions) (e Entry) {
 		}
 	}
 	if m.Deleted || m.Found != nil && !*m.Found {
-		e.Skip, e.LeftOut = true, append(e.LeftOut, "key without a value")
+		e.Skip, e.LeftOut = true, append(e.LeftOut, leftOutNoValue)
 		return e
 	}
 	if m.Form != nil {

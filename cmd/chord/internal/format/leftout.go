@@ -28,3 +28,11 @@ func DescribeLeftOut(label string) string {
 	}
 	return leftOutWording.Replace(label)
 }
+
+// leftOutNoValue labels an entry that only says that its key does not exist.
+const leftOutNoValue = "key without a value"
+
+// LosesData reports whether a label in Entry.LeftOut stands for something that a user could miss.
+func LosesData(label string) bool {
+	return label != leftOutExpired && label != deleted && label != leftOutNoValue && label != leftOutFarExpiry
+}

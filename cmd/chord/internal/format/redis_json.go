@@ -155,7 +155,7 @@ func (r *redisJSON) value(e *Entry, kind string, v jsontext.Value) (err error) {
 	case v == nil:
 		return errTooLong
 	case v.Kind() == 'n':
-		e.Skip, e.LeftOut = true, []string{"key without a value"}
+		e.Skip, e.LeftOut = true, []string{leftOutNoValue}
 		return nil
 	}
 	e.Value, err = r.text("value", v)

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/rpc"
+)
+
+// exits runs a command that must end with the given exit code, and returns all of its output.
+func (w *world) exits(t *testing.T, want int, stdin string, args ...string) string {
+	t.Helper()
+	w.stdin = strings.NewReader(stdin)
+	if got := w.chord(t, args...); got != want {
+		t.Errorf("%q: exit code: got %d, want %d\n%s", args, got, want, &w.err)
+	}
+	return w.out.String() + w.err.String()
+}
+
+func TestScriptingSession(t *testing.T) {
+	w := currentWorld()
+	for _, step := range []struct {
+		line, stdin string
+		exit        int
+		want        string
+	}{
+		{`put --literal a\b -`, "input", 0, ""},
+		{`cas --literal a\b - -`, "input", 0, ""},
+		{`append --literal a\b @x`, "", 0, ""},
+		{`prepend --literal a\b \-`, "", 0, ""},
+		{`get a\b`, "", 0, `\--@x`},
+		{`get a\\b`, "", cli.ExitNotFound, "use -0"},
+		{`del a\\b`, "", cli.ExitNotFound, "use -0"},
+		{"mget -", `a\\b`, cli.ExitNotFound, "use -0"},
+		{"keys *", "", 0, "not a pattern"},
+		{"del --prefix a*", "", 0, "not a pattern"},
+		{"put k -----BEGIN", "", cli.ExitUsage, `Put "--" before`},
+
+		{"del --prefix ", "", cli.ExitUsage, "prefix is empty"},
+		{"del --db 3 --prefix ", "", cli.ExitUsage, "prefix is empty"},
+		{"del --prefix a b", "", cli.ExitUsage, "several keys"},
+		{`del a\b --dry-run`, "", cli.ExitUsage, "requires --prefix"},
+		{`del a\b c --if-version 1.0-1`, "", cli.ExitUsage, "single key"},
+		{`del a\b `, "", cli.ExitUsage, "empty"},
+		{`del -0 a\b`, "", cli.ExitUsage, "only argument"},
+		{"del -0 -", "a\\b\n", cli.ExitUsage, "newline"},
+		{"del -0 -", strings.Repeat("a", 100_000), cli.ExitUsage, "too long"},
+		{"del -", `a\b`, cli.ExitNotFound, `"-": not found`},
+		{"keys -0 --long", "", cli.ExitUsage, "cannot be used"},
+
+		{"put --key-hex 610062 v", "", 0, ""},
+		{"keys -0", "", cli.ExitOther, "a\\b\x00chord: keys: omitted 1 key"},
+		{"put - v", "", 0, ""},
+		{`del - a\b missing`, "", cli.ExitNotFound, "del: 1 of 3 keys not found"},
+		{"put --db 3 \x1f\x8b\x08 gzip", "", 0, ""},
+		{"mget --db 3 -0 -", "\x1f\x8b\x08\x00", 0, "\tgzip\n"},
+
+		{"lock name true", "", cli.ExitUsage, `"--"`},
+		{"lock name --lease 10ms -- true", "", cli.ExitUsage, "--lease"},
+		{"lock name -- ./no-such-program", "", exitNoCommand, "no-such-program"},
+	} {
+		wantContains(t, w.exits(t, step.exit, step.stdin, strings.Split(step.line, " ")...), step.want)
+	}
+}
+
+func TestStrictImport(t *testing.T) {
+	const (
+		harmless = `{"key":"a","value":"v"}` + "\n" + `{"key":"old","value":"v","expires":"2001-01-01T00:00:00Z"}` + "\n"
+		lossy    = harmless + `{"key":"b","value":"v","owner":"me"}` + "\n"
+	)
+	w, file := newWorld(), saved(t, "in.jsonl", []byte(lossy))
+	wantContains(t, w.exits(t, cli.ExitOther, "", "import", file, "--strict"), `leave out: field "owner" (1)`)
+	w.exits(t, cli.ExitOther, "", "import", file, "--strict", "--dry-run")
+	w.exits(t, cli.ExitUsage, "", "import", file, "--strict", "--skip-bad")
+	w.exits(t, cli.ExitNotFound, "", "get", "a")
+	wantContains(t, w.exits(t, cli.ExitOther, lossy, "import", "-", "--strict"), "line 3")
+	w.exits(t, cli.ExitOK, harmless, "import", "-", "--strict")
+	w.must(t, "import", file)
+}
+
+func TestStrictBackup(t *testing.T) {
+	w := newWorld()
+	w.ring.members = testMembers()
+	w.must(t, "backup", "/mnt/a", "--strict")
+	w.admin.backupWarning = "it is catching up"
+	w.must(t, "backup", "/mnt/a")
+	for _, flag := range []string{"--quiet", "--all", "-ojson"} {
+		wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--strict", flag), "catching up", "not up to date")
+	}
+}
+
+func TestLockRisks(t *testing.T) {
+	for want, edit := range map[string]func(*host.Config){
+		"":               func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB,noeviction"} },
+		"evicts":         func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB"} },
+		"--write-quorum": func(c *host.Config) { c.WriteQuorum = 1 },
+		"--forget-dead":  func(c *host.Config) { c.ForgetDead = time.Minute },
+		"--peer-to-peer": func(c *host.Config) { c.PeerToPeer, c.ForgetDead = true, time.Minute },
+	} {
+		memnet.Bubble(t, func(t *testing.T) {
+			c, err := rpc.NewClient(rpc.DefaultClientConfig(startLab(t, 1, edit).addrs[0].addr))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			hello, err := c.Hello(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := new(app).lockRisk(t.Context(), c, hello); !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,124 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+// Twenty commands compete for a lock while servers are killed. Each logs its fencing token for as long as it runs, so an
+// overlap shows as a token that follows a newer one. The first holder works until it is killed for the loss of a quorum.
+func TestLockedCommandsNeverOverlap(t *testing.T) {
+	fullTier(t)
+	const commands = 20
+	dir, ring := t.TempDir(), startRing(t, 3)
+	waitSettled(t, ring...)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	for range commands {
+		cmd := bashScript(t, dir, ring, `exec chord lock job --lease 5s -- sh -c '
+			steps=10; [ -e log ] || steps=10000
+			for i in $(seq $steps); do echo $CHORD_LOCK_FENCE >>log; sleep 0.05; done & wait'`)
+		running.Go(func() {
+			out, err := cmd.CombinedOutput()
+			if err != nil && !strings.Contains(string(out), "the lease was lost") {
+				t.Errorf("%v: %s", err, out)
+			}
+		})
+	}
+	waitForHolders := func(want int) {
+		t.Helper()
+		eventually(t, time.Minute, "the next holders", func() error {
+			if got := countHolders(t, filepath.Join(dir, "log")); got < want {
+				return fmt.Errorf("%d of %d", got, want)
+			}
+			return nil
+		})
+	}
+	waitForHolders(1)
+	ring[1].kill()
+	ring[2].kill()
+	time.Sleep(5 * time.Second) // the lease
+	ring[1].start()
+	ring[2].start()
+	for round, i := range rand.New(rand.NewPCG(testSeed(t), 0)).Perm(len(ring)) {
+		waitReady(t, ring...)
+		waitForHolders(2 + 5*round)
+		ring[i].kill()
+		waitForHolders(4 + 5*round)
+		ring[i].start()
+	}
+	running.Wait()
+	waitForHolders(commands)
+}
+
+// countHolders returns the number of fencing tokens in a log, and checks their order.
+func countHolders(t *testing.T, path string) (holders int) {
+	t.Helper()
+	log, _ := os.ReadFile(path) // the first holder creates it
+	var last node.Version
+	for line := range strings.Lines(string(log)) {
+		token, complete := strings.CutSuffix(line, "\n")
+		if !complete {
+			break
+		}
+		fence, err := node.ParseVersion(token)
+		if err != nil || last.Newer(fence) {
+			t.Fatalf("%q follows %v (%v)", token, last, err)
+		}
+		if fence != last {
+			holders, last = holders+1, fence
+		}
+	}
+	return holders
+}
+
+func TestLockSupervisesItsCommand(t *testing.T) {
+	fullTier(t)
+	ring := startRing(t, 1)
+	// Every process of the command keeps a pipe open, so "ended" returns only when all are gone. timeout starts its own
+	// process group.
+	const prelude = `mkfifo pipe
+		tree='sleep 999 & timeout 999 sh -c "echo; exec sleep 999" & wait'
+		hold() { chord lock "$PWD" --lease "$1" -- sh -c "$2" >pipe & exec 3<pipe; read -r <&3; }
+		ended() { cat <&3; }
+		code() { "$@" && echo "code 0" || echo "code $?"; }
+	`
+	for _, c := range []struct{ name, script, want string }{
+		{"streams and exit code", `echo in | code chord lock a -- sh -c 'cat; exit 42' '' '${x}'; code chord lock a --wait 0 -- true`, "in\ncode 42\ncode 0\n"},
+		{"nested token", `chord lock b -- chord lock c -- sh -c 'chord get c -o json | grep -cF $CHORD_LOCK_FENCE'`, "1\n"},
+		{"other data", `chord put -q d v; code chord lock d -- echo ran; chord get d`, "code 4\nv"},
+		{"gives up", `hold 1m "$tree"; for w in 0 200ms; do code chord lock "$PWD" --wait $w -- echo ran; done; kill $!; ended; code wait $!`, "code 4\ncode 4\ncode 143\n"},
+		{"repeated signals", `hold 1m 'trap echo TERM; trap "exit 7" USR1; echo; while :; do sleep 0.1; done'
+			for i in 1 2 3; do kill $!; read -r <&3; sleep 0.2; done; kill -USR1 $!; code wait $!`, "code 7\n"},
+		{"outlasts its lease", `code chord lock e --lease 4s -- sleep 5`, "code 0\n"},
+		{"leftovers", `hold 1m 'sleep 999 & echo'; ended; code wait $!`, "code 0\n"},
+		{"lock deleted", `hold 5s "$tree"; chord del -q "$PWD"; ended; code wait $!`, "code 1\n"},
+		{"chord killed", `hold 1h "$tree"; kill -KILL $!; ended; code wait $!`, "code 137\n"},
+		{"chord paused", `hold 4s "exec flock file sh -c '$tree'"; kill -STOP $!
+			code chord lock "$PWD" -- flock -n file true; kill -CONT $!; code wait $!`, "code 0\ncode 1\n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cmd, stderr := bashScript(t, t.TempDir(), ring, prelude+c.script), new(strings.Builder)
+			cmd.Stderr = stderr
+			if out, err := cmd.Output(); err != nil || string(out) != c.want {
+				t.Errorf("got %q and error %v, want %q\n%s", out, err, c.want, stderr)
+			}
+		})
+	}
+	t.Run("terminal", func(t *testing.T) { // only the foreground may change a terminal's settings
+		cmd := bashScript(t, t.TempDir(), ring, `chord lock f -- sh -c 'stty -echo && kill -TSTP $$'; stty echo`)
+		cmd.Stdin, cmd.SysProcAttr = openTerminal(t).slave, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+	})
+}
