@@ -248,6 +248,20 @@ tests:
               description: 'Shrink the connection pools of the applications, or raise the server''s open-file limit. See https://github.com/chordkv/chord/blob/main/docs/limits.md#connections-and-memory'
       - {eval_time: 12m, alertname: ChordClientsRefused, exp_alerts: []}
 
+  - interval: 30s
+    input_series:
+      - {series: 'chord_overloaded_seconds_total{job="c",instance="a"}', values: '0+30x12 360x12'}
+      - {series: 'chord_overloaded_seconds_total{job="c",instance="bursts"}', values: '0+3x24'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ChordOverloaded
+        exp_alerts:
+          - exp_labels: {severity: soon, job: c, instance: a}
+            exp_annotations:
+              summary: a is overloaded
+              description: 'Find the busiest clients and keys with chord top. Reduce their load, or add servers. See https://github.com/chordkv/chord/blob/main/docs/operations.md#overload'
+      - {eval_time: 10m, alertname: ChordOverloaded, exp_alerts: []}
+
   - interval: 1m
     input_series:
       - {series: 'chord_other_ring_servers{job="c",instance="a"}', values: '0 0 2x4 0x4'}

@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/host/losses"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -28,6 +29,7 @@ type env struct {
 
 	connections *connlimit.Budget // of the clients of all ports
 	refused     atomic.Uint64     // clients, because of any limit on connections
+	admission   *load.Admission   // of the requests of all ports; set with the RPC server
 
 	log         zerolog.Logger
 	logThrottle telemetry.Throttle

@@ -30,18 +30,29 @@ func (c *conn) checkClient(needed bool) {
 		return
 	}
 	now, failed := time.Now(), c.replies.failed()
-	if c.abandoned || !failed && now.Sub(c.heard) <= maxSilence {
+	silence := maxSilence
+	if c.throttled { // the wait for admission needs the rest
+		silence /= 4
+	}
+	if c.abandoned || !failed && now.Sub(c.heard) <= silence {
 		return
 	}
 	peer := rawio.PeerOf(c.descriptor())
-	c.heard = now.Add(-peer.Silence)
+	doubted := c.doubted
+	c.doubted = false
+	if !doubted { // a closed socket that has unsent commands keeps sending packets until it receives a reply
+		c.heard = now.Add(-peer.Silence)
+	}
 	switch {
-	case peer.Reset:
+	case peer.Reset, failed && doubted:
 		c.abandoned = true
 	case failed:
 		c.abandoned, c.heard = true, c.latest.began
-	case peer.Silence > maxSilence:
+	case peer.Silence > silence, doubted:
 		c.abandoned = !c.awaitAck(peer.Written)
+		if !c.abandoned {
+			c.heard = time.Now()
+		}
 	}
 }
 

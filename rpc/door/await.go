@@ -34,7 +34,8 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 	defer gone()
 	c.blocked.Store(true)
 	defer c.blocked.Store(false)
-	w := &watcher{conn: c, gone: gone, began: time.Now()}
+	w := &watcher{conn: c, gone: gone, began: time.Now(), leaveRoom: sync.OnceFunc(c.admission.Detach())}
+	defer w.leaveRoom()
 	if c.deferred.blocking { // the event loop has sent the first attempt
 		w.began = c.latest.began
 	}
@@ -64,6 +65,7 @@ func (c *conn) closing() bool { return c.stop.Load() || c.isClosed.Load() || c.l
 // calls it during Run.Wait.
 func (c *conn) WatchClient() {
 	if w := c.watcher; w != nil {
+		w.leaveRoom()
 		w.blocked.Store(true)
 		if w.ended.Load() {
 			w.gone()
@@ -78,6 +80,8 @@ type watcher struct {
 	conn  *conn
 	gone  func()
 	began time.Time // of the command
+
+	leaveRoom func() // ends the command's admission, which a blocked command does not need
 
 	blocked atomic.Bool // see WatchClient
 	ended   atomic.Bool // the client will send no more, but may still be reading

@@ -2,18 +2,15 @@ package door
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"runtime/debug"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
-	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 const (
@@ -54,6 +51,11 @@ type conn struct {
 
 	heard     time.Time // when the client was last known to be connected; see checkClient
 	abandoned bool      // the client is gone
+	doubted   bool      // the client has waited for so long that only an acknowledged reply shows that it is there
+
+	admission load.Pipeline
+	delayed   bool // a command has had to wait for admission
+	throttled bool // so has the latest run
 
 	readFD  func(fd uintptr) bool
 	readErr error
@@ -81,6 +83,7 @@ type latestRun struct {
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, latest: latestRun{reads: minReads}, account: s.cfg.Memory.reads.NewAccount()}
 	c.socket.init(nc)
+	c.admission.Client = s.admission.NewClient(load.Tolerance(s.cfg.Timeout))
 	c.readFD, c.closed = c.read, c.interrupt
 	c.parking.wake = make(chan struct{}, 1)
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
@@ -112,6 +115,7 @@ func (c *conn) serve() {
 	}()
 	defer func() { c.drop(len(c.waiting())); c.dropAhead(len(c.ahead)) }()
 	defer func() { c.account.Settle(0) }() // after a panic
+	defer c.admission.End()
 	c.session = c.server.cfg.Open(c)
 	defer c.session.Close()
 	defer c.leaveLoop()
@@ -148,159 +152,17 @@ func (c *conn) logPanic(cause any) {
 		Msg("a command panicked; closing its connection")
 }
 
-// waiting returns the unconsumed input.
-func (c *conn) waiting() []byte {
-	if c.in == nil {
-		return nil
-	}
-	return c.in.bytes
-}
-
-// drop discards the first n bytes of input, and recycles the buffer if that empties it.
-func (c *conn) drop(n int) {
-	if c.in == nil {
-		return
-	}
-	rest := copy(c.in.bytes, c.in.bytes[n:])
-	if c.in.bytes = c.in.bytes[:rest]; rest == 0 {
-		c.in.recycle()
-		c.in = nil
-		if c.held > 0 {
-			c.release(0)
-		}
-	} else if n > 0 && c.held > 0 && rest < cap(c.in.bytes)/4 {
-		next := make([]byte, rest, max(2*rest, smallBuffer)) // what a large command has left is the next one's
-		copy(next, c.in.bytes)
-		c.in.recycle()
-		c.in = &buffer{bytes: next}
-		c.release(min(cap(next), c.held))
-	}
-}
-
-// release returns the memory reserved for a command, except for the given number of bytes.
-func (c *conn) release(but int) {
-	if c.held > but {
-		c.server.cfg.Memory.commands.release(c.held - but)
-		c.held = but
-		c.wait(time.Time{})
-	}
-}
-
-// wait sets the read deadline, unless stopReading has been called.
-func (c *conn) wait(until time.Time) {
-	_ = c.SetReadDeadline(until) // a connection that is closed does not mind
-	if c.stop.Load() {
-		_ = c.SetReadDeadline(time.Unix(1, 0))
-	}
-}
-
-// fill waits until the client sends something, and reads what is there.
-func (c *conn) fill() error {
-	if c.in != nil && len(c.in.bytes) == cap(c.in.bytes) {
-		if err := c.grow(); err != nil {
-			return err
-		}
-	}
-	for {
-		if c.held > 0 {
-			c.wait(time.Now().Add(idleTimeout))
-		}
-		err := c.readSome()
-		if c.held == 0 || c.stop.Load() || !errors.Is(err, os.ErrDeadlineExceeded) {
-			return err
-		}
-		if c.server.cfg.Memory.commands.contended() {
-			return errIncomplete
-		}
-	}
-}
-
-func (c *conn) readSome() error {
-	if took := c.takeAhead(); took {
-		return nil
-	}
-	if c.raw != nil {
-		if err := c.raw.Read(c.readFD); err != nil {
-			return err
-		}
-		return c.readErr
-	}
-	n, err := c.Conn.Read(c.space())
-	if n > 0 && !c.received {
-		c.received = true
-	}
-	c.took(n)
-	return err
-}
-
-// read reads the available input. If there is none it reports false, and the connection waits without holding a buffer.
-func (c *conn) read(fd uintptr) bool {
-	n, err := rawio.Read(fd, c.space())
-	c.took(n)
-	switch {
-	case err == syscall.EAGAIN:
-		return false
-	case n == 0 && err == nil:
-		err = io.EOF
-	}
-	c.readErr = err
-	return true
-}
-
-// space returns the free part of the input buffer.
-func (c *conn) space() []byte {
-	if c.in == nil {
-		c.in = getBuffer()
-	}
-	return c.in.bytes[len(c.in.bytes):cap(c.in.bytes)]
-}
-
-func (c *conn) took(n int) {
-	c.in.bytes = c.in.bytes[:len(c.in.bytes)+n]
-	if m := c.server.cfg.Metrics; m != nil {
-		m.in.Add(float64(n))
-	}
-	c.drop(0)
-}
-
-// grow enlarges the input buffer in step with the data that arrives, but reserves memory for the whole announced
-// command at once. Commands that each held part of their memory while waiting for the rest could deadlock.
-func (c *conn) grow() error {
-	have := cap(c.in.bytes)
-	if have >= maxCommand {
-		return errCommandSize(maxCommand)
-	}
-	size, whole := min(2*have, maxCommand), 0
-	switch {
-	case c.need > have: // no further, because the next command must queue for its own memory
-		size, whole = min(4*have, c.need, maxCommand), min(c.need, maxCommand)
-	case have > keptBuffer: // only the end is missing, mostly
-		size = min(have+have/8, maxCommand)
-	}
-	if limit := c.server.cfg.Memory.commands.size; have < limit { // the command may end before the buffer does
-		size = min(size, limit)
-	}
-	if more := max(size, whole) - c.held; more > 0 {
-		ctx, cancel := context.WithTimeout(c.life, stallTimeout)
-		defer cancel()
-		if err := c.server.cfg.Memory.commands.take(ctx, c.held, more); err != nil {
-			return err
-		}
-		c.held += more
-	}
-	bigger := make([]byte, len(c.in.bytes), size)
-	copy(bigger, c.in.bytes)
-	c.in.bytes = bigger
-	return nil
-}
-
 // renewDeadline sets the deadline of a run that starts now.
 func (c *conn) renewDeadline(now time.Time) {
 	c.latest.began = now
 	if c.abandoned {
 		now = c.heard
 	}
-	if timeout := c.server.timeouts.After(now); timeout != c.latest.timeout {
+	c.startTimeout(now)
+}
+
+func (c *conn) startTimeout(at time.Time) {
+	if timeout := c.server.timeouts.After(at); timeout != c.latest.timeout {
 		c.latest.timeout = timeout
 		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
 	}
@@ -310,7 +172,7 @@ func (c *conn) renewDeadline(now time.Time) {
 func (c *conn) beginRun() {
 	l := &c.latest
 	l.out = getBuffer()
-	l.run = Run{Out: l.out.bytes, reads: l.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun}
+	l.run = Run{Out: l.out.bytes, reads: l.reads, began: l.began, slow: c.server.cfg.Timeout / slowRun, admission: &c.admission}
 }
 
 // endRun drops the input that the run has taken, and returns its replies.
@@ -321,7 +183,10 @@ func (c *conn) endRun(taken int) (replies *buffer) {
 	if len(run.Out) >= maxRunReplies { // the values are large, so the next run reads fewer
 		c.latest.reads = max(run.reads/2, 1)
 	}
-	c.latest.run, c.latest.out = Run{}, nil
+	if run.Wait == nil {
+		c.admission.End()
+	}
+	c.latest.run, c.latest.out, c.admission.Exempt = Run{}, nil, false
 	out.ended = c.account.Settle(cap(out.bytes))
 	c.drop(taken)
 	return out
@@ -336,6 +201,7 @@ func (c *conn) endRun(taken int) (replies *buffer) {
 func (c *conn) SendReplies(out []byte, answered bool) (ctx context.Context, open bool) {
 	timedOut := Expired(c.latest.ctx)
 	c.latest.run.reads = minReads
+	c.admission.End() // the client may be slow to read
 	c.replies.send(&buffer{bytes: out, ended: c.account.Settle(cap(out))})
 	c.replied(false)
 	open = c.ready()
@@ -365,12 +231,12 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			if renew {
-				c.checkClient(c.latest.needsClient)
-				c.renewDeadline(time.Now())
+				c.awaitTurn()
 			}
-			if c.outlivedClient() {
+			if c.outlivedClient() || c.dismissed.Load() {
 				return true
 			}
+			c.admission.Exempt = !renew
 			c.beginRun()
 		}
 		in := c.waiting()
@@ -384,7 +250,7 @@ func (c *conn) work() (closes bool) {
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}
-		if taken == 0 && run.Skip == 0 {
+		if postponed, _ := c.admission.Postponed(); taken == 0 && run.Skip == 0 && !postponed {
 			return c.outlivedClient()
 		}
 	}

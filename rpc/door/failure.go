@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -79,6 +80,7 @@ var failures = []struct {
 	{node.ErrNotSent, Unavailable},
 	{node.ErrWrongCluster, Unavailable},
 	{node.ErrEncryption, Unavailable},
+	{load.ErrOverloaded, Unavailable},
 	{access.ErrCrowded, Unavailable},
 	{node.ErrUnreachable, Unavailable},
 	{rpc.ErrClosed, Unavailable},

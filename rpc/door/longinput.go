@@ -17,7 +17,7 @@ var longBuffers = sync.Pool{New: func() any { return new([longBuffer]byte) }}
 // extendInput adds the input that has already arrived to the buffer, if the client seems to be sending a long pipeline.
 // It does not wait.
 func (c *conn) extendInput() {
-	if c.in == nil || c.latest.out != nil || c.held > 0 || c.skip > 0 {
+	if c.in == nil || c.latest.out != nil || c.held > 0 || c.skip > 0 || c.throttled {
 		return
 	}
 	if len(c.in.bytes) == cap(c.in.bytes) && len(c.in.bytes) < longBuffer {

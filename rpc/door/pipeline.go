@@ -33,15 +33,23 @@ func (k *Keys) batchRing() (BatchRing, bool) {
 // batch. A later operation waits until the outcome of the previous one is certain, because a retry could otherwise
 // overtake it.
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
+	if ctx.Err() != nil { // all operations fail at once, which needs no goroutines
+		answers := make([]node.Answer, len(ops))
+		for i := range ops {
+			answers[i].Index = i
+			answers[i].Result, answers[i].Err = k.Do(ctx, ops[i])
+		}
+		return answers
+	}
 	ring, ok := k.batchRing()
-	if ok && len(ops) > 1 && ctx.Err() == nil && client.DistinctKeys(ops) {
+	if ok && len(ops) > 1 && client.DistinctKeys(ops) {
 		return k.doBatch(ctx, ring, k.toKeep(ops), nothingNext)
 	}
 	chains := client.ChainsOf(ops)
 	if len(chains) < len(ops) && repeatsGets(ops, chains) {
 		return k.doOnce(ctx, ops, chains)
 	}
-	if !ok || len(chains) < 2 || ctx.Err() != nil {
+	if !ok || len(chains) < 2 {
 		var tasks Tasks
 		answers := rpc.DoAll(ctx, func(ctx context.Context, op node.Op) (node.Result, error) {
 			defer tasks.Catch() // it has goroutines of its own

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/chordkv/chord/internal/load"
 )
 
 // Session implements a protocol for one connection. The Server never calls its methods concurrently.
@@ -55,6 +57,8 @@ type Run struct {
 	// NeedsClient is set by the session if the client expects replies to its next commands. If the connection then
 	// breaks, the Server executes the remaining input for only one more timeout. Otherwise it executes all of it.
 	NeedsClient bool
+
+	admission *load.Pipeline
 
 	reads int // values that may be read; 0: maxReads
 

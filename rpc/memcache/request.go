@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -93,6 +94,9 @@ func (q *request) trouble() string {
 		return "SERVER_ERROR the stored value is too large for this command"
 	case door.Broken:
 		return "SERVER_ERROR storage failure"
+	}
+	if errors.Is(q.err, load.ErrOverloaded) {
+		return "SERVER_ERROR the server is overloaded, nothing applied"
 	}
 	return "SERVER_ERROR try again, nothing applied"
 }

@@ -56,8 +56,12 @@ func (s *session) execute(ctx context.Context, requests []request) {
 			s.executeBatch(patient, quiet)
 		})
 	}
+	all.Add(1) // for the batch
+	defer all.Done()
+	leaveRoom := s.admission.Detach()
 	s.unawaited.tasks.Go(func() {
 		all.Wait()
+		leaveRoom()
 		cancel()
 		done()
 	})

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -37,14 +39,15 @@ type session struct {
 
 // run is what a session has read and not answered.
 type run struct {
-	ctx      context.Context
-	next     request // that is being read
-	requests []request
-	batch    []*request // those of them that one call of the ring has
-	argument int        // bytes of keys and values in them
-	reads    int        // values
-	args     [][]byte   // of the line that is being read
-	trouble  error      // of a value among several, until their end is written
+	ctx       context.Context
+	admission *load.Pipeline
+	next      request // that is being read
+	requests  []request
+	batch     []*request // those of them that one call of the ring has
+	argument  int        // bytes of keys and values in them
+	reads     int        // values
+	args      [][]byte   // of the line that is being read
+	trouble   error      // of a value among several, until their end is written
 }
 
 // runs has those of connections that are idle, which need no memory for them.
@@ -56,7 +59,7 @@ var _ door.Session = (*session)(nil)
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
 	s.unawaited.limit()
 	s.run = runs.Get().(*run)
-	s.ctx = ctx
+	s.ctx, s.admission = ctx, r.Internal(contract.InModule{})
 	began := time.Now()
 	s.latest.Store(began.UnixNano())
 	if s.read == nil && len(in) > 0 {
@@ -67,9 +70,16 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		}
 	}
 	for taken < len(in) && !r.Close && r.Skip == 0 && s.clearing == nil && !s.full(r) {
+		before, verdict := len(s.requests), s.admit(in[taken:])
+		if verdict == load.Postpone {
+			break
+		}
 		n := s.read(s, in[taken:], r)
 		if n == 0 {
 			break
+		}
+		if verdict == load.Refuse {
+			refuseOverloaded(s.requests[before:])
 		}
 		taken += n
 	}
@@ -79,6 +89,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	} else {
 		s.execute(ctx, s.requests)
 	}
+	s.admission.Settle()
 	if s.clearing != nil {
 		// A flush must not start after the client has given up, unless the client does not wait for it at all.
 		flush, late := &s.requests[len(s.requests)-1], door.Expired(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -22,6 +23,9 @@ func (s *session) readWide(ctx context.Context, in []byte, r *door.Run) (taken i
 	}
 	narrow := len(s.requests)
 	for s.startsWithGet(in[taken:]) && s.reads < min(quota.Width(s.valueSize), maxRequests) && len(s.requests) < 2*maxRequests {
+		if verdict := s.admit(in[taken:]); verdict != load.Execute {
+			break
+		}
 		before, trial := len(s.requests), *r
 		n := s.read(s, in[taken:], &trial)
 		if n == 0 || trial.Close || trial.Skip != 0 || !onlyRead(s.requests[before:]) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -24,8 +25,9 @@ type command struct {
 	mode mode
 	// oneStep is set if the command is always one step on one key, as most commands are.
 	oneStep bool
-	brief   bool // it is one of briefWrites
-	bulky   bool // it is one of bulkyWrites
+	brief   bool      // it is one of briefWrites
+	bulky   bool      // it is one of bulkyWrites
+	cost    load.Cost // see costPerKey
 
 	sub   []command // subcommands, selected by the first argument
 	serve serveFunc // runs the command at once
@@ -86,7 +88,9 @@ func newCommands(tables [][]command, metrics *door.Metrics) commands {
 			special := cmd.ParseBlocking != nil || cmd.ParseStreamRead != nil || cmd.ParseTxn != nil || cmd.ParseQuery != nil
 			cmd.oneStep = cmd.SingleKey() && !special
 			cmd.brief, cmd.bulky = slices.Contains(briefWrites, cmd.Name), slices.Contains(bulkyWrites, cmd.Name)
+			cmd.cost = costPerKey(&cmd)
 			for i := range cmd.sub {
+				cmd.sub[i].cost = costPerKey(&cmd.sub[i])
 				cmd.sub[i].metric, cmd.sub[i].stats = metrics.Command(cmd.sub[i].Name), new(commandStats)
 			}
 			all[cmd.Name] = &cmd

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/contract/restoring"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -66,6 +67,9 @@ func failureOf(err error) redis.Error {
 	}
 	if is == door.Unavailable && errors.Is(err, node.ErrSilent) {
 		return errSilent
+	}
+	if errors.Is(err, load.ErrOverloaded) {
+		return errOverloaded
 	}
 	if is == door.Invalid {
 		// What precedes the reason names servers and internal operations.

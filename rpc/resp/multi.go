@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/recycle"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -59,6 +60,7 @@ type transaction struct {
 type commandQueue struct {
 	commands [][][]byte
 	memory   argStore
+	cost     load.Cost
 }
 
 var commandQueues recycle.Values[commandQueue]
@@ -66,7 +68,7 @@ var commandQueues recycle.Values[commandQueue]
 // recycle ends the use of a queue, which may be nil.
 func (q *commandQueue) recycle() {
 	if q != nil {
-		q.commands = emptied(q.commands)
+		q.commands, q.cost = emptied(q.commands), 0
 		q.memory.reset()
 		commandQueues.Put(q)
 	}
@@ -107,6 +109,7 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	if t.queue == nil {
 		t.queue = commandQueues.Get()
 	}
+	t.queue.cost += costOf(cmd, args, size)
 	t.queue.commands = append(t.queue.commands, t.queue.memory.copy(args))
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/internal/redis/request"
@@ -70,6 +71,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		s.take(ctx, in, r)
 		p.flush(s.visitor.Context(ctx), s)
 	}
+	if p.blocked == nil { // whatever the run still waits for is no work
+		r.Internal(contract.InModule{}).Settle()
+	}
 	if p.blocked == nil || len(s.Out) > 0 { // a blocking command waits when it has its reply
 		s.awaitInvalidations()
 	}
@@ -126,6 +130,14 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 		flushed := false
 		if p.mixed && len(p.steps) > 0 && err == nil { // never during Start, which stops before such a barrier
 			flushed = s.keepOrder(ctx, cmd, args)
+		}
+		if err == nil && !flushed {
+			switch s.admit(r, cmd, args, n) {
+			case load.Postpone:
+				return true
+			case load.Refuse:
+				err = s.refuseOverloaded(cmd)
+			}
 		}
 		switch {
 		case flushed: // the command is parsed again; after a slow flush, that happens in a run with a new deadline

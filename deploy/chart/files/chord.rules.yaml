@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is refusing clients because it has too many connections'
           description: 'Shrink the connection pools of the applications, or raise the server''s open-file limit. See https://github.com/chordkv/chord/blob/main/docs/limits.md#connections-and-memory'
+      - alert: ChordOverloaded
+        expr: 'rate(chord_overloaded_seconds_total[2m]) > 0.5'
+        for: 2m
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.instance }} is overloaded'
+          description: 'Find the busiest clients and keys with chord top. Reduce their load, or add servers. See https://github.com/chordkv/chord/blob/main/docs/operations.md#overload'
       - alert: ChordSlowDisk
         expr: 'chord_store_strained == 1 and chord_store_writable == 1'
         for: 1m

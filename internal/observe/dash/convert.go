@@ -79,6 +79,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Check = checkOf(s.GetCheck())
 	conns := m.GetConnections()
 	p.Connections = doctor.Connections{Open: int(conns.GetOpen()), Limit: int(conns.GetLimit()), Refusing: conns.GetRefusing()}
+	p.Load = doctor.Load{Overloaded: m.GetLoad().GetOverloaded(), Waiting: int(m.GetLoad().GetWaiting())}
 	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
 	p.Conflicts, p.Replaying, p.ReplayError = m.GetForced().GetConflicts(), m.GetForced().GetReplaying(), m.GetForced().GetReplayError()
 	for _, e := range m.GetForced().GetElections() {

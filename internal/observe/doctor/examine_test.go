@@ -141,6 +141,9 @@ func TestExamine(t *testing.T) {
 		{"refused clients", func(v *View) {
 			v.Processes[1].Connections = Connections{Open: 88, Limit: 100, Refusing: true}
 		}, "10.0.0.2:7400 has refused clients in the last minute.", "connections now id2: ; ", "88 client connections"},
+		{"overloaded", func(v *View) {
+			v.Processes[1].Load = Load{Overloaded: true, Waiting: 70}
+		}, "10.0.0.2:7400 is overloaded.", "overloaded soon id2: ; ", "waiting now: 70"},
 		{"slow disk", func(v *View) { v.Processes[1].SlowStore = "of late a sync takes 1s" }, "10.0.0.2:7400 has a slow disk.", "slow-disk soon id2: ", "a sync takes 1s; other servers handle its writes"},
 		{"clock", func(v *View) {
 			v.Processes[1].ClockError, v.Processes[1].Run = "clocks too far apart", Run{Command: "sudo systemctl restart chordd.service"}

@@ -147,6 +147,16 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "overloaded", Severity: Soon, find: overloaded,
+			Means:   "Clients send requests faster than the ring executes them, so requests wait or are refused.",
+			Do:      "Find the busiest clients and keys with `chord top`. Reduce their load, or add servers.",
+			Section: "operations.md#overload",
+			Alerts: []Alert{{
+				Name: "ChordOverloaded", Expr: "rate(chord_overloaded_seconds_total[2m]) > 0.5", For: "2m",
+				Summary: "{{ $labels.instance }} is overloaded",
+			}},
+		},
+		{
 			ID: "slow-disk", Severity: Soon, find: slowStore,
 			Means:   "A server's disk is so slow that other servers handle its writes.",
 			Do:      "Check what else is using the disk. If nothing is, replace the disk.",

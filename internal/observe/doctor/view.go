@@ -90,6 +90,7 @@ type Process struct {
 	Tombstones Tombstones `json:"tombstones,omitzero"` // zero for an earlier version
 
 	Connections Connections `json:"connections,omitzero"` // zero for an earlier version
+	Load        Load        `json:"load,omitzero"`
 
 	Replication *replication.Status `json:"replication"` // nil for an earlier version
 

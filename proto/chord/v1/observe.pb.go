@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -127,6 +128,7 @@ type ObserveResponse struct {
 	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                                                                 // unset for older versions
 	Forced           *ForcedStatus          `protobuf:"bytes,50,opt,name=forced,proto3" json:"forced,omitempty"`                                                                               // unset for older versions
 	Connections      *ConnectionStatus      `protobuf:"bytes,60,opt,name=connections,proto3" json:"connections,omitempty"`                                                                     // unset for older versions
+	Load             *LoadStatus            `protobuf:"bytes,61,opt,name=load,proto3" json:"load,omitempty"`                                                                                   // unset for older versions
 	Settings         map[string]string      `protobuf:"bytes,70,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // those that must be the same on all servers, by flag; empty for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -302,6 +304,13 @@ func (x *ObserveResponse) GetConnections() *ConnectionStatus {
 	return nil
 }
 
+func (x *ObserveResponse) GetLoad() *LoadStatus {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
 func (x *ObserveResponse) GetSettings() map[string]string {
 	if x != nil {
 		return x.Settings
@@ -370,6 +379,59 @@ func (x *ConnectionStatus) GetRefusing() bool {
 	return false
 }
 
+// LoadStatus describes a server's admission of client requests.
+type LoadStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Overloaded    bool                   `protobuf:"varint,1,opt,name=overloaded,proto3" json:"overloaded,omitempty"` // requests have had to wait for several seconds in a row
+	Waiting       uint32                 `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`       // number of requests
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadStatus) Reset() {
+	*x = LoadStatus{}
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadStatus) ProtoMessage() {}
+
+func (x *LoadStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadStatus.ProtoReflect.Descriptor instead.
+func (*LoadStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LoadStatus) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
+}
+
+func (x *LoadStatus) GetWaiting() uint32 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
 // ForcedStatus describes the ring's unacknowledged forced elections, and the records that a server has set aside after
 // such elections. A cache or an older version reports the elections that it has won itself in the last day.
 type ForcedStatus struct {
@@ -385,7 +447,7 @@ type ForcedStatus struct {
 
 func (x *ForcedStatus) Reset() {
 	*x = ForcedStatus{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +459,7 @@ func (x *ForcedStatus) String() string {
 func (*ForcedStatus) ProtoMessage() {}
 
 func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +472,7 @@ func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedStatus.ProtoReflect.Descriptor instead.
 func (*ForcedStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ForcedStatus) GetElections() []*ForcedElection {
@@ -464,7 +526,7 @@ type ForcedElection struct {
 
 func (x *ForcedElection) Reset() {
 	*x = ForcedElection{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +538,7 @@ func (x *ForcedElection) String() string {
 func (*ForcedElection) ProtoMessage() {}
 
 func (x *ForcedElection) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +551,7 @@ func (x *ForcedElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedElection.ProtoReflect.Descriptor instead.
 func (*ForcedElection) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ForcedElection) GetId() uint64 {
@@ -551,7 +613,7 @@ type PeerLinks struct {
 
 func (x *PeerLinks) Reset() {
 	*x = PeerLinks{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +625,7 @@ func (x *PeerLinks) String() string {
 func (*PeerLinks) ProtoMessage() {}
 
 func (x *PeerLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +638,7 @@ func (x *PeerLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
 func (*PeerLinks) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerLinks) GetIndirect() []*PeerLink {
@@ -602,7 +664,7 @@ type PeerLink struct {
 
 func (x *PeerLink) Reset() {
 	*x = PeerLink{}
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +676,7 @@ func (x *PeerLink) String() string {
 func (*PeerLink) ProtoMessage() {}
 
 func (x *PeerLink) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +689,7 @@ func (x *PeerLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
 func (*PeerLink) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerLink) GetAddr() string {
@@ -681,7 +743,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +755,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +768,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -765,7 +827,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +839,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +852,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -844,7 +906,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +918,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +931,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -948,7 +1010,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1022,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1035,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -1113,7 +1175,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1187,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1200,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -1220,7 +1282,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1294,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1307,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1308,7 +1370,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1382,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1395,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1411,7 +1473,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\xe5\a\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\x8f\b\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1434,7 +1496,8 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\x12)\n" +
 	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\x12.\n" +
 	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\x12<\n" +
-	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\x12C\n" +
+	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\x12(\n" +
+	"\x04load\x18= \x01(\v2\x14.chord.v1.LoadStatusR\x04load\x12C\n" +
 	"\bsettings\x18F \x03(\v2'.chord.v1.ObserveResponse.SettingsEntryR\bsettings\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1442,7 +1505,13 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\x10ConnectionStatus\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\rR\x04open\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
-	"\brefusing\x18\x03 \x01(\bR\brefusing\"\xc2\x01\n" +
+	"\brefusing\x18\x03 \x01(\bR\brefusing\"F\n" +
+	"\n" +
+	"LoadStatus\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\x01 \x01(\bR\n" +
+	"overloaded\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\rR\awaiting\"\xc2\x01\n" +
 	"\fForcedStatus\x126\n" +
 	"\telections\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\telections\x12\x1b\n" +
 	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\x12\x1c\n" +
@@ -1555,54 +1624,59 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
-var file_chord_v1_observe_proto_goTypes = []any{
-	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
-	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
-	(*ForcedStatus)(nil),     // 3: chord.v1.ForcedStatus
-	(*ForcedElection)(nil),   // 4: chord.v1.ForcedElection
-	(*PeerLinks)(nil),        // 5: chord.v1.PeerLinks
-	(*PeerLink)(nil),         // 6: chord.v1.PeerLink
-	(*Activity)(nil),         // 7: chord.v1.Activity
-	(*HotName)(nil),          // 8: chord.v1.HotName
-	(*SlowCommand)(nil),      // 9: chord.v1.SlowCommand
-	(*Happening)(nil),        // 10: chord.v1.Happening
-	(*Sample)(nil),           // 11: chord.v1.Sample
-	(*Trouble)(nil),          // 12: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 13: chord.v1.Acquaintance
-	nil,                      // 14: chord.v1.ObserveResponse.SettingsEntry
-	nil,                      // 15: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 16: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 17: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 18: chord.v1.Inventory
-}
+var (
+	file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+	file_chord_v1_observe_proto_goTypes  = []any{
+		(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
+		(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
+		(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
+		(*LoadStatus)(nil),       // 3: chord.v1.LoadStatus
+		(*ForcedStatus)(nil),     // 4: chord.v1.ForcedStatus
+		(*ForcedElection)(nil),   // 5: chord.v1.ForcedElection
+		(*PeerLinks)(nil),        // 6: chord.v1.PeerLinks
+		(*PeerLink)(nil),         // 7: chord.v1.PeerLink
+		(*Activity)(nil),         // 8: chord.v1.Activity
+		(*HotName)(nil),          // 9: chord.v1.HotName
+		(*SlowCommand)(nil),      // 10: chord.v1.SlowCommand
+		(*Happening)(nil),        // 11: chord.v1.Happening
+		(*Sample)(nil),           // 12: chord.v1.Sample
+		(*Trouble)(nil),          // 13: chord.v1.Trouble
+		(*Acquaintance)(nil),     // 14: chord.v1.Acquaintance
+		nil,                      // 15: chord.v1.ObserveResponse.SettingsEntry
+		nil,                      // 16: chord.v1.Activity.RatesEntry
+		(*InventoryRequest)(nil), // 17: chord.v1.InventoryRequest
+		(*StatusResponse)(nil),   // 18: chord.v1.StatusResponse
+		(*Inventory)(nil),        // 19: chord.v1.Inventory
+	}
+)
+
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	16, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	17, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	10, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	11, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	12, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	13, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	18, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	7,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	5,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
-	3,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
+	17, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	18, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	11, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	12, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	13, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	14, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	19, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	8,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	6,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	4,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
 	2,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
-	14, // 11: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
-	4,  // 12: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
-	6,  // 13: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	15, // 14: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	8,  // 15: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	8,  // 16: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	9,  // 17: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 18: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 19: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	19, // [19:20] is the sub-list for method output_type
-	18, // [18:19] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	3,  // 11: chord.v1.ObserveResponse.load:type_name -> chord.v1.LoadStatus
+	15, // 12: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
+	5,  // 13: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
+	7,  // 14: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	16, // 15: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	9,  // 16: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	9,  // 17: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	10, // 18: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 19: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 20: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	20, // [20:21] is the sub-list for method output_type
+	19, // [19:20] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1618,7 +1692,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

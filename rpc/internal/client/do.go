@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -89,7 +90,7 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
 		}
 		s, entry := a.target()
-		result, err := a.attempt(ctx, s, entry, now)
+		result, err := a.attemptInTurn(ctx, s, entry, now)
 		if err == nil {
 			return result, nil
 		}
@@ -318,6 +319,9 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 		}
 		if err := a.c.pause(ctx, d); err != nil {
 			return fmt.Errorf("%w: %w", err, cause)
+		}
+		if errors.Is(cause, load.ErrOverloaded) && !a.retriesRefusal() {
+			return cause
 		}
 		allowed := a.c.budget.take(time.Now())
 		if allowed {

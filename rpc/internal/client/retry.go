@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -37,6 +38,8 @@ func diagnose(kind node.Kind, err error) (Outcome, remedy) {
 		return outcome, tryElsewhere
 	case errors.Is(err, wire.ErrClosed), errors.Is(err, node.ErrForgotten), errors.Is(err, access.ErrLogin), errors.Is(err, access.ErrDenied):
 		return outcome, giveUp
+	case errors.Is(err, load.ErrOverloaded): // another server would only forward the operation
+		return outcome, tryAgain
 	case errors.Is(err, wire.ErrNotSent), errors.Is(err, access.ErrCrowded):
 		return outcome, tryElsewhere
 	case errors.Is(err, node.ErrUnknown):

@@ -31,14 +31,14 @@ var maxEach = [...]int{forCalls: math.MaxInt, forWatch: maxServedWatches / 2, fo
 
 // accounts holds the accounts of all clients that have open streams.
 type accounts struct {
-	load *load // shared by the calls of all clients
+	load *requestBytes // shared by the calls of all clients
 
 	mu     sync.Mutex
 	byName map[string]*account
 }
 
 // open counts a new stream against a client's account until close is called, and returns the budget for the stream's
-// calls. Other servers have no account; see load.
+// calls. Other servers have no account; see requestBytes.
 func (a *accounts) open(by *access.Grant, kind streamKind) (b *budget, close func(), err error) {
 	switch {
 	case !gate.IsClient(by):

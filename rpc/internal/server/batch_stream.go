@@ -79,7 +79,7 @@ func (c *callStream[C, P]) receive(ctx context.Context) error {
 	checked := false // the ring that the stream names has been compared with the server's
 	large := arrival{ctx: ctx, memory: c.s.largeValues.fromClients}
 	defer large.end()
-	if stream := frames.StreamOf(ctx); stream != nil && client { // see load for why other servers do not wait
+	if stream := frames.StreamOf(ctx); stream != nil && client { // see requestBytes for why other servers do not wait
 		stream.BeforeLarge = large.begin
 	}
 	for {

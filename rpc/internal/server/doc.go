@@ -21,7 +21,8 @@
 //     batch_stream.go reads their calls, replies.go batches their replies, and framed.go serves them without HTTP/2.
 //   - intercept.go wraps every RPC, and reachability.go refuses servers that cannot be called back.
 //     format_service.go also refuses servers that cannot read the ring's data format.
-//   - window.go limits the calls in flight per stream, account.go per client, and load.go for all clients. unread.go
+//   - kv_admission.go makes the operations of clients wait while the server is overloaded.
+//   - window.go limits the calls in flight per stream, account.go per client, and requestbytes.go for all. unread.go
 //     limits unread responses. transfer.go and largereplies.go limit large programs and their replies.
 //   - list.go lists keys for scans, revocations.go keeps the revocation list, and activity.go feeds chord top.
 package server

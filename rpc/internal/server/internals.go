@@ -4,6 +4,7 @@ import (
 	"github.com/chordkv/chord/internal/base/connlimit"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/restoring"
+	"github.com/chordkv/chord/internal/load"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/self"
 )
@@ -15,6 +16,9 @@ type internals struct{ s *Server }
 
 // ShareBudget makes the connections count toward b. Call it before the first connection.
 func (i internals) ShareBudget(b *connlimit.Budget) { i.s.gate.Share(b) }
+
+// Admission returns the admission of clients, which the server's other ports should share.
+func (i internals) Admission() *load.Admission { return i.s.admission }
 
 // EnableScripts enables ScriptService. Call it before Serve.
 func (i internals) EnableScripts() { chordv1.RegisterScriptServiceServer(i.s.grpc, &i.s.scripts) }

@@ -95,7 +95,7 @@ func (k kvService) Get(ctx context.Context, m *chordv1.GetRequest) (*chordv1.Get
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
+	r, err := k.s.executeUnary(ctx, op, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (k kvService) Put(ctx context.Context, m *chordv1.PutRequest) (*chordv1.Put
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
+	r, err := k.s.executeUnary(ctx, op, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (k kvService) Change(ctx context.Context, m *chordv1.ChangeRequest) (*chord
 
 // change executes the operation of a ChangeRequest. If ownerKnown is true, the response does not name the owner.
 func (s *Server) change(ctx context.Context, op node.Op, direct, ownerKnown bool) (*chordv1.ChangeResponse, error) {
-	r, err := s.execute(ctx, s.gate.Caller(ctx), op, nil, direct)
+	r, err := s.executeUnary(ctx, op, direct)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chord
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
+	r, err := k.s.executeUnary(ctx, op, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}

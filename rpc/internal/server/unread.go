@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/stats"
 
+	"github.com/chordkv/chord/internal/load"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/metrics"
@@ -161,7 +162,10 @@ func (b *backlog) end() {
 }
 
 // caller holds the backlogs of one connection.
-type caller struct{ kv, replica backlog }
+type caller struct {
+	kv, replica backlog
+	admission   load.Client // of its unary RPCs
+}
 
 type callerKey struct{}
 
@@ -186,18 +190,20 @@ func backlogOf(ctx context.Context, method string) *backlog {
 type callers struct {
 	kv, replica unread
 	expected    int // initial estimate of a response's size
+	admission   *load.Admission
 }
 
-func newCallers(opts ServerOptions, longestValue int) *callers {
+func newCallers(opts ServerOptions, longestValue int, admission *load.Admission) *callers {
 	return &callers{
 		kv: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)}, replica: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)},
-		expected: max(min(longestValue, initialResponseSize), 1),
+		expected: max(min(longestValue, initialResponseSize), 1), admission: admission,
 	}
 }
 
 func (c *callers) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
 	began := &caller{kv: backlog{all: &c.kv, expected: c.expected}, replica: backlog{all: &c.replica, expected: c.expected}}
 	began.kv.released.L, began.replica.released.L = &c.kv.mu, &c.replica.mu
+	began.admission = c.admission.NewClient(load.Tolerance(usualTimeout))
 	return context.WithValue(ctx, callerKey{}, began)
 }
 

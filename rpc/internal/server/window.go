@@ -23,10 +23,10 @@ type window struct {
 type budget struct {
 	mu       sync.Mutex
 	changed  sync.Cond
-	calls    int   // calls in flight in all windows
-	bytes    int   // their total size
-	maxBytes int   // of a window that is the only one in the budget
-	load     *load // shared by all clients; nil if the caller is a server
+	calls    int           // calls in flight in all windows
+	bytes    int           // their total size
+	maxBytes int           // of a window that is the only one in the budget
+	load     *requestBytes // shared by all clients; nil if the caller is a server
 }
 
 // admission is how a call must be treated.
@@ -44,7 +44,7 @@ const (
 	maxOpenBytes = 64 << 20
 )
 
-func newBudget(clients *load) *budget {
+func newBudget(clients *requestBytes) *budget {
 	b := &budget{load: clients, maxBytes: maxOpenBytes}
 	if clients != nil {
 		b.maxBytes = clients.perCaller()
@@ -55,7 +55,7 @@ func newBudget(clients *load) *budget {
 
 // newReplicaWindow returns the window for the calls of an owner to this replica. The owner's load limit does not bound
 // them, because the owner commits without its slowest replica. Their limit must therefore fit this server's memory.
-func newReplicaWindow(clients *load) *window {
+func newReplicaWindow(clients *requestBytes) *window {
 	b := newBudget(nil)
 	b.maxBytes = clients.perCaller()
 	return newWindow(b)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/chordkv/chord/internal/contract/restoring"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
@@ -67,6 +68,7 @@ var errorTable = []struct {
 	{access.ErrLogin, codes.Unauthenticated, "LOGIN", true, false},
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},
+	{load.ErrOverloaded, codes.ResourceExhausted, "OVERLOADED", true, false}, // also sent as CROWDED
 	{node.ErrConsistency, codes.Unavailable, "CONSISTENCY", false, false},
 	{node.ErrQueued, codes.Unavailable, "QUEUED", false, false},            // never the primary reason
 	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false},           // also sent as NO_ROUTE

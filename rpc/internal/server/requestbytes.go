@@ -14,11 +14,11 @@ import (
 // maxLoad is the default of ServerOptions.MaxLoad.
 const maxLoad = 1 << 30
 
-// load limits the total bytes of the client requests that a server is executing. Further requests wait in line.
+// requestBytes limits the total bytes of the client requests that a server is executing. Further requests wait in line.
 //
 // Requests from other servers do not count. The load limits of those servers already bound them, and two overloaded
 // servers could otherwise each wait for the other.
-type load struct {
+type requestBytes struct {
 	limit    int64
 	capacity *semaphore.Weighted
 	waiting  atomic.Int64 // total size of the unary RPCs that are waiting
@@ -27,16 +27,16 @@ type load struct {
 // minLoad leaves room for several full batches.
 const minLoad = 7 << 20
 
-// newLoad returns a load with the given limit in bytes.
-func newLoad(limit int) *load {
-	return &load{limit: int64(limit), capacity: semaphore.NewWeighted(int64(limit))}
+// newLoad returns a requestBytes with the given limit.
+func newLoad(limit int) *requestBytes {
+	return &requestBytes{limit: int64(limit), capacity: semaphore.NewWeighted(int64(limit))}
 }
 
 // perCaller returns how many bytes one caller may have in flight. One client must not use the whole load.
-func (l *load) perCaller() int { return int(min(maxOpenBytes, l.limit/2)) }
+func (l *requestBytes) perCaller() int { return int(min(maxOpenBytes, l.limit/2)) }
 
 // weight returns how many bytes a request counts. One that exceeds the limit by itself runs alone. l may be nil.
-func (l *load) weight(bytes int) int {
+func (l *requestBytes) weight(bytes int) int {
 	if l == nil {
 		return bytes
 	}
@@ -44,7 +44,7 @@ func (l *load) weight(bytes int) int {
 }
 
 // take waits until there is capacity for a message of a stream. The stream is not read meanwhile.
-func (l *load) take(ctx context.Context, bytes int) {
+func (l *requestBytes) take(ctx context.Context, bytes int) {
 	acquired := l.capacity.TryAcquire(int64(bytes))
 	if acquired {
 		return
@@ -54,13 +54,13 @@ func (l *load) take(ctx context.Context, bytes int) {
 	_ = l.capacity.Acquire(context.Background(), int64(bytes)) // calls in flight have deadlines, so this returns
 }
 
-func (l *load) release(bytes int) {
+func (l *requestBytes) release(bytes int) {
 	l.capacity.Release(int64(bytes))
 }
 
 // enter waits until there is capacity for a unary RPC. Unlike a message on a stream, a waiting RPC does not keep the
 // client from sending more. enter therefore refuses the RPC if too many bytes are waiting.
-func (l *load) enter(ctx context.Context, bytes int) error {
+func (l *requestBytes) enter(ctx context.Context, bytes int) error {
 	acquired := l.capacity.TryAcquire(int64(bytes))
 	if acquired {
 		return nil

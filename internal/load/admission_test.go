@@ -1,0 +1,213 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const redisTolerance = 200 * time.Millisecond
+
+// bottleneck executes work in the order of its arrival.
+type bottleneck struct {
+	perCommand time.Duration
+	delay      time.Duration // of the network, which any amount of work can cross at once
+
+	mu   sync.Mutex
+	free time.Time
+}
+
+func (b *bottleneck) execute(commands int) {
+	b.mu.Lock()
+	b.free = time.Now().Add(max(time.Until(b.free), 0) + time.Duration(commands)*b.perCommand)
+	end := b.free
+	b.mu.Unlock()
+	time.Sleep(time.Until(end) + b.delay)
+}
+
+// crowd is a group of connections that send pipelines of writes.
+type crowd struct {
+	conns, depth int
+	pause        time.Duration // between two runs
+	at           *bottleneck
+
+	mu                      sync.Mutex
+	done                    int
+	longestRun, longestWait time.Duration
+}
+
+const warmUp, measured = 30 * time.Second, 10 * time.Second
+
+// offer runs the crowds, and measures them once the limit has settled.
+func offer(a *Admission, crowds ...*crowd) {
+	var all sync.WaitGroup
+	from := time.Now().Add(warmUp)
+	for _, c := range crowds {
+		for range c.conns {
+			all.Go(func() { c.connect(a, from) })
+		}
+	}
+	all.Wait()
+}
+
+func (c *crowd) connect(a *Admission, from time.Time) {
+	p := Pipeline{Client: a.NewClient(redisTolerance)}
+	for time.Since(from) < measured {
+		asked := time.Now()
+		if postponed, _ := p.Postponed(); postponed {
+			p.Wait(time.Time{})
+		}
+		began, n := time.Now(), 0
+		for ; n < c.depth; n++ {
+			if verdict := p.Admit(Write, true); verdict != Execute {
+				break
+			}
+		}
+		if n == 0 {
+			continue
+		}
+		c.at.execute(n)
+		p.End()
+		if since := time.Since(from); since > 0 && since <= measured {
+			c.mu.Lock()
+			c.done, c.longestRun, c.longestWait = c.done+n, max(c.longestRun, time.Since(began)), max(c.longestWait, began.Sub(asked))
+			c.mu.Unlock()
+		}
+		time.Sleep(c.pause)
+	}
+}
+
+// Whatever a command costs and however long the link is, the bottleneck stays busy and its queue stays short.
+func TestLimitFollowsCapacity(t *testing.T) {
+	for name, at := range map[string]*bottleneck{
+		"cheap":     {perCommand: 100 * time.Microsecond},
+		"expensive": {perCommand: 2 * time.Millisecond},
+		"long link": {perCommand: 50 * time.Microsecond, delay: 400 * time.Millisecond}, // needs four times maxResting
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var a Admission
+				a.SetDistance(func() time.Duration { return at.delay / 2 })
+				heavy := &crowd{conns: 100, depth: 1000, at: at}
+				light := &crowd{conns: 1, depth: 1, pause: 500 * time.Millisecond, at: at}
+				offer(&a, heavy, light)
+				if busy := time.Duration(heavy.done) * at.perCommand; busy < measured*9/10 {
+					t.Errorf("the bottleneck was busy for %v of %v", busy, measured)
+				}
+				if limit := 2 * (at.delay + redisTolerance); heavy.longestRun > limit {
+					t.Errorf("admitted work took %v, want at most %v", heavy.longestRun, limit)
+				}
+				// The light client gets the next room that is freed. On a long link, runs end in groups.
+				if light.done == 0 || light.longestWait > at.delay+redisTolerance/2 {
+					t.Errorf("the light client did %d writes, and waited for up to %v", light.done, light.longestWait)
+				}
+				if s := a.Stats(); !s.Overloaded || s.Refused != 0 {
+					t.Errorf("during the overload: %+v", s)
+				}
+				time.Sleep(3 * time.Second)
+				if s := a.Stats(); s.Overloaded || s.Waiting != 0 {
+					t.Errorf("after the overload: %+v", s)
+				}
+			})
+		})
+	}
+}
+
+// A slow disk is no reason to hold back an ordinary application.
+func TestLatencyAloneDelaysNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := &crowd{conns: 100, depth: 1, at: &bottleneck{delay: 2 * redisTolerance}}
+		offer(new(Admission), pool)
+		if pool.done == 0 || pool.longestWait > 0 {
+			t.Errorf("%d writes waited for up to %v", pool.done, pool.longestWait)
+		}
+	})
+}
+
+func TestSlowWorkDelaysNoOtherClients(t *testing.T) {
+	for name, at := range map[string]*bottleneck{
+		"busy tag":         {perCommand: 10 * time.Millisecond},
+		"unavailable keys": {delay: 4500 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				slow := &crowd{conns: 300, depth: 1, at: at}
+				others := &crowd{conns: 5, depth: 20, at: &bottleneck{delay: 20 * time.Millisecond}}
+				offer(new(Admission), slow, others)
+				if want := 5 * 20 * int(measured/others.at.delay); others.done < want*9/10 {
+					t.Errorf("the other clients did %d of %d writes", others.done, want)
+				}
+			})
+		})
+	}
+}
+
+// fill takes all room of the main lane.
+func fill(a *Admission) (tickets []Ticket) {
+	c := a.NewClient(redisTolerance)
+	for {
+		ticket, ok := c.TryAcquire(maxCost)
+		if !ok {
+			return tickets
+		}
+		tickets = append(tickets, ticket)
+	}
+}
+
+func TestWaitsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a Admission
+		stuck, c, began := fill(&a), a.NewClient(redisTolerance), time.Now()
+		if _, err := c.Acquire(t.Context(), Program, Program, began.Add(lease/4)); !errors.Is(err, ErrOverloaded) {
+			t.Errorf("at the end of the wait: %v", err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), lease/4)
+		defer cancel()
+		if _, err := c.Acquire(ctx, Program, Program, time.Time{}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("at the end of the context: %v", err)
+		}
+		ticket, err := c.Acquire(t.Context(), Program, Program, time.Time{})
+		if err != nil || time.Since(began) != 2*lease {
+			t.Errorf("beside work that never ends: %v after %v", err, time.Since(began))
+		}
+		for _, each := range append(stuck, ticket) {
+			each.Release()
+		}
+		if s := a.Stats(); s.Refused != 1 || s.Waiting != 0 || a.used() != (usage{}) {
+			t.Errorf("%+v with %+v in flight", s, a.used())
+		}
+	})
+}
+
+// A client gains nothing by sending its requests from many goroutines.
+func TestClientsShareEqually(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a Admission
+		var done [2]atomic.Int64
+		var all sync.WaitGroup
+		at, from := &bottleneck{perCommand: 20 * time.Millisecond}, time.Now().Add(warmUp)
+		for i, goroutines := range []int{30, 300} {
+			c := a.NewClient(redisTolerance)
+			for range goroutines {
+				all.Go(func() {
+					for time.Since(from) < measured {
+						ticket, _ := c.Acquire(t.Context(), Listing, Listing, time.Time{})
+						at.execute(1)
+						ticket.Release()
+						if since := time.Since(from); since > 0 && since < measured {
+							done[i].Add(1)
+						}
+					}
+				})
+			}
+		}
+		all.Wait()
+		if few, many := done[0].Load(), done[1].Load(); few < many*9/10 {
+			t.Errorf("the clients did %d and %d requests", few, many)
+		}
+	})
+}

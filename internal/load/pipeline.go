@@ -1,0 +1,109 @@
+package load
+
+import (
+	"context"
+	"time"
+)
+
+// Verdict says what a session must do with its next command.
+type Verdict uint8
+
+// The verdicts of [Pipeline.Admit].
+const (
+	Execute  Verdict = iota
+	Postpone         // end the run before the command, which stays in the input
+	Refuse           // reply with ErrOverloaded
+)
+
+// Pipeline admits the commands of a connection. The session calls Admit before each command, and never waits. If a
+// command is postponed, the connection calls Wait before its next run. It reads no input meanwhile, so later commands
+// wait in the socket.
+//
+// A Pipeline is not safe for concurrent use, and must not be copied after its first use. A session may be given a nil
+// Pipeline, which admits everything.
+type Pipeline struct {
+	Client Client
+	Exempt bool // the run has timed out, so its commands fail without any cost
+
+	ticket   Ticket
+	spent    Cost // of the ticket's room
+	expected Cost // of the next run
+
+	postponed Cost // of the next command; 0 unless it must wait
+	awaited   bool // the client expects a reply to the latest command
+	refused   bool
+}
+
+// Admit decides about the next command. Set awaited unless the command gets no reply. Such a command is never refused,
+// because its client would not notice.
+func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
+	if p == nil {
+		return Execute
+	}
+	p.postponed = 0
+	if cost == 0 || p.Exempt {
+		return Execute
+	}
+	p.awaited = awaited
+	if p.refused {
+		p.refused = false
+		return Refuse
+	}
+	ok := true
+	if missing := p.spent + cost - p.ticket.room; p.ticket.room == 0 {
+		p.ticket, ok = p.Client.TryAcquire(cost)
+	} else if missing > 0 { // taking a little more saves most commands the lock
+		ok = p.ticket.extend(missing, max(missing, min(p.spent, 16*Write)))
+	}
+	if !ok {
+		p.postponed = cost
+		return Postpone
+	}
+	p.spent += cost
+	return Execute
+}
+
+// Postponed reports whether the connection must call Wait, and whether the client expects a reply to its latest command.
+func (p *Pipeline) Postponed() (postponed, awaited bool) { return p.postponed > 0, p.awaited }
+
+// Wait waits for room for the postponed command and some that follow. If there is none at the given time, Admit will
+// refuse that one command. A zero time means no limit.
+func (p *Pipeline) Wait(until time.Time) {
+	var err error
+	p.ticket, err = p.Client.Acquire(context.Background(), p.postponed, p.expected, until)
+	p.postponed, p.refused = 0, err != nil
+}
+
+// Settle declares that the commands admitted so far have ended, although the run continues.
+func (p *Pipeline) Settle() {
+	if p != nil && p.spent > 0 {
+		p.End()
+	}
+}
+
+// End frees the room of a run.
+func (p *Pipeline) End() {
+	t, spent := p.takeTicket()
+	t.release(spent)
+}
+
+// Detach is like End for commands that continue after their run. The caller must call end when they have ended.
+func (p *Pipeline) Detach() (end func()) {
+	if p == nil {
+		return func() {}
+	}
+	t, spent := p.takeTicket()
+	return func() { t.release(spent) }
+}
+
+func (p *Pipeline) takeTicket() (t Ticket, spent Cost) {
+	t, spent = p.ticket, p.spent
+	p.ticket, p.spent, p.refused = Ticket{}, 0, false
+	switch {
+	case spent > 0 && p.postponed > 0:
+		p.expected = 4 * spent
+	case spent > 0:
+		p.expected = spent
+	}
+	return t, spent
+}

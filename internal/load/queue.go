@@ -1,0 +1,147 @@
+package load
+
+import (
+	"container/heap"
+	"context"
+	"time"
+)
+
+// headStart is how much work a client may have before all others, if it has recently used less than its share.
+const headStart = 32 * Write
+
+// queue implements start-time fair queueing. Client.served counts the work that a client has queued, and a request's
+// rank is that count when it arrives. A client that has been idle is credited with at most headStart.
+type queue struct {
+	waiters  waiters
+	rank     int64 // the highest that has been admitted
+	arrivals int64
+	timed    bool // a timer will look for ended leases
+}
+
+type waiter struct {
+	client        *Client
+	room          Cost
+	rank, arrival int64
+	since         time.Duration
+	index         int         // in the heap; -1 after its removal
+	admitted      chan Ticket // buffered
+}
+
+// Acquire waits until work is admitted. The ticket has room for least, and for up to most if the client's share allows
+// that. Acquire returns ErrOverloaded at the given time, unless that is zero, and ctx.Err if ctx ends first.
+func (c *Client) Acquire(ctx context.Context, least, most Cost, until time.Time) (Ticket, error) {
+	t, w := c.enqueue(least, max(least, most))
+	if w == nil {
+		return t, nil
+	}
+	var expired <-chan time.Time
+	if !until.IsZero() {
+		timer := time.NewTimer(time.Until(until))
+		defer timer.Stop()
+		expired = timer.C
+	}
+	select {
+	case t := <-w.admitted:
+		return t, nil
+	case <-expired:
+		return w.leave(ErrOverloaded)
+	case <-ctx.Done():
+		return w.leave(ctx.Err())
+	}
+}
+
+// enqueue returns a ticket or, if the work must wait, its entry in the queue.
+func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
+	a, q := c.admission, &c.admission.queue
+	now := a.lock()
+	defer a.mu.Unlock()
+	if t, ok := c.tryAcquire(least, most, now); ok {
+		return t, nil
+	}
+	q.arrivals++
+	w := &waiter{
+		client: c, room: max(least, min(most, a.share())), since: now, admitted: make(chan Ticket, 1),
+		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,
+	}
+	c.served = w.rank + int64(min(w.room, maxCost))
+	c.waiting++
+	heap.Push(&q.waiters, w)
+	a.admitWaiters(now)
+	return Ticket{}, w
+}
+
+// leave removes a waiter that gives up with err, unless it has just been admitted.
+func (w *waiter) leave(err error) (Ticket, error) {
+	c, a := w.client, w.client.admission
+	now := a.lock()
+	defer a.mu.Unlock()
+	if w.index < 0 {
+		return <-w.admitted, nil
+	}
+	heap.Remove(&a.queue.waiters, w.index)
+	c.served -= int64(min(w.room, maxCost))
+	c.waiting--
+	a.history.waited(w.since, now)
+	if err == ErrOverloaded {
+		a.history.refused++
+	}
+	return Ticket{}, err
+}
+
+// admitWaiters admits requests while there is room.
+func (a *Admission) admitWaiters(now time.Duration) {
+	q := &a.queue
+	for len(q.waiters) > 0 && a.hasRoom() {
+		w := heap.Pop(&q.waiters).(*waiter)
+		q.rank, a.limiter.round.full = max(q.rank, w.rank), true
+		w.client.waiting--
+		a.history.waited(w.since, now)
+		w.admitted <- w.client.grant(w.room, now)
+	}
+	if len(q.waiters) > 0 && !q.timed {
+		q.timed = true
+		time.AfterFunc(lease-now%lease, a.endLeases)
+	}
+}
+
+// endLeases admits requests although no work has ended.
+func (a *Admission) endLeases() {
+	now := a.lock()
+	defer a.mu.Unlock()
+	a.queue.timed = false
+	a.admitWaiters(now)
+}
+
+// Waiting returns how many requests of the client, and of all clients, are in the queue.
+func (c *Client) Waiting() (own, all int) {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	return c.waiting, len(c.admission.queue.waiters)
+}
+
+// waiters implements heap.Interface.
+type waiters []*waiter
+
+func (h waiters) Len() int { return len(h) }
+
+func (h waiters) Less(i, j int) bool {
+	return h[i].rank < h[j].rank || h[i].rank == h[j].rank && h[i].arrival < h[j].arrival
+}
+
+func (h waiters) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *waiters) Push(x any) {
+	w := x.(*waiter)
+	w.index, *h = len(*h), append(*h, w)
+}
+
+func (h *waiters) Pop() any {
+	last := len(*h) - 1
+	w := (*h)[last]
+	(*h)[last], w.index = nil, -1
+	*h = (*h)[:last]
+	return w
+}

@@ -1,0 +1,49 @@
+package door
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/load"
+)
+
+// minTimeLeft is the part of a timeout that a wait for admission leaves. It is enough for a failover.
+const minTimeLeft = 2 * time.Second
+
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
+func (r *Run) Internal(contract.InModule) *load.Pipeline { return r.admission }
+
+// ShareAdmission makes the commands count toward a. Call it before the first connection.
+func (i serverInternals) ShareAdmission(a *load.Admission) { i.s.admission = a }
+
+// awaitTurn waits until the next command is admitted or refused, and sets the deadline of its run.
+//
+// A client may give up during the wait, and the server cannot notice that until it sends a reply. The timeout therefore
+// starts at most maxSilence after the client's last sign of life, as it does between runs (abandoned.go). A command
+// that would have less than minTimeLeft is refused. The refusal then shows whether the client is still
+// there, so the rest of its input can wait for any length of time.
+func (c *conn) awaitTurn() {
+	postponed, awaited := c.admission.Postponed()
+	c.throttled, c.delayed = postponed, c.delayed || postponed
+	c.checkClient(c.latest.needsClient || c.delayed && awaited)
+	if !postponed {
+		c.renewDeadline(time.Now())
+		return
+	}
+	if !awaited {
+		c.admission.Wait(time.Time{})
+		c.renewDeadline(time.Now())
+		return
+	}
+	latest := c.heard
+	if !c.abandoned {
+		latest = latest.Add(maxSilence)
+	}
+	c.admission.Wait(latest.Add(max(c.server.cfg.Timeout-minTimeLeft, 0)))
+	now := time.Now()
+	c.renewDeadline(now)
+	if now.After(latest) {
+		c.startTimeout(latest)
+		c.doubted = true
+	}
+}

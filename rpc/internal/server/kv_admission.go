@@ -1,0 +1,196 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/internal/load"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/gate"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// A client's timeout runs while its operation waits for admission. The server refuses the operation after half of that
+// time, because a write that times out has an unknown outcome.
+
+const (
+	// usualTimeout is that of an attempt of the Go client.
+	usualTimeout = 2 * time.Second
+	// unaryCost is the work of gRPC for an RPC of its own.
+	unaryCost = 4 * load.Write
+	// maxWaitingRPCs limits the goroutines that wait for admission. Beyond it, each connection may have only fewRPCs.
+	maxWaitingRPCs = 4096
+	fewRPCs        = 8
+	// minTimeLeft is the time that an RPC must have left to queue behind others of its connection. It has probably spent
+	// the rest waiting for a stream of that connection.
+	minTimeLeft = time.Second
+)
+
+// executeUnary is execute for the operation of a unary RPC.
+func (s *Server) executeUnary(ctx context.Context, op node.Op, direct bool) (node.Result, error) {
+	by := s.gate.Caller(ctx)
+	if gate.IsClient(by) {
+		ticket, err := s.awaitTurn(ctx, unaryCost+wire.CostOf(&op))
+		if err != nil {
+			return node.Result{}, err
+		}
+		defer ticket.Release()
+	}
+	return s.execute(ctx, by, op, nil, direct)
+}
+
+// awaitTurn waits until a unary RPC is admitted.
+func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, error) {
+	client := &ctx.Value(callerKey{}).(*caller).admission
+	if ticket, ok := client.TryAcquire(cost); ok {
+		return ticket, nil
+	}
+	left := s.timeout(ctx, 0)
+	if own, all := client.Waiting(); own >= fewRPCs && (all >= maxWaitingRPCs || left < minTimeLeft) {
+		s.admission.NoteRefused(1)
+		return load.Ticket{}, wire.ErrOverloaded
+	}
+	ticket, err := client.Acquire(ctx, cost, cost, time.Now().Add(left/2))
+	if errors.Is(err, load.ErrOverloaded) {
+		err = wire.ErrOverloaded
+	}
+	return ticket, err
+}
+
+// admittedCalls is the room that some calls of a stream share. It is nil for the calls of another server.
+type admittedCalls struct {
+	ticket  load.Ticket
+	pending atomic.Int32
+}
+
+// end declares that so many calls have their results. They hold no room while the client is slow to read them.
+func (a *admittedCalls) end(calls int) {
+	if a == nil || calls == 0 {
+		return
+	}
+	pending := a.pending.Add(int32(-calls))
+	if pending == 0 {
+		a.ticket.Release()
+	}
+}
+
+// callQueue holds the calls of a client's stream that wait for admission, and its window limits their number. The
+// server keeps reading the stream, because it could not tell how long a call had waited in the socket.
+type callQueue struct {
+	*opStream
+	admission load.Client
+
+	mu       sync.Mutex
+	waiting  []waitingCalls // oldest first
+	draining bool           // a goroutine runs drain, and only that one may start calls
+}
+
+// waitingCalls is a part of a message, to which it holds a reference.
+type waitingCalls struct {
+	message *opMessage
+	calls   []*wire.OpCall
+	entered entry
+	arrived time.Time
+}
+
+// add is callStream.start for a client.
+func (q *callQueue) add(m *opMessage, calls []*wire.OpCall, entered entry) {
+	now := time.Now()
+	q.mu.Lock()
+	if !q.draining {
+		if ticket, ok := q.admission.TryAcquire(costOfCalls(calls)); ok {
+			q.mu.Unlock()
+			q.startAdmitted(waitingCalls{m, calls, entered, now}, ticket)
+			return
+		}
+		q.draining = true
+		go q.drain()
+	}
+	w := waitingCalls{message: m, entered: entered, arrived: now}
+	var invalid []opAnswer // such as the client's pings, which must not wait
+	for _, call := range calls {
+		if call.Err != nil {
+			invalid = append(invalid, entered.answerOp(call, wire.Failed(call.Err)))
+		} else {
+			w.calls = append(w.calls, call)
+		}
+	}
+	m.retain()
+	q.waiting = append(q.waiting, w)
+	q.mu.Unlock()
+	q.replies.post(invalid...)
+}
+
+func (q *callQueue) startAdmitted(w waitingCalls, ticket load.Ticket) {
+	room := &admittedCalls{ticket: ticket}
+	room.pending.Store(int32(len(w.calls)))
+	q.startAt(w.arrived, w.message, w.calls, w.entered, room)
+}
+
+// drain starts or refuses the waiting calls, until none is left.
+func (q *callQueue) drain() {
+	for {
+		q.mu.Lock()
+		messages := q.waiting
+		q.waiting, q.draining = nil, len(messages) > 0
+		q.mu.Unlock()
+		if len(messages) == 0 {
+			return
+		}
+		for _, w := range messages {
+			for len(w.calls) > 0 {
+				w.calls = w.calls[q.admitSome(w):]
+			}
+			w.message.release()
+		}
+	}
+}
+
+// admitSome starts or refuses the first calls, and returns their number.
+func (q *callQueue) admitSome(w waitingCalls) (n int) {
+	// A longer timeout does not count, because the calls that follow may not have it.
+	until := func(i int) time.Time {
+		return w.arrived.Add(min(q.s.timeout(q.ctx, w.calls[i].Timeout), usualTimeout) / 2)
+	}
+	for now := time.Now(); n < len(w.calls) && !now.Before(until(n)); {
+		n++
+	}
+	if n > 0 {
+		q.s.admission.NoteRefused(n)
+		q.refuse(w.calls[:n], w.entered)
+		return n
+	}
+	ticket, err := q.admission.Acquire(q.ctx, costOfCalls(w.calls[:1]), costOfCalls(w.calls), until(0))
+	if err != nil {
+		q.refuse(w.calls[:1], w.entered)
+		return 1
+	}
+	now, room := time.Now(), ticket.Room()-costOfCalls(w.calls[:1])
+	for n = 1; n < len(w.calls) && now.Before(until(n)); n++ {
+		room -= wire.CostOf(&w.calls[n].Op)
+		if room < 0 {
+			break
+		}
+	}
+	w.calls = w.calls[:n]
+	q.startAdmitted(w, ticket)
+	return n
+}
+
+func (q *callQueue) refuse(calls []*wire.OpCall, entered entry) {
+	replies, refusal := make([]opAnswer, len(calls)), wire.Failed(wire.ErrOverloaded)
+	for i, call := range calls {
+		replies[i] = entered.answerOp(call, refusal)
+	}
+	q.replies.post(replies...)
+}
+
+func costOfCalls(calls []*wire.OpCall) (cost load.Cost) {
+	for _, call := range calls {
+		cost += wire.CostOf(&call.Op)
+	}
+	return cost
+}

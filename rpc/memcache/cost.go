@@ -1,0 +1,79 @@
+package memcache
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/chordkv/chord/internal/load"
+	"github.com/chordkv/chord/node"
+)
+
+// admit decides whether the run takes the command at the start of the input. Parsing a command changes the session, so
+// admit looks only at its header.
+func (s *session) admit(in []byte) load.Verdict {
+	switch {
+	case !s.visitor.Known():
+		return load.Execute
+	case s.binary:
+		return s.admission.Admit(packetCost(in), true)
+	}
+	line, data, complete := bytes.Cut(in, []byte("\n"))
+	if !complete {
+		return load.Execute
+	}
+	line = bytes.TrimRight(line, " \r")
+	return s.admission.Admit(s.lineCost(line, len(data)), !bytes.HasSuffix(line, []byte(" noreply")))
+}
+
+// lineCost estimates the work of a text command, after whose line so many bytes have arrived. It is 0 for a command that
+// is incomplete or has no key.
+func (s *session) lineCost(line []byte, arrived int) load.Cost {
+	name, rest := token(line)
+	switch string(name) {
+	case "get", "gets":
+		return load.Read * load.Cost(bytes.Count(rest, []byte(" ")))
+	case "gat", "gats":
+		return load.Write * load.Cost(bytes.Count(rest, []byte(" ")))
+	case "mg", "me":
+		return load.Read
+	case "delete", "incr", "decr", "touch", "md", "ma":
+		return load.Write
+	}
+	c, known := s.door.commands[string(name)]
+	if !known || c.data == 0 {
+		return 0
+	}
+	var word []byte
+	for range c.data + 1 {
+		word, rest = token(rest)
+	}
+	length, ok := signed(word)
+	if !ok || length < 0 || int(length) > arrived-len("\r\n") {
+		return 0
+	}
+	return load.Write + load.Bytes(int(length))
+}
+
+// packetCost is lineCost for the binary protocol.
+func packetCost(in []byte) load.Cost {
+	if len(in) < headerBytes {
+		return 0
+	}
+	switch c, body := binaryCommands[in[1]], int64(binary.BigEndian.Uint32(in[8:])); {
+	case c == nil, !c.key, c.like == "stats", body > int64(len(in)-headerBytes):
+		return 0
+	case c.like == "get":
+		return load.Read
+	default:
+		return load.Write + load.Bytes(int(body))
+	}
+}
+
+// refuseOverloaded fails the requests of a command that has not been admitted.
+func refuseOverloaded(requests []request) {
+	for i := range requests {
+		if q := &requests[i]; q.op.Kind != 0 || q.edit != nil {
+			q.op, q.edit, q.err = node.Op{Key: q.op.Key}, nil, load.ErrOverloaded
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package memcache_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/load"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/memcache"
+)
+
+func TestOverloadedReplies(t *testing.T) {
+	const refusal = "SERVER_ERROR the server is overloaded, nothing applied\r\n"
+	for commands, want := range map[string]string{
+		"mn\r\n":                                "MN\r\n",
+		"set k 0 0 1\r\nv\r\nmn\r\n":            refusal + "MN\r\n",
+		"get a b\r\nmg a v\r\n":                 refusal + refusal,
+		"ms k 1 q\r\nv\r\nma k N0\r\n":          refusal + refusal,
+		"delete k\r\nincr k 1\r\n":              refusal + refusal,
+		"set n 0 0 1 noreply\r\nv\r\nget n\r\n": "VALUE n 0 1\r\nv\r\nEND\r\n", // nobody would see a refusal
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			p, admission := doortest.New(t), new(load.Admission)
+			frontend := memcache.New(memcache.Config{Keys: door.NewKeys(p), MaxValue: maxValue})
+			server := door.NewServer(door.Config{Timeout: 400 * time.Millisecond, Open: frontend.Session})
+			server.Internal(contract.InModule{}).ShareAdmission(admission)
+			defer server.Stop(context.Background())
+			time.AfterFunc(5*time.Second, doortest.Occupy(admission))
+
+			ours, theirs := net.Pipe()
+			server.ServeConn(theirs)
+			go io.WriteString(ours, commands+"quit\r\n")
+			if got, err := io.ReadAll(ours); string(got) != want {
+				t.Errorf("%q: got %q, %v", commands, got, err)
+			}
+			time.Sleep(5 * time.Second)
+			if got := clientOf(t, p).send("get k\r\n"); got != "END\r\n" {
+				t.Errorf("after %q: got %q", commands, got)
+			}
+		})
+	}
+}

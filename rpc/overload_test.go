@@ -1,0 +1,105 @@
+package rpc_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// placedStub lets a client keep its Hello.
+type placedStub struct{ *stub }
+
+func (placedStub) Placement() ring.Placement { return ring.BySlot }
+
+func defaultClient(t *testing.T, addr string) *rpc.Client {
+	t.Helper()
+	c, err := rpc.NewClient(rpc.DefaultClientConfig(addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func isOverload(err error) bool {
+	return errors.Is(err, access.ErrCrowded) && !errors.Is(err, node.ErrUnknown) && strings.Contains(err.Error(), "overloaded")
+}
+
+// Go clients start more writes than fit in their timeout. Each write is executed once, or is refused.
+func TestCrowdOfGoClients(t *testing.T) {
+	const writes, perOp = 18_000, 300 * time.Microsecond
+	for _, clients := range []int{1, 20} {
+		bubble(t, func(t *testing.T) {
+			var executed, succeeded, failed atomic.Int64
+			capacity := &doortest.Limited{PerOp: perOp}
+			s := serve(t, placedStub{&stub{do: func(context.Context, node.Op) (node.Result, error) {
+				executed.Add(1)
+				time.Sleep(capacity.Enqueue(1))
+				return node.Result{}, nil
+			}}}, rpc.ServerOptions{})
+			var all sync.WaitGroup
+			for range clients {
+				c := defaultClient(t, s.addr)
+				for i := range writes / clients {
+					all.Go(func() {
+						if _, err := c.Put(t.Context(), key(i), nil, node.LevelQuorum); err == nil {
+							succeeded.Add(1)
+						} else if !isOverload(err) {
+							if n := failed.Add(1); n == 1 {
+								t.Error(err)
+							}
+						}
+					})
+				}
+			}
+			all.Wait()
+			// Operations wait at the server for up to 1 s. The last message may exceed the initial limit of 2,000.
+			most, _ := capacity.Peak()
+			if n := succeeded.Load(); n != executed.Load() || n < int64(time.Second/perOp) || most > 3100 {
+				t.Errorf("%d clients: %d of %d executed writes succeeded, with up to %d at once", clients, n, executed.Load(), most)
+			}
+		})
+	}
+}
+
+func TestOverloadRefusesOnlyClients(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := serve(t, placedStub{&stub{do: func(context.Context, node.Op) (node.Result, error) {
+			t.Error("a client's write has started")
+			return node.Result{}, nil
+		}}}, rpc.ServerOptions{})
+		defer doortest.Occupy(s.Internal(contract.InModule{}).Admission())()
+
+		if _, err := defaultClient(t, s.addr).Put(t.Context(), key(1), nil, node.LevelQuorum); !isOverload(err) {
+			t.Errorf("Go client: %v", err)
+		}
+		conn, err := rpc.NewConn(s.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_, err = chordv1.NewKVServiceClient(conn).Put(within(t, time.Second), &chordv1.PutRequest{Key: key(1)})
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "overloaded") {
+			t.Errorf("gRPC client: %v", err)
+		}
+		to := ring.Ref{Addr: s.addr}
+		if _, err := newPeers(t).Do(within(t, time.Second), to, node.Op{Kind: node.OpPut, Key: key(1)}); err != nil {
+			t.Errorf("forwarded write: %v", err)
+		}
+	})
+}
