@@ -14,6 +14,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/testutil/doortest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -40,10 +41,11 @@ func isOverload(err error) bool {
 	return errors.Is(err, access.ErrCrowded) && !errors.Is(err, node.ErrUnknown) && strings.Contains(err.Error(), "overloaded")
 }
 
-// Go clients start more writes than fit in their timeout. Each write is executed once, or is refused.
+// Go clients start more writes than fit in the timeout of an attempt. Each write is executed once, or is refused.
 func TestCrowdOfGoClients(t *testing.T) {
-	const writes, perOp = 18_000, 300 * time.Microsecond
-	for _, clients := range []int{1, 20} {
+	const perOp = 300 * time.Microsecond
+	writes := testtier.Pick(8_000, 18_000)
+	for _, clients := range []int{20, 1}[:testtier.Pick(1, 2)] {
 		bubble(t, func(t *testing.T) {
 			var executed, succeeded, failed atomic.Int64
 			capacity := &doortest.Limited{PerOp: perOp}

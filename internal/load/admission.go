@@ -59,6 +59,9 @@ func Tolerance(timeout time.Duration) time.Duration {
 	return min(max(timeout/10, 40*time.Millisecond), 200*time.Millisecond)
 }
 
+// SetFloor sets the lowest limit. Call it before the first request.
+func (a *Admission) SetFloor(floor Cost) { a.limiter.floor = floor }
+
 // NewClient returns a client whose admitted work may queue for the given time; see [Tolerance].
 func (a *Admission) NewClient(tolerance time.Duration) Client {
 	return Client{admission: a, tolerance: tolerance, express: Write}

@@ -119,11 +119,23 @@ func TestLimitFollowsCapacity(t *testing.T) {
 
 // A slow disk is no reason to hold back an ordinary application.
 func TestLatencyAloneDelaysNobody(t *testing.T) {
+	for _, delay := range []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, 1500 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			pool := &crowd{conns: 100, depth: 1, at: &bottleneck{delay: delay}}
+			offer(new(Admission), pool)
+			if pool.done == 0 || pool.longestWait > 0 {
+				t.Errorf("with a latency of %v, %d writes waited for up to %v", delay, pool.done, pool.longestWait)
+			}
+		})
+	}
+}
+
+func TestSlowCommandsStayWithinTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := &crowd{conns: 100, depth: 1, at: &bottleneck{delay: 2 * redisTolerance}}
-		offer(new(Admission), pool)
-		if pool.done == 0 || pool.longestWait > 0 {
-			t.Errorf("%d writes waited for up to %v", pool.done, pool.longestWait)
+		scripts := &crowd{conns: 200, depth: 1, at: &bottleneck{perCommand: 20 * time.Millisecond}}
+		offer(new(Admission), scripts)
+		if scripts.done == 0 || scripts.longestRun > 2*critical {
+			t.Errorf("%d commands took up to %v", scripts.done, scripts.longestRun)
 		}
 	})
 }

@@ -13,6 +13,8 @@ const (
 	ordinary = 128 * Write
 	// critical is half of the delay after which an owner treats a write as a retry.
 	critical = 500 * time.Millisecond
+	// maxInherent is the latency beyond which work may just be timing out, which takes equally long with any limit.
+	maxInherent = 2 * time.Second
 	// strictFor is how long the tolerance of the least tolerant client applies after its last request.
 	strictFor = 10 * time.Second
 )
@@ -31,6 +33,16 @@ type limiter struct {
 
 	lowered time.Duration // work that began earlier says nothing about the current limit
 	round   round
+
+	floor Cost // see Admission.SetFloor
+	cut   cut
+}
+
+// cut tracks whether a limit below ordinary shortens the latency.
+type cut struct {
+	from     Cost          // the work in flight before the first such limit; 0 unless the limit is falling
+	before   time.Duration // the mean latency at that time
+	inherent time.Duration // a latency that half of the work has had too
 }
 
 type round struct {
@@ -98,7 +110,19 @@ func (l *limiter) lower(mean, now time.Duration) {
 		return Cost(float64(work) * min(max(float64(latency)/float64(mean), 0.25), 2))
 	}
 	work := min(l.limit, max(l.round.peak, ordinary))
-	limit := max(scaled(work, l.target()), min(scaled(work, l.base+critical), ordinary), Write)
+	c := &l.cut
+	if c.from >= 2*work && mean > c.before*7/8 && mean < maxInherent {
+		l.limit, l.cut = c.from, cut{inherent: mean}
+		return
+	}
+	bearable := max(l.base+critical, c.inherent*5/4)
+	limit := max(scaled(work, l.target()), min(scaled(work, bearable), ordinary), l.floor, Write)
+	switch {
+	case limit >= min(work, ordinary):
+		c.from = 0
+	case c.from == 0:
+		c.from, c.before = min(work, l.round.peak), mean
+	}
 	if limit < l.limit {
 		l.lowered = now
 	}
@@ -108,6 +132,7 @@ func (l *limiter) lower(mean, now time.Duration) {
 // raise sets the limit after a round that has met the target with the given Cost per nanosecond. A limit that is not
 // used returns to its resting value.
 func (l *limiter) raise(rate float64) {
+	l.cut = cut{}
 	least := l.limit
 	if !l.round.full {
 		least *= 2

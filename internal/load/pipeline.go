@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,7 +24,7 @@ const (
 // Pipeline, which admits everything.
 type Pipeline struct {
 	Client Client
-	Exempt bool // the run has timed out, so its commands fail without any cost
+	Exempt bool // the run has timed out, so the commands that get a reply fail without any cost
 
 	ticket   Ticket
 	spent    Cost // of the ticket's room
@@ -32,6 +33,8 @@ type Pipeline struct {
 	postponed Cost // of the next command; 0 unless it must wait
 	awaited   bool // the client expects a reply to the latest command
 	refused   bool
+
+	outage atomic.Bool // see NoteOutage
 }
 
 // Admit decides about the next command. Set awaited unless the command gets no reply. Such a command is never refused,
@@ -41,7 +44,7 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 		return Execute
 	}
 	p.postponed = 0
-	if cost == 0 || p.Exempt {
+	if cost == 0 || p.Exempt && awaited {
 		return Execute
 	}
 	p.awaited = awaited
@@ -74,6 +77,10 @@ func (p *Pipeline) Wait(until time.Time) {
 	p.postponed, p.refused = 0, err != nil
 }
 
+// NoteOutage declares that the run waits for a key without an owner, so its latency says nothing about the load. Any
+// goroutine may call it.
+func (p *Pipeline) NoteOutage() { p.outage.Store(true) }
+
 // Settle declares that the commands admitted so far have ended, although the run continues.
 func (p *Pipeline) Settle() {
 	if p != nil && p.spent > 0 {
@@ -104,6 +111,10 @@ func (p *Pipeline) takeTicket() (t Ticket, spent Cost) {
 		p.expected = 4 * spent
 	case spent > 0:
 		p.expected = spent
+	}
+	if p.outage.Load() {
+		p.outage.Store(false)
+		return t, 0
 	}
 	return t, spent
 }

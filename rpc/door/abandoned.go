@@ -18,6 +18,8 @@ const (
 	// maxSilence is how long a pipeline continues while the client's machine acknowledges no reply. It is half of the
 	// second by which a write may begin after its timeout.
 	maxSilence = 500 * time.Millisecond
+	// enoughAcked is how much of a large reply the client must acknowledge. A thin link carries it within any timeout.
+	enoughAcked = 16 << 10
 	// silencePoll is the interval at which a connection then first looks for an acknowledgment.
 	silencePoll = 2 * time.Millisecond
 )
@@ -49,7 +51,7 @@ func (c *conn) checkClient(needed bool) {
 	case failed:
 		c.abandoned, c.heard = true, c.latest.began
 	case peer.Silence > silence, doubted:
-		c.abandoned = !c.awaitAck(peer.Written)
+		c.abandoned = !c.awaitAck(min(peer.Written, peer.Acked+enoughAcked))
 		if !c.abandoned {
 			c.heard = time.Now()
 		}

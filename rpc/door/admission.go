@@ -1,10 +1,13 @@
 package door
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/load"
+	"github.com/chordkv/chord/node"
 )
 
 // minTimeLeft is the part of a timeout that a wait for admission leaves. It is enough for a failover.
@@ -16,6 +19,15 @@ func (r *Run) Internal(contract.InModule) *load.Pipeline { return r.admission }
 // ShareAdmission makes the commands count toward a. Call it before the first connection.
 func (i serverInternals) ShareAdmission(a *load.Admission) { i.s.admission = a }
 
+// noteOutage keeps a run from lowering the limit, if err shows that it waits for a failover.
+func noteOutage(ctx context.Context, err error) {
+	outage := errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrKeysClosed) ||
+		errors.Is(err, node.ErrNotSent) || errors.Is(err, node.ErrNotOwner)
+	if c, ok := ctx.Value(connKey{}).(*conn); ok && outage {
+		c.admission.NoteOutage()
+	}
+}
+
 // awaitTurn waits until the next command is admitted or refused, and sets the deadline of its run.
 //
 // A client may give up during the wait, and the server cannot notice that until it sends a reply. The timeout therefore
@@ -24,8 +36,12 @@ func (i serverInternals) ShareAdmission(a *load.Admission) { i.s.admission = a }
 // there, so the rest of its input can wait for any length of time.
 func (c *conn) awaitTurn() {
 	postponed, awaited := c.admission.Postponed()
-	c.throttled, c.delayed = postponed, c.delayed || postponed
-	c.checkClient(c.latest.needsClient || c.delayed && awaited)
+	c.throttled = postponed
+	if postponed {
+		c.delayed = time.Now()
+	}
+	backlog := c.latest.began.Sub(c.delayed) < stallTimeout // the socket may hold commands from before the wait
+	c.checkClient(c.latest.needsClient || backlog && awaited)
 	if !postponed {
 		c.renewDeadline(time.Now())
 		return

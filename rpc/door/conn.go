@@ -54,8 +54,8 @@ type conn struct {
 	doubted   bool      // the client has waited for so long that only an acknowledged reply shows that it is there
 
 	admission load.Pipeline
-	delayed   bool // a command has had to wait for admission
-	throttled bool // so has the latest run
+	delayed   time.Time // when a command last had to wait for admission
+	throttled bool      // the latest run has waited
 
 	readFD  func(fd uintptr) bool
 	readErr error
@@ -72,7 +72,7 @@ type conn struct {
 type latestRun struct {
 	began   time.Time
 	timeout context.Context // shared with other connections
-	ctx     context.Context // timeout, with the account and the Server; see stopping
+	ctx     context.Context // timeout, with the account and the connection; see stopping
 	run     Run             // set only during the run
 	out     *buffer         // backs run.Out; nil between runs
 	reads   int             // values that the next run may read
@@ -164,7 +164,7 @@ func (c *conn) renewDeadline(now time.Time) {
 func (c *conn) startTimeout(at time.Time) {
 	if timeout := c.server.timeouts.After(at); timeout != c.latest.timeout {
 		c.latest.timeout = timeout
-		c.latest.ctx = c.account.Attach(context.WithValue(timeout, serverKey{}, c.server))
+		c.latest.ctx = c.account.Attach(context.WithValue(timeout, connKey{}, c))
 	}
 }
 
@@ -201,7 +201,6 @@ func (c *conn) endRun(taken int) (replies *buffer) {
 func (c *conn) SendReplies(out []byte, answered bool) (ctx context.Context, open bool) {
 	timedOut := Expired(c.latest.ctx)
 	c.latest.run.reads = minReads
-	c.admission.End() // the client may be slow to read
 	c.replies.send(&buffer{bytes: out, ended: c.account.Settle(cap(out))})
 	c.replied(false)
 	open = c.ready()
@@ -232,6 +231,8 @@ func (c *conn) work() (closes bool) {
 			}
 			if renew {
 				c.awaitTurn()
+			} else if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
+				c.admission.Wait(time.Time{})
 			}
 			if c.outlivedClient() || c.dismissed.Load() {
 				return true

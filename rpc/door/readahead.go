@@ -23,6 +23,7 @@ func (c *conn) ready() bool {
 	if full, cut := c.replies.state(); !full {
 		return !cut
 	}
+	c.admission.End() // a slow reader holds no room
 	c.wait(time.Time{})
 	resumed, open := make(chan struct{}), false
 	go func() {

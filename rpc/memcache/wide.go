@@ -17,7 +17,7 @@ import (
 // readWide extends a full run with the gets at the start of the input, and executes it. It returns the number of bytes
 // that it has taken. If that is 0, the run is as it was, and has not been executed.
 func (s *session) readWide(ctx context.Context, in []byte, r *door.Run) (taken int) {
-	ends := r.Close || r.Skip != 0 || r.Need != 0 || s.clearing != nil
+	ends := r.Close || r.Skip != 0 || r.Need != 0 || s.clearing != nil || len(s.requests) == 0
 	if ends || !s.startsWithGet(in) || !onlyRead(s.requests) || !s.unawaited.none() || quota.From(ctx).Contended() {
 		return 0
 	}

@@ -52,7 +52,7 @@ func (s *session) admit(r *door.Run, cmd *command, args [][]byte, size int) load
 	case cmd.Name == "exec" && s.tx.queue != nil:
 		cost = s.tx.queue.cost
 	}
-	return admission.Admit(cost, s.silent == replies)
+	return admission.Admit(cost, s.silent != never)
 }
 
 // refuseOverloaded returns the error for a command that has not been admitted.

@@ -87,11 +87,11 @@ func TestCrowdStartsBoundedWork(t *testing.T) {
 func TestOverloadedReplies(t *testing.T) {
 	const refusal = string(errOverloaded) + "\r\n"
 	for commands, want := range map[string]string{
-		"ping\r\n":                                 "+PONG\r\n",
-		"set k v\r\nping\r\n":                      "-" + refusal + "+PONG\r\n",
-		"blpop k 0\r\n":                            "-" + refusal,
-		"multi\r\nset k v\r\nexec\r\nping\r\n":     "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " + refusal + "+PONG\r\n",
-		"client reply skip\r\nincr n\r\nget n\r\n": "$1\r\n1\r\n", // nobody would see a refusal
+		"ping\r\n":                             "+PONG\r\n",
+		"set k v\r\nping\r\n":                  "-" + refusal + "+PONG\r\n",
+		"blpop k 0\r\n":                        "-" + refusal,
+		"multi\r\nset k v\r\nexec\r\nping\r\n": "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " + refusal + "+PONG\r\n",
+		"client reply off\r\nincr n\r\nclient reply on\r\nget n\r\n": "+OK\r\n$1\r\n1\r\n", // nobody would see a refusal
 	} {
 		inBubble(t, func(t *testing.T) {
 			server, admission := admittingServer(t, start(t))
@@ -105,6 +105,21 @@ func TestOverloadedReplies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The client may have left during the wait, so its write must not get a whole timeout afterward.
+func TestWaitCountsTowardTimeout(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		hangs := &doortest.Limited{Core: p.Core, PerOp: time.Hour}
+		server, admission := admittingServer(t, newDoor(t, p, Config{Keys: door.NewLocalKeys(p, hangs)}))
+		time.AfterFunc(2500*time.Millisecond, doortest.Occupy(admission))
+		began := time.Now()
+		got := pipeThrough(server, "set k v\r\n")
+		if took := time.Since(began); !strings.HasPrefix(got, "-UNKNOWN") || took > defaultRespTimeout+500*time.Millisecond {
+			t.Errorf("got %q after %v", got, took)
+		}
+	})
 }
 
 func TestBlockedClientsHoldNoRoom(t *testing.T) {

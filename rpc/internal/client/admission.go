@@ -17,6 +17,13 @@ import (
 // tolerance covers a long link and the queueing that a server tolerates, so the server decides how clients share it.
 const tolerance = 600 * time.Millisecond
 
+// newAdmission returns the admission for the attempts at one server. However long the link is, one DoAll fits.
+func newAdmission() load.Client {
+	a := new(load.Admission)
+	a.SetFloor(maxInFlight * load.Program)
+	return a.NewClient(tolerance)
+}
+
 // attemptInTurn is attempt, after a wait for admission.
 func (a *attempts) attemptInTurn(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
 	if a.c.isBulkWrite(ctx, &a.op) { // Client.writes has admitted it
@@ -58,5 +65,5 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server) (load.Ticket, error
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server. A shorter
 // attempt could time out, and turn a refusal into an unknown outcome.
 func (a *attempts) retriesRefusal() bool {
-	return a.failures.Unknown() || time.Until(a.deadline) > a.deadline.Sub(a.start)/2
+	return a.failures.Unknown() || time.Until(a.deadline) > min(a.deadline.Sub(a.start), a.c.cfg.Timeout)/2
 }

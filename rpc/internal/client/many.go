@@ -56,7 +56,7 @@ func (c *Client) DeleteMany(ctx context.Context, keys [][]byte, level node.Level
 // given. DoAll assigns a request ID to each write that has none.
 //
 // DoAll is not a transaction: each operation succeeds or fails independently. The Timeout of each operation starts when
-// that operation is first sent.
+// that operation starts, and not with DoAll.
 func (c *Client) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return DoAll(ctx, c.Do, ops)
 }
