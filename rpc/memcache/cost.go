@@ -15,7 +15,7 @@ func (s *session) admit(in []byte) load.Verdict {
 	case !s.visitor.Known():
 		return load.Execute
 	case s.binary:
-		return s.admission.Admit(packetCost(in), true)
+		return s.admission.Admit(s.packetCost(in), true)
 	}
 	line, data, complete := bytes.Cut(in, []byte("\n"))
 	if !complete {
@@ -31,11 +31,11 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	name, rest := token(line)
 	switch string(name) {
 	case "get", "gets":
-		return load.Read * load.Cost(bytes.Count(rest, []byte(" ")))
+		return s.readCost() * load.Cost(bytes.Count(rest, []byte(" ")))
 	case "gat", "gats":
 		return load.Write * load.Cost(bytes.Count(rest, []byte(" ")))
 	case "mg", "me":
-		return load.Read
+		return s.readCost()
 	case "delete", "incr", "decr", "touch", "md", "ma":
 		return load.Write
 	}
@@ -54,8 +54,11 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	return load.Write + load.Bytes(int(length))
 }
 
+// readCost expects a value like the previous ones, which is cheaper to read than to replicate.
+func (s *session) readCost() load.Cost { return load.Read + load.Bytes(s.valueSize/4) }
+
 // packetCost is lineCost for the binary protocol.
-func packetCost(in []byte) load.Cost {
+func (s *session) packetCost(in []byte) load.Cost {
 	if len(in) < headerBytes {
 		return 0
 	}
@@ -63,7 +66,7 @@ func packetCost(in []byte) load.Cost {
 	case c == nil, !c.key, c.like == "stats", body > int64(len(in)-headerBytes):
 		return 0
 	case c.like == "get":
-		return load.Read
+		return s.readCost()
 	default:
 		return load.Write + load.Bytes(int(body))
 	}

@@ -48,6 +48,9 @@ func (s *session) admit(r *door.Run, cmd *command, args [][]byte, size int) load
 	switch {
 	case !s.visitor.Known():
 	case !s.tx.open:
+		if cmd.ParseOp == nil && !cmd.brief { // its reply may be as large as the previous ones, but is not replicated
+			size += 1 << s.replyBits / 4
+		}
 		cost = costOf(cmd, args, size)
 	case cmd.Name == "exec" && s.tx.queue != nil:
 		cost = s.tx.queue.cost

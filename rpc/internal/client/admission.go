@@ -24,37 +24,38 @@ func newAdmission() load.Client {
 	return a.NewClient(tolerance)
 }
 
+// cost counts reads like writes, because each operation takes a goroutine, and a read can return a large value.
+func (a *attempts) cost() load.Cost { return load.Program + load.Bytes(len(a.op.Value)/2) }
+
 // attemptInTurn is attempt, after a wait for admission.
 func (a *attempts) attemptInTurn(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
 	if a.c.isBulkWrite(ctx, &a.op) { // Client.writes has admitted it
 		return a.attempt(ctx, s, entry, now)
 	}
-	ticket, ok := s.admission.TryAcquire(wire.CostOf(&a.op))
+	ticket, ok := s.admission.TryAcquire(a.cost())
 	if !ok {
 		var err error
-		if ticket, err = a.awaitTurn(ctx, s); err != nil {
+		if ticket, err = a.awaitTurn(ctx, s, now); err != nil {
 			return node.Result{}, err
 		}
 		now = time.Now()
 	}
 	result, err := a.attempt(ctx, s, entry, now)
-	if err == nil || errors.Is(err, node.ErrCondition) || errors.Is(err, load.ErrOverloaded) {
-		ticket.Release()
-	} else {
-		ticket.Cancel()
-	}
+	ticket.Release()
 	return result, err
 }
 
 // awaitTurn waits for half of the operation's remaining time at most.
-func (a *attempts) awaitTurn(ctx context.Context, s *server) (load.Ticket, error) {
-	cost, failures := wire.CostOf(&a.op), s.failures.Load()
-	ticket, err := s.admission.Acquire(ctx, cost, cost, a.deadline.Add(-time.Until(a.deadline)/2))
+func (a *attempts) awaitTurn(ctx context.Context, s *server, began time.Time) (load.Ticket, error) {
+	cost, failures := a.cost(), s.failures.Load()
+	until := a.deadline.Add(-a.deadline.Sub(began) / 2)
+	ticket, err := s.admission.Acquire(ctx, cost, cost, until)
 	switch {
 	case s.failures.Load() > failures:
 		ticket.Cancel()
 		return load.Ticket{}, wire.Unreachable(s.addr, "earlier operations have failed", false)
-	case errors.Is(err, load.ErrOverloaded):
+	case errors.Is(err, load.ErrOverloaded), err == nil && time.Now().After(until): // a busy program resumes late
+		ticket.Cancel()
 		return load.Ticket{}, wire.ErrOverloaded
 	case err != nil:
 		return load.Ticket{}, fmt.Errorf("%w: %w", wire.ErrNotSent, err)

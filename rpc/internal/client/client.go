@@ -32,8 +32,9 @@ type Client struct {
 
 	refresher refresher
 
-	hello   atomic.Pointer[node.Hello] // nil until a server has answered
-	watches atomic.Int64               // number of open watches
+	hello    atomic.Pointer[node.Hello] // nil until a server has answered
+	watches  atomic.Int64               // number of open watches
+	searches atomic.Int32               // see maxSearches
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc

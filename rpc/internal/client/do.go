@@ -20,6 +20,10 @@ import (
 // nodes may each name the other as the owner.
 const maxRedirects = 4
 
+// maxSearches limits the operations that look for a responsive server at once. If thousands of attempts time out under
+// overload, their Hellos would add to it.
+const maxSearches = 64
+
 // electionWait is the time that an attempt must have left to wait for an election. The server waits for a second. If
 // the client gave up first, it would take the server for dead, and would not know the outcome of a write.
 const electionWait = 1500 * time.Millisecond
@@ -275,6 +279,11 @@ func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 // responsive returns a server that answers a Hello, or "". It follows an attempt at a silent server, because the
 // operation has no time for many of those.
 func (a *attempts) responsive(ctx context.Context) (addr string) {
+	searches := a.c.searches.Add(1)
+	defer a.c.searches.Add(-1)
+	if searches > maxSearches {
+		return ""
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Until(a.deadline)*3/4)
 	defer cancel()
 	for _, g := range a.c.firstResponder(ctx, a.tried) {

@@ -33,7 +33,7 @@ const (
 func (s *Server) executeUnary(ctx context.Context, op node.Op, direct bool) (node.Result, error) {
 	by := s.gate.Caller(ctx)
 	if gate.IsClient(by) {
-		ticket, err := s.awaitTurn(ctx, unaryCost+wire.CostOf(&op))
+		ticket, err := s.awaitTurn(ctx, unaryCost+costOf(&op))
 		if err != nil {
 			return node.Result{}, err
 		}
@@ -170,7 +170,7 @@ func (q *callQueue) admitSome(w waitingCalls) (n int) {
 	}
 	now, room := time.Now(), ticket.Room()-costOfCalls(w.calls[:1])
 	for n = 1; n < len(w.calls) && now.Before(until(n)); n++ {
-		room -= wire.CostOf(&w.calls[n].Op)
+		room -= costOf(&w.calls[n].Op)
 		if room < 0 {
 			break
 		}
@@ -190,7 +190,18 @@ func (q *callQueue) refuse(calls []*wire.OpCall, entered entry) {
 
 func costOfCalls(calls []*wire.OpCall) (cost load.Cost) {
 	for _, call := range calls {
-		cost += wire.CostOf(&call.Op)
+		cost += costOf(&call.Op)
 	}
 	return cost
+}
+
+// costOf estimates the work of an operation.
+func costOf(op *node.Op) load.Cost {
+	switch op.Kind {
+	case node.OpGet:
+		return load.Read
+	case node.OpTxn, node.OpProgram:
+		return load.Program + load.Bytes(len(op.Value))
+	}
+	return load.Write + load.Bytes(len(op.Value))
 }
