@@ -32,6 +32,9 @@ type Result struct {
 	positions map[string]*token.Token // of every field that the file sets, by path
 }
 
+// Has reports whether the file sets a field.
+func (r *Result) Has(path string) bool { return r.positions[path] != nil }
+
 // Locate returns the line and column of a field, or else of the nearest enclosing field that the file sets.
 func (r *Result) Locate(path string) (line, column int) {
 	for path != "" && r.positions[path] == nil {

@@ -118,11 +118,14 @@ func wanted(t reflect.Type, name string) string {
 	return "a word"
 }
 
-// FieldNames returns the names that the fields of a struct have in a file.
+// FieldNames returns the names that the fields of a struct have in a file. Unexported fields have none, and must
+// come last.
 func FieldNames(t reflect.Type) []string {
 	var names []string
 	for f := range t.Fields() {
-		names = append(names, FieldName(f))
+		if f.IsExported() {
+			names = append(names, FieldName(f))
+		}
 	}
 	return names
 }
