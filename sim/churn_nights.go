@@ -4,11 +4,14 @@ import "time"
 
 // startNights alternates days with nights, in which the whole ring is off.
 func (d *driver) startNights() {
-	day, night := drawer(d.c.On), drawer(d.c.Off)
+	day, night := mustSessions(d.c.On), mustSessions(d.c.Off)
+	nights := d.newEffect("nights", "")
+	nights.expect(cyclesIn(d.until-d.c.From, day, night, 2*d.c.Within))
 	var nextEvening func(morning time.Duration)
 	nextEvening = func(morning time.Duration) {
-		d.at(morning+day(d.rand), func() {
-			dawn := d.r.w.Now() + d.c.Within + night(d.rand)
+		d.at(morning+day.draw(d.rand), func() {
+			nights.happen()
+			dawn := d.r.w.Now() + d.c.Within + night.draw(d.rand)
 			d.r.event("night", -1, "")
 			for _, h := range d.r.w.Hosts() {
 				d.spendNight(h, dawn)

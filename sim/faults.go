@@ -45,6 +45,7 @@ func (r *runner) startFaults() {
 	for i, f := range r.s.Faults {
 		rng := NewRand(r.s.Seed, "fault", i)
 		end := until(f.Until, r.s.Duration)
+		effects := r.newFaultEffects(i, f)
 		var occur func(t time.Duration)
 		occur = func(t time.Duration) {
 			if t >= end {
@@ -54,7 +55,7 @@ func (r *runner) startFaults() {
 				if r.calm {
 					return
 				}
-				r.inject(f, rng)
+				r.inject(f, rng, effects)
 				if f.Every > 0 {
 					occur(t + gap(rng, f.Every))
 				}
@@ -69,23 +70,40 @@ func (r *runner) startFaults() {
 }
 
 // inject starts a fault and schedules its end.
-func (r *runner) inject(f Fault, rng *Rand) {
+func (r *runner) inject(f Fault, rng *Rand, effects *faultEffects) {
+	hosts := r.victims(f, rng)
+	hit := effects.occur(max(len(hosts), len(f.Nodes), f.Count))
+	for range r.immediateHits(f, hosts) {
+		hit()
+	}
 	if f.Kind == FaultScramble {
 		r.scramble(f, rng)
 		return
 	}
-	hosts := r.victims(f, rng)
 	if f.Kind == faultCorrupt {
-		r.corruptDisks(hosts, rng)
+		r.corruptDisks(hosts, rng, hit)
 		return
 	}
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
-		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
+		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultClock: r.setClocks,
 		FaultLate: r.delayRequests, FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
-		FaultRolling: r.rollingRestart, FaultRollback: r.rollBack, faultDowngrade: r.downgrade, faultReject: r.reject,
+		faultDowngrade: r.downgrade, faultReject: r.reject,
 	}
-	end := r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
+	// With no member to draw, a partition splits all machines in halves, which tests a ring that restarts divided.
+	drawnPartition := f.Kind == FaultPartition && (f.Count > 0 || f.Share > 0)
+	end := func() {}
+	switch {
+	case f.selects() && len(hosts) == 0 && !drawnPartition: // several kinds would take an empty list for all servers
+	case f.Kind == FaultCrash:
+		end = r.crashHosts(f, hosts, effects.emptied)
+	case f.Kind == FaultRolling:
+		end = r.rollingRestart(f, hosts, effects.emptied)
+	case f.Kind == FaultRollback:
+		end = r.rollBack(f, hosts, hit)
+	default:
+		end = r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
+	}
 	unbearable := 1
 	if slices.Contains(bearableFaults, f.Kind) {
 		unbearable = 0
@@ -305,7 +323,7 @@ func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
 }
 
 // crashHosts crashes servers and restarts them when the fault ends.
-func (r *runner) crashHosts(f Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) crashHosts(f Fault, hosts []*Host, emptied *Effect) func() {
 	var down []*Host
 	for _, h := range hosts {
 		if r.crash(h, f.Return != ReturnNew) {
@@ -314,7 +332,11 @@ func (r *runner) crashHosts(f Fault, hosts []*Host, _ *Rand) func() {
 	}
 	return func() {
 		for _, h := range down {
-			r.comeBack(h, f.Return)
+			if f.Return == ReturnEmpty {
+				r.returnEmpty(h, nil, emptied)
+			} else {
+				r.comeBack(h, f.Return)
+			}
 		}
 	}
 }

@@ -16,9 +16,9 @@ import (
 
 // corruptDisks gives each host one corrupt block. Most blocks wait for the next crash, stop or start of any server,
 // because a recovery reads cold data, and has fewer replicas to spare.
-func (r *runner) corruptDisks(hosts []*Host, rng *Rand) {
+func (r *runner) corruptDisks(hosts []*Host, rng *Rand, hit func()) {
 	for _, h := range hosts {
-		corrupt := func() { r.corruptBlock(h, rng) }
+		corrupt := func() { r.corruptBlock(h, rng, hit) }
 		if rng.chance(0.75) && r.s.hasRecoveries() {
 			r.faults.corruptions = append(r.faults.corruptions, corrupt)
 		} else {
@@ -37,7 +37,7 @@ func (r *runner) recoveryBegins() {
 }
 
 // corruptBlock hides a corrupt block under some adjacent records of a host.
-func (r *runner) corruptBlock(h *Host, rng *Rand) {
+func (r *runner) corruptBlock(h *Host, rng *Rand, hit func()) {
 	if h.mem == nil || r.calm {
 		return
 	}
@@ -62,6 +62,7 @@ func (r *runner) corruptBlock(h *Host, rng *Rand) {
 	}
 	c := &h.trait().corruption
 	c.hidden = append(c.hidden, b)
+	hit()
 	r.event(faultCorrupt, h.Number(), b.arc.String())
 }
 

@@ -11,9 +11,6 @@ const rejectDelay = time.Millisecond
 // reject puts hosts behind a firewall that refuses their connections to all other hosts, like the kill switch of a
 // VPN. To these hosts, the other servers seem to have stopped. Calls in the opposite direction get no response.
 func (r *runner) reject(f Fault, hosts []*Host, rng *Rand) func() {
-	if len(hosts) == 0 {
-		return func() {}
-	}
 	n, heal := &r.w.net, r.partition(f, hosts, rng)
 	wall := &firewall{inside: hosts}
 	n.firewalls = append(n.firewalls, wall)

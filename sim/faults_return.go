@@ -17,15 +17,17 @@ import (
 
 // returnEmpty restarts a stopped server at its address, with a new identity and an empty disk. The replicas in forgiven
 // have been lost too, but the ring has reported that it no longer needs them.
-func (r *runner) returnEmpty(h *Host, forgiven []node.Member) {
+func (r *runner) returnEmpty(h *Host, forgiven []node.Member, emptied *Effect) {
 	if st := &r.hosts[h.Number()]; st.phase != phaseAway || !st.returns {
 		return
 	}
+	emptied.due(1)
 	if !r.dispensable(h, forgiven) {
 		r.join(h, "restart")
 		return
 	}
 	h.Replace()
+	emptied.realize()
 	r.event("disk-lost", h.Number(), "")
 	r.join(h, "join")
 }
@@ -75,7 +77,7 @@ func (r *runner) allPromises() [][]node.Promise {
 const rollingPoll = 100 * time.Millisecond
 
 // rollingRestart restarts servers in turn until the fault ends, as docs/maintenance.md describes.
-func (r *runner) rollingRestart(f Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) rollingRestart(f Fault, hosts []*Host, emptied *Effect) func() {
 	if !f.selects() {
 		hosts = slices.Clone(r.w.Hosts())
 	}
@@ -91,7 +93,7 @@ func (r *runner) rollingRestart(f Fault, hosts []*Host, _ *Rand) func() {
 				continue
 			}
 			if f.Return == ReturnEmpty {
-				r.returnEmpty(h, forgiven)
+				r.returnEmpty(h, forgiven, emptied)
 			} else {
 				r.join(h, "restart")
 			}
@@ -123,6 +125,7 @@ func (r *runner) stopGracefully(h *Host) bool {
 	r.forget(h)
 	h.Kill()
 	r.ended(h, true)
+	r.traceMember(h, TraceCrash) // unlike a leave, a stop hands over no data
 	r.event("stop", h.Number(), "")
 	return true
 }
@@ -164,7 +167,7 @@ func (h *Host) list(arc ring.Arc) []node.Entry {
 
 // rollBack takes snapshots of disks. When the fault ends, the servers crash and restart from their snapshots. Servers
 // that the fault names do so even if the guarantees do not cover it.
-func (r *runner) rollBack(f Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) rollBack(f Fault, hosts []*Host, hit func()) func() {
 	snapshots := make([]*diskSnapshot, len(hosts))
 	for i, h := range hosts {
 		snapshots[i] = h.snapshot()
@@ -175,6 +178,7 @@ func (r *runner) rollBack(f Fault, hosts []*Host, _ *Rand) func() {
 			if r.hosts[h.Number()].phase != phaseMember || !s.of.Is(memberOf(h)) || len(f.Nodes) == 0 && !r.bearsRollback(h, s) {
 				continue
 			}
+			hit()
 			r.crash(h, true)
 			t := h.trait()
 			h.mem, t.known, t.named, t.clock, t.tail = s.mem, s.known, nil, s.clock, nil

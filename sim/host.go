@@ -26,6 +26,8 @@ type Host struct {
 
 	sendQueues *sendQueues // of the process; a pointer keeps Host comparable, as it was released
 
+	traffic Traffic // while a server runs, the current time must be added to Up
+
 	number      int32
 	incarnation uint32 // how often a process was started, whoever it was
 	generation  uint32 // how often Replace gave it another identity

@@ -21,7 +21,7 @@ func newLatency(spec LatencySpec, seed uint64) (Latency, error) {
 	case LatencySpace:
 		return NewSpace(seed, mean), nil
 	case LatencyMatrix:
-		return ReadMatrix(spec.File)
+		return readMatrix(spec.File, spec.Unit)
 	}
 	return NewInternet(seed), nil
 }

@@ -18,18 +18,25 @@ type Matrix struct {
 	Sites  []string        // site names; empty if the file has none
 	n      int             // how many there are
 	oneWay []time.Duration // from site i to site j at i*n+j
+	gaps   int             // values outside the diagonal that the file lacks
 }
 
 // ReadMatrix reads a square matrix of round-trip times in milliseconds from the named file, with one row per sender.
 // The file may start with a header row of site names. A file with a header row may also repeat the names in its first
 // column. Cells are separated by white space, commas, semicolons or tabs. The matrix need not be symmetric. Values must
 // be between 0 and one hour. Errors include the file name and line.
-func ReadMatrix(name string) (*Matrix, error) {
+//
+// A cell that is empty, "-" or "N/A" is 0 on the diagonal. Elsewhere it gets the value of the opposite direction, or
+// else of the fastest path through one other site.
+func ReadMatrix(name string) (*Matrix, error) { return readMatrix(name, "") }
+
+// readMatrix is ReadMatrix for a value of LatencySpec.Unit.
+func readMatrix(name, unit string) (*Matrix, error) {
 	t, err := readTable(name)
 	if err != nil {
 		return nil, fmt.Errorf("latency matrix: %w", err)
 	}
-	m, err := t.matrix()
+	m, err := t.matrix(unit)
 	if err != nil {
 		return nil, fmt.Errorf("latency matrix: %w", err)
 	}
@@ -42,15 +49,15 @@ func (m *Matrix) Len() int { return m.n }
 // RTT returns the round-trip time between sites i and j: the mean of the matrix entries for the two directions.
 func (m *Matrix) RTT(i, j int) time.Duration { return m.oneWay[i*m.n+j] + m.oneWay[j*m.n+i] }
 
-func (t *table) matrix() (*Matrix, error) {
+func (t *table) matrix(unit string) (*Matrix, error) {
 	if len(t.rows) == 0 {
 		return nil, fmt.Errorf("the file %s is empty", t.name)
 	}
 	m := &Matrix{n: len(t.rows[0].cells)}
 	named := 0 // cells before the values of a row
-	if head := t.rows[0]; len(t.rows) > 1 && t.isHead(head.cells) {
+	if head := t.rows[0]; len(t.rows) > 1 && t.isHead(head.cells) && !t.startsWithValues() {
 		t.rows = t.rows[1:]
-		if first := t.rows[0].cells; len(t.rows) != m.n || len(first) != m.n || !looksNumeric(first[0]) { // else the names are above the values alone
+		if first := t.rows[0].cells; len(t.rows) != m.n || len(first) != m.n || !looksNumeric(first[0]) && !isGap(first[0]) { // else the names are above the values alone
 			m.n, named = m.n-1, 1
 		}
 		if m.Sites = head.cells[named:]; m.n == 0 {
@@ -70,7 +77,7 @@ func (t *table) matrix() (*Matrix, error) {
 	if rows := len(t.rows); rows != m.n {
 		return nil, t.errorf(t.rows[rows-1], "the matrix must be square, but has only %d rows of %d values", rows, m.n)
 	}
-	return m, t.roundTrips(m, named)
+	return m, t.roundTrips(m, named, unit)
 }
 
 // isHead reports whether a first row has names instead of numbers.
@@ -83,22 +90,30 @@ func (t *table) isHead(cells []string) bool {
 }
 
 // roundTrips reads the values of a square.
-func (t *table) roundTrips(m *Matrix, named int) error {
+func (t *table) roundTrips(m *Matrix, named int, unit string) error {
+	scale, unitName := time.Millisecond, "milliseconds"
+	switch unit {
+	case "s":
+		scale, unitName = time.Second, "seconds"
+	case "us":
+		scale, unitName = time.Microsecond, "microseconds"
+	}
 	numbers := t.numbersOf(named, named+m.n)
 	for _, row := range t.rows {
 		for i, cell := range row.cells[named:] {
-			if cell == "" {
-				return t.errorf(row, "value %d: missing", i+1)
+			if isGap(cell) {
+				m.oneWay = append(m.oneWay, unmeasured)
+				continue
 			}
-			ms, err := numbers.parse(cell)
+			rtt, err := numbers.parse(cell)
 			if err != nil {
 				return t.errorf(row, "value %d: %w", i+1, err)
 			}
-			if most := float64(maxRoundTrip.Milliseconds()); !(ms >= 0 && ms <= most) { // NaN too
-				return t.errorf(row, "value %d must be between 0 and %v milliseconds, but is %s", i+1, most, cell)
+			if most := float64(maxRoundTrip / scale); !(rtt >= 0 && rtt <= most) { // NaN too
+				return t.errorf(row, "value %d must be between 0 and %v %s, but is %s", i+1, most, unitName, cell)
 			}
-			m.oneWay = append(m.oneWay, time.Duration(ms*float64(time.Millisecond))/2)
+			m.oneWay = append(m.oneWay, time.Duration(rtt*float64(scale))/2)
 		}
 	}
-	return nil
+	return t.fillGaps(m)
 }

@@ -77,7 +77,7 @@ func TestMatrixErrors(t *testing.T) {
 		{"0 1\n1 0 3\n", ":2: the row has 3 values, but the first row has 2"},
 		{"0 1 2\n1 0 2\n", ":2: the matrix must be square, but has only 2 rows of 3 values"},
 		{"0 1\n1 0\n2 2\n", ":3: the matrix must be square, but has more than 2 rows"},
-		{"from,a,b\na,0,1\nb,,0\n", ":3: value 1: missing"},
+		{"from,a,b\na,0,\nb,,0\n", ":2: value 2 is missing in both directions"},
 		{"from,a,b\na,0,1\nc,1,0\n", `:3: the row is named "c", but the header has "b"`},
 		{"from,a,b\na,0,1\n", ":2: the matrix must be square, but has only 1 rows"},
 		{"from,a,b\na 0 1\n", ":2: the row has 0 values, but the first row has 2; values must be separated by commas"},
@@ -132,6 +132,24 @@ func TestPublishedMatrices(t *testing.T) {
 		slices.Sort(rtts)
 		if got := rtts[len(rtts)/2]; test.median > 0 && (got-test.median).Abs() > 2*time.Millisecond {
 			t.Errorf("%s: median %v, want %v", test.file, got, test.median)
+		}
+	}
+}
+
+func TestMatrixGaps(t *testing.T) {
+	for text, want := range map[string]time.Duration{ // between the first and the last site
+		"from,a,b,c\na,,10,40\nb,10,,20\nc,50,20,\n": 45,
+		"a,b,c\n,10,40\n10,,20\n50,20,\n":            45,
+		",10,40\n10,,20\n50,20,\n":                   45,
+		",1,2,3\n1,,10,40\n2,10,,20\n3,50,20,\n":     45,
+		"0,10,\n10,0,20\n50,20,0\n":                  50,
+		"- 10 N/A\n10 - 20\nN/A 20 -\n":              30,
+	} {
+		m, err := sim.ReadMatrix(writeFile(t, text))
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+		} else if m.Len() != 3 || m.RTT(1, 1) != 0 || m.RTT(0, 2) != want*time.Millisecond {
+			t.Errorf("%q: got %+v, want three sites and %d ms", text, m, want)
 		}
 	}
 }

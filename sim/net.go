@@ -130,6 +130,9 @@ func (n *Net) transmit(from, to *Host, size int) (arrival time.Duration, ok bool
 		return w.now, true
 	}
 	leaves := from.sends(size)
+	if from.state == running { // a refused connection is not traffic of a server
+		from.traffic.Sent += uint64(size)
+	}
 	if n.loss > 0 && n.lost.chance(n.loss) {
 		w.stats.Lost++
 		return 0, false
@@ -137,6 +140,9 @@ func (n *Net) transmit(from, to *Host, size int) (arrival time.Duration, ok bool
 	if n.cut && !n.reaches(from.number, to.number) {
 		w.stats.Cut++
 		return 0, false
+	}
+	if to.state == running {
+		to.traffic.Received += uint64(size)
 	}
 	return leaves + n.distance(from, to, &n.distances), true
 }

@@ -62,7 +62,22 @@ func decodeScenario(text []byte) (Scenario, *yamlfile.Result) {
 		s = s.implied()
 		d = scenarioFormat.Decode(text, &s)
 	}
+	changed := changedPaths("", reflect.ValueOf(s), reflect.ValueOf(s.implied()))
+	for _, path := range presetPaths() {
+		if d.Has(path) && !slices.Contains(changed, path) {
+			s.stated = append(s.stated, path)
+		}
+	}
 	return s, d
+}
+
+// presetPaths returns the fields whose defaults may depend on the preset or on node.peer-to-peer.
+func presetPaths() []string {
+	paths := []string{"vnodes", "placement", "gossip.on"}
+	for _, name := range yamlfile.FieldNames(reflect.TypeFor[node.Config]()) {
+		paths = append(paths, "node."+name)
+	}
+	return paths
 }
 
 // Parameter is a protocol parameter, with its values written as in a scenario file.

@@ -17,24 +17,30 @@ type Result struct {
 	Totals   Totals
 	Stats    Stats         // counters for the whole run
 	End      time.Duration // virtual time when the run ended
-	Healed   time.Duration // time from the end of the faults until recovery, if Scenario.Heal is set
+	Healed   time.Duration // time from the last fault or churn event until recovery; positive if Scenario.Heal has passed
 	Checksum uint64        // hash of all steps; equal for two runs of the same scenario
 	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
 	Ring     RingState     // the ring at the end of Scenario.Duration; empty if the run ended earlier
-	Keys     KeyState      // the keys when the run ended
+	Keys     KeyState      // the keys when the run ended; without Scenario.Heal, at the end of Scenario.Duration
 	Revived  int           // servers that had crashed for good, and were restarted because of Scenario.Revive
+	Effects  []Effect      // what each churn, fault and workload entry did; empty if the run ended before Scenario.Duration
+	Traffic  []Traffic     // by host number
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }
 
 // Totals holds the counters for the measured part of a run, which excludes the warm-up (Scenario.Warmup) and the
-// recovery period at the end (Scenario.Heal).
+// recovery period at the end (Scenario.Heal). The counters of operations also exclude Workload.Preload.
 type Totals struct {
 	Measured    time.Duration // length of the measured part
 	NodeSeconds float64       // sum of the seconds that each server was live during the measured part
 	Sent        Count         // messages and bytes sent by all servers
 
 	Joins, Leaves, Crashes int
+	JoiningSeconds         float64 // like NodeSeconds, for servers that had started but were not in the ring yet
+
+	Unavailable float64 // mean share of the written keys that had no quorum
+	Inspections int     // samples in that mean: one per second while there are keys, but at most 300, evenly spaced
 
 	Lookups  LookupTotals
 	Puts     OpTotals
@@ -63,6 +69,7 @@ func perNode(n uint64, nodeSeconds float64) float64 {
 type LookupTotals struct {
 	Right   int // returned the correct owner
 	Late    int // subset of Right: the returned node lost ownership before the lookup ended
+	Skipped int // subset of Right: the true owner was paused or unreachable, and the next reachable node was returned
 	Wrong   int // returned a node that was not the owner at any time during the lookup
 	Failed  int // returned no owner
 	Aborted int
@@ -81,15 +88,16 @@ func (t *LookupTotals) Done() int { return t.Right + t.Wrong + t.Failed }
 // OpTotals counts the operations of one kind. If a server stops before its operation has finished, that operation is
 // counted only in the Aborted field.
 type OpTotals struct {
-	Done    int
-	Missing int // subset of Done: the key did not exist
-	Unknown int // writes that may or may not have taken effect
-	Failed  int // operations that had no effect
-	Aborted int
-	Retries int
-	Judged  int                     // subset of Done: gets that were checked for staleness
-	Stale   int                     // subset of Judged: gets that missed an acknowledged write
-	Latency *hdrhistogram.Histogram // latency of successful operations, in microseconds
+	Done      int
+	Missing   int // subset of Done: the key did not exist
+	Unknown   int // writes that may or may not have taken effect
+	Failed    int // operations that had no effect
+	Conflicts int // subset of Failed: the condition was false
+	Aborted   int
+	Retries   int
+	Judged    int                     // subset of Done: gets that were checked for staleness
+	Stale     int                     // subset of Judged: gets that missed an acknowledged write
+	Latency   *hdrhistogram.Histogram // latency of successful operations, in microseconds
 }
 
 // Outcome is how an operation of the workload ended.
@@ -119,6 +127,7 @@ type Operation struct {
 	Value    []byte // the value that a put or compare-and-swap writes; unique in the run
 	TTL      time.Duration
 	Level    node.Level
+	Preload  bool // the operation belongs to Workload.Preload
 	Begin    time.Duration
 
 	// End is the time at which the operation ended. This field and the fields below it are set only once the operation
@@ -126,6 +135,7 @@ type Operation struct {
 	End      time.Duration
 	Outcome  Outcome
 	Late     bool // a successful lookup returned a node that is no longer the owner
+	Skipped  bool // a successful lookup skipped an owner that was paused or unreachable
 	Judged   bool // the operation is a successful get, so it was checked for staleness
 	Stale    bool // the get missed a newer write that was acknowledged before the get started
 	Attempts int
@@ -137,6 +147,7 @@ type Operation struct {
 	Timeouts int         // RPCs of a lookup that failed with node.ErrUnreachable, over all attempts
 	Result   node.Result // unset for a lookup
 	owed     ackedWrite  // for a get: the newest acknowledged write at its start
+	counted  bool        // its outcome has been reported to the meter
 }
 
 // puts reports whether the operation stores Value.
@@ -158,6 +169,12 @@ type Observer struct {
 	Lookup  func(LookupAttempt)              // after each attempt of a lookup
 	End     func(op *Operation)              // when an operation ends
 	Tick    func(now time.Duration, s Stats) // several times per second of real time
+
+	// Counted receives each operation as its client sees it, and as the results count it. Unlike End, it reports a
+	// timeout if a paused server responds too late or never. If the ring had no member, Number and From are -1.
+	Counted func(op *Operation)
+	// Member receives the starts of joins and leaves, and the crashes, as the rows of a trace that repeats them.
+	Member func(TraceEvent)
 }
 
 // LookupAttempt is one finished attempt of a lookup of the workload.

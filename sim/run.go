@@ -25,7 +25,10 @@ func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 	if err == nil && r.answers != nil {
 		err = r.answers.end()
 	}
-	r.over, r.keys = true, r.keyState()
+	r.over = true
+	if s.Heal > 0 || !r.calm {
+		r.keys = r.keyState()
+	}
 	if closed := r.w.Close(); err == nil {
 		err = closed
 	}
@@ -50,6 +53,9 @@ type runner struct {
 	resting []rested  // hosts whose process never comes back, for newcomers
 	seeds   *Rand     // draws who is asked for the way into the ring
 	faults  faultState
+	plan    tracePlan
+	clients []*client
+	effects []*Effect
 
 	frontends map[int]*frontend // by host number
 	commands  *commands         // nil if the workload has no Redis commands
@@ -66,8 +72,10 @@ type runner struct {
 	recovered   bool     // an operator has given up corrupt records, so the totals of the commands need not add up
 	revived     int      // see Result.Revived
 
-	meter meter
-	slice time.Duration // of virtual time, after which the end of the context is looked for
+	meter    meter
+	samples  keySamples
+	recovery recovery
+	slice    time.Duration // of virtual time, after which the end of the context is looked for
 }
 
 // newRunner makes the world of a scenario, in which no time has passed.
@@ -80,6 +88,11 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 		s: s, observer: observer, oracle: NewOracle(time.Minute+s.longestTimeout(), s.Node.Successors), seeds: NewRand(s.Seed, "seeds", 0),
 		frontends: make(map[int]*frontend), slice: time.Millisecond, ackedWrites: ackedWrites{keys: make(map[string]ackedWrite), ahead: s.Node.MaxClockAhead},
 	}
+	var problems []Problem
+	if r.plan, problems = s.planTraces(); len(problems) > 0 {
+		return nil, &ScenarioError{Problems: problems}
+	}
+	r.samples, r.recovery.next = newKeySamples(&s), forever
 	if s.Checks != (Checks{Answers: s.Checks.Answers}) || s.Heal > 0 {
 		r.checker = NewChecker(&r.s)
 		r.oracle = r.checker.Oracle()
@@ -113,6 +126,12 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {
 		r.checker.Prepare(&o)
+	}
+	if check := o.AfterStep; s.Heal > 0 {
+		o.AfterStep = func(step Step) {
+			check(step)
+			r.watchRecovery()
+		}
 	}
 	if observer.Prepare != nil {
 		observer.Prepare(&o)
@@ -160,6 +179,9 @@ func (r *runner) run(ctx context.Context) error {
 	}
 	r.meter.stop(r.w)
 	r.ring = r.ringState()
+	if r.s.Heal == 0 { // settle undoes the faults, which would hide an outage
+		r.keys = r.keyState()
+	}
 	r.settle()
 	// What is under way ends by its deadlines, now that nothing is in its way.
 	for last := r.w.Now() + r.s.longestTimeout(); r.open > 0 && r.w.Now() < last; {
@@ -167,6 +189,7 @@ func (r *runner) run(ctx context.Context) error {
 			return err
 		}
 	}
+	r.countOverdue()
 	if err := r.heal(ctx); err != nil || r.commands == nil || r.recovered {
 		return err
 	}
@@ -176,25 +199,27 @@ func (r *runner) run(ctx context.Context) error {
 
 // begin makes the hosts of the start and sets everything going.
 func (r *runner) begin() error {
-	present := r.s.Nodes - r.s.absent()
-	first := present
+	hosts, present := r.w.addHosts(r.s.Nodes), r.s.Nodes-r.s.absent()
+	starting := slices.DeleteFunc(slices.Clone(hosts[:present]), func(h *Host) bool { return r.plan.down[h.Number()] })
+	founders := len(starting)
 	if r.s.Start == StartJoin {
-		first = 1
+		founders = 1
 	}
-	if err := r.w.Bootstrap(first); err != nil {
+	if err := r.w.bootstrap(starting[:founders]); err != nil {
 		return err
 	}
 	r.oracle.changes = nil // of a large ring they are many, and nobody asks for them
 	r.meter.init(r.s)
-	for _, h := range r.w.Hosts() {
+	for _, h := range hosts {
 		r.adopt(h)
-		r.admit(h)
+		if h.Running() {
+			r.admit(h)
+		} else {
+			r.traceMember(h, traceAbsent)
+		}
 	}
-	for range r.s.Nodes - first {
-		r.adopt(r.w.AddHost())
-	}
-	for i := first; i < present; i++ {
-		r.w.At(time.Duration(i-first+1)*r.s.JoinInterval, func() { r.join(r.w.Host(i), "join") })
+	for i, h := range starting[founders:] {
+		r.w.At(time.Duration(i+1)*r.s.JoinInterval, func() { r.join(h, "join") })
 	}
 	if r.checker != nil {
 		r.checker.Start(r.w)
@@ -219,7 +244,7 @@ func (r *runner) begin() error {
 // absent returns how many of the processes begin away: those with the highest numbers.
 func (s Scenario) absent() (n int) {
 	for _, c := range s.Churn {
-		n = max(n, int(c.Absent*float64(s.Nodes)))
+		n = max(n, int(c.Absent*float64(s.Nodes-c.core(s.Nodes))))
 	}
 	return min(n, s.Nodes-1)
 }
@@ -230,10 +255,16 @@ func (r *runner) advance(ctx context.Context, until time.Duration) error {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}
-		next := min(until, r.meter.next(), r.w.Now()+r.slice)
+		next := min(until, r.meter.next(), r.samples.next(), r.w.Now()+r.slice)
 		began := time.Now()
 		if err := r.w.Run(next); err != nil {
 			return err
+		}
+		if r.w.Now() == r.meter.next() {
+			r.countOverdue()
+		}
+		if r.w.Now() == r.samples.next() {
+			r.sampleKeys()
 		}
 		r.meter.pass(r.w, r.keyState, r.observer.Row)
 		r.adapt(time.Since(began))
@@ -287,12 +318,14 @@ func (r *runner) heal(ctx context.Context) error {
 	}
 	r.w.Net().SetLoss(0)
 	r.w.Net().SetDuplicate(0)
-	done := false
+	done, healed := false, time.Duration(0)
 	r.w.Go(func() {
 		if r.s.hasFault(faultCorrupt) {
 			r.repairCorruption()
 		}
-		r.checker.Heal(r.s.Heal)
+		began := r.w.Now()
+		took := r.checker.Heal(r.s.Heal) // excludes the time for reading the keys back
+		healed = r.recovery.took(began + took)
 		if r.returned != nil && r.checker.found == nil {
 			// A peer that is no longer a replica of its keys begins their replay only with its first sweep.
 			r.w.Sleep(2 * r.s.Node.SweepInterval)
@@ -312,7 +345,7 @@ func (r *runner) heal(ctx context.Context) error {
 			return err
 		}
 	}
-	r.meter.healed = r.w.Now() - r.s.Duration
+	r.meter.healed = healed
 	return nil
 }
 
@@ -323,7 +356,11 @@ func (r *runner) result() *Result {
 	}
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
-		Ring: r.ring, Keys: r.keys, Revived: r.revived,
+		Ring: r.ring, Keys: r.keys, Revived: r.revived, Traffic: r.meter.traffic,
+	}
+	res.Totals.Unavailable, res.Totals.Inspections = r.samples.unavailable/float64(max(1, r.samples.withKeys)), r.samples.withKeys
+	if r.calm {
+		res.Effects = r.finalEffects()
 	}
 	if r.checker != nil {
 		if !r.calm {
@@ -361,6 +398,9 @@ func (r *runner) event(kind string, number int, note string) {
 	}
 	if r.replicas != nil && kind != "join" && kind != "restart" { // a join counts from its start
 		r.replicas.changed()
+	}
+	if kind != "join" && kind != "restart" && kind != "group" {
+		r.disturbed()
 	}
 	if r.observer.Event != nil {
 		r.observer.Event(Event{r.w.Now(), kind, number, note})

@@ -73,6 +73,9 @@ func (r *runner) newcomer() *Host {
 func (r *runner) join(h *Host, kind string) {
 	st := &r.hosts[h.Number()]
 	st.phase, st.returns, st.crashed = phaseJoining, false, false
+	r.meter.joining(r.w, +1)
+	r.traceMember(h, TraceJoin)
+	r.disturbed()
 	if r.replicas != nil {
 		r.replicas.changed()
 	}
@@ -90,6 +93,7 @@ func (r *runner) join(h *Host, kind string) {
 		}
 		if st := &r.hosts[h.Number()]; err == nil && st.epoch == epoch {
 			r.admit(h)
+			r.meter.joining(r.w, -1)
 			r.meter.joined()
 			r.event(kind, h.Number(), "")
 		}
@@ -143,6 +147,7 @@ func (r *runner) admit(h *Host) {
 	st.member = int32(len(r.members))
 	r.members = append(r.members, h.Number())
 	r.meter.alive(r.w, +1)
+	r.membersChanged()
 }
 
 // dismiss takes a process off the members that get work.
@@ -156,6 +161,7 @@ func (r *runner) dismiss(st *account) {
 	r.hosts[moved].member = st.member
 	r.members = r.members[:last]
 	st.member = -1
+	r.membersChanged()
 }
 
 // draw returns count members, all if there are fewer, chosen uniformly: those whose numbers come first in an order that
@@ -194,6 +200,7 @@ func (r *runner) crash(h *Host, returns bool) bool {
 	st.crashed = !returns
 	st.again = false // otherwise the server would skip the downtime after its next leave
 	r.meter.crashed()
+	r.traceMember(h, TraceCrash)
 	r.event("crash", h.Number(), "")
 	return true
 }
@@ -213,31 +220,41 @@ func (r *runner) forget(h *Host) {
 	}
 }
 
-// leave lets a member hand over and go, and calls done, which may be nil, when it has. A process that is no member yet
-// has nothing to hand over: it is killed. It does nothing, and reports so, if there is no process, or one that leaves
-// already.
-func (r *runner) leave(h *Host, returns bool, done func()) bool {
-	if returns && r.s.Node.PeerToPeer { // a peer has no operator who would wait for the handoff
-		return r.depart(h, returns, r.shutDown, done)
+// stop lets a server leave or crash, and calls done if and when it has.
+func (r *runner) stop(h *Host, graceful, returns bool, done func()) {
+	if graceful {
+		r.depart(h, returns, r.leaveProcedure(returns), done)
+	} else if crashed := r.crash(h, returns); crashed {
+		done()
 	}
-	return r.depart(h, returns, r.withdraw, done)
 }
 
-// depart is leave with a given procedure, which reports whether it has stopped the server.
-func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) bool, done func()) bool {
+// leaveProcedure returns the procedure of a graceful leave, for depart.
+func (r *runner) leaveProcedure(returns bool) func(h *Host, epoch int32) bool {
+	if returns && r.s.Node.PeerToPeer { // a peer has no operator who would wait for the handoff
+		return r.shutDown
+	}
+	return r.withdraw
+}
+
+// depart lets a member leave by a procedure that reports whether it has stopped the server. If it has, depart calls
+// done, which may be nil. A server that is still joining has nothing to hand over, so it is killed. Nothing happens if
+// the server is down or already leaving.
+func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) bool, done func()) {
 	st := &r.hosts[h.Number()]
 	if st.phase == phaseJoining {
-		ended := r.crash(h, returns)
+		r.crash(h, returns)
 		if done != nil {
 			done()
 		}
-		return ended
+		return
 	}
 	if st.phase != phaseMember {
-		return false
+		return
 	}
 	r.dismiss(st)
 	st.phase = phaseLeaving
+	r.traceMember(h, TraceLeave)
 	if r.observer.Event != nil { // not r.event, because the checks count from the end of a leave
 		r.observer.Event(Event{At: r.w.Now(), Kind: "leaving", Node: h.Number()})
 	}
@@ -262,7 +279,6 @@ func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) b
 			done()
 		}
 	})
-	return true
 }
 
 // withdraw asks a server to leave until it has left, as an operator would. It returns false if the server has crashed
@@ -288,6 +304,8 @@ func (r *runner) ended(h *Host, returns bool) {
 	st := &r.hosts[h.Number()]
 	if st.phase == phaseMember || st.phase == phaseLeaving {
 		r.meter.alive(r.w, -1)
+	} else if st.phase == phaseJoining {
+		r.meter.joining(r.w, -1)
 	}
 	r.dismiss(st)
 	st.phase, st.returns = phaseAway, returns
@@ -305,8 +323,6 @@ func (r *runner) comeBack(h *Host, how string) *Host {
 	if how == ReturnNew {
 		h = r.newcomer()
 		r.join(h, "join")
-	} else if how == ReturnEmpty {
-		r.returnEmpty(h, nil)
 	} else if st.phase == phaseAway && st.returns && !st.overnight {
 		r.join(h, "restart")
 	} else if st.phase == phaseLeaving {

@@ -1,18 +1,22 @@
 package sim
 
 import (
+	"errors"
 	"math"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/chordkv/chord/node"
 )
 
 // meter counts what happens in a run: by interval of the series, and in all of the measured part.
 type meter struct {
-	rows   []Row
-	row    Totals // of the present interval
-	totals Totals
-	healed time.Duration
+	rows    []Row
+	row     Totals // of the present interval
+	totals  Totals
+	healed  time.Duration
+	traffic []Traffic
 
 	series   time.Duration
 	duration time.Duration
@@ -20,7 +24,10 @@ type meter struct {
 	measures bool // between the end of the warm-up and that of the duration
 
 	live      int
+	joiners   int
 	changed   time.Duration // when live changed last, or was summed up
+	liveTime  serverTime
+	joinTime  serverTime
 	rowStart  time.Duration
 	rowSent   Count  // by the beginning of the interval
 	rowSteps  uint64 // by the same
@@ -79,6 +86,7 @@ func (m *meter) pass(w *World, keys func() KeyState, observe func(Row)) {
 	m.sum(now)
 	if now == m.warmup && m.warmsUp() {
 		m.measures = true
+		w.resetTraffic()
 		s := w.Stats()
 		m.totalSent, m.lookups = s.Total(), s.Lookups
 	}
@@ -98,9 +106,23 @@ func (m *meter) sum(now time.Duration) {
 	seconds := float64(m.live) * (now - m.changed).Seconds()
 	m.row.NodeSeconds += seconds
 	if m.measures {
-		m.totals.NodeSeconds += seconds
+		m.liveTime.add(m.live, now-m.changed)
+		m.joinTime.add(m.joiners, now-m.changed)
 	}
 	m.changed = now
+}
+
+// serverTime is an exact sum of durations that may exceed the range of time.Duration. Rounding would make the totals
+// depend on the rows of the series.
+type serverTime struct{ whole, nanos int64 }
+
+func (s *serverTime) add(servers int, d time.Duration) {
+	nanos := s.nanos + int64(servers)*int64(d%time.Second)
+	s.whole, s.nanos = s.whole+int64(servers)*int64(d/time.Second)+nanos/1e9, nanos%1e9
+}
+
+func (s *serverTime) seconds() float64 {
+	return float64(s.whole) + float64(s.nanos)/1e9
 }
 
 // stop ends the measured part.
@@ -110,6 +132,8 @@ func (m *meter) stop(w *World) {
 	m.totals.Sent = s.Total().minus(m.totalSent)
 	m.totals.Lookups.Sent = s.Lookups.minus(m.lookups)
 	m.totals.Measured = w.Now() - m.warmup
+	m.totals.NodeSeconds, m.totals.JoiningSeconds = m.liveTime.seconds(), m.joinTime.seconds()
+	m.traffic = w.traffic()
 	m.measures = false
 }
 
@@ -120,6 +144,11 @@ func (c Count) minus(d Count) Count {
 func (m *meter) alive(w *World, change int) {
 	m.sum(w.Now())
 	m.live += change
+}
+
+func (m *meter) joining(w *World, change int) {
+	m.sum(w.Now())
+	m.joiners += change
 }
 
 func (m *meter) each(f func(t *Totals)) {
@@ -133,10 +162,10 @@ func (m *meter) joined()  { m.each(func(t *Totals) { t.Joins++ }) }
 func (m *meter) left()    { m.each(func(t *Totals) { t.Leaves++ }) }
 func (m *meter) crashed() { m.each(func(t *Totals) { t.Crashes++ }) }
 
-// count counts an operation that has ended: in the totals if it began in the measured part.
+// count counts an operation that has ended: in the totals if it began in the measured part, and is no preload.
 func (m *meter) count(op *Operation) {
 	m.row.count(op)
-	if op.Begin >= m.warmup && op.Begin < m.duration {
+	if op.Begin >= m.warmup && op.Begin < m.duration && !op.Preload {
 		m.totals.count(op)
 	}
 }
@@ -164,6 +193,9 @@ func (t *LookupTotals) count(op *Operation) {
 		t.Right++
 		if op.Late {
 			t.Late++
+		}
+		if op.Skipped {
+			t.Skipped++
 		}
 	case Wrong:
 		t.Wrong++
@@ -199,6 +231,9 @@ func (t *OpTotals) count(op *Operation) {
 		t.Unknown++
 	case Failed:
 		t.Failed++
+		if errors.Is(op.Err, node.ErrCondition) {
+			t.Conflicts++
+		}
 	default:
 		t.Aborted++
 		return

@@ -44,7 +44,8 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"flash-crowd": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Count, s.Churn[0].From, s.Duration = 30, 60, 40*time.Second, 2*time.Minute
 	},
-	"classroom": func(*sim.Scenario) {},
+	"stable-core": func(s *sim.Scenario) { s.Warmup, s.Duration = 0, time.Minute },
+	"classroom":   func(*sim.Scenario) {},
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
@@ -289,15 +290,15 @@ func TestPreload(t *testing.T) {
 	s := parse(t, "nodes: 10\nduration: 30s\nnode: {successors: 9}\nworkload: [{op: put, rate: 0.001, keys: 300, preload: 20s, value-bytes: 7}]\n")
 	seen := map[string]bool{}
 	res := runScenario(t, s, sim.Observer{End: func(op *sim.Operation) {
-		if op.Begin < 20*time.Second {
+		if op.Begin < 20*time.Second && op.Preload && op.Outcome == sim.Done && !op.Result.Found {
 			seen[string(op.Key)] = true
 		}
 		if len(op.Value) != 7 {
 			t.Errorf("a value of %d bytes, want 7", len(op.Value))
 		}
 	}})
-	if len(seen) != 300 || res.Totals.Puts.Missing != 300 {
-		t.Errorf("got %d keys and %d first writes, want 300", len(seen), res.Totals.Puts.Missing)
+	if len(seen) != 300 || res.Totals.Puts.Done != 0 {
+		t.Errorf("got %d first writes and %d puts in the totals, want 300 and 0", len(seen), res.Totals.Puts.Done)
 	}
 }
 
@@ -426,7 +427,7 @@ func TestRunRefuses(t *testing.T) {
 
 // Each column has its own name and an explanation, and shows its field in its unit.
 func TestColumns(t *testing.T) {
-	row := sim.Row{At: 90 * time.Second, Live: 7, MeanHops: 2.5, LookupP99: 1500 * time.Millisecond}
+	row := sim.Row{At: 90 * time.Second, Live: 7, LookupsRight: 2, MeanHops: 2.5, LookupP99: 1500 * time.Millisecond}
 	got := map[string]float64{}
 	for _, c := range sim.Columns() {
 		if _, twice := got[c.Name]; twice || c.Doc == "" {

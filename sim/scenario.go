@@ -49,6 +49,8 @@ type Scenario struct {
 	// Revive restarts servers that have crashed for good when the recovery phase (Heal) begins, if keys have no quorum
 	// without them. It lets a search for bugs check those keys too. Result.Revived counts the servers.
 	Revive bool
+
+	stated []string // paths of fields that the file sets to the values that its preset implies anyway
 }
 
 // The values of Scenario.Start and Scenario.Crash.
@@ -91,6 +93,7 @@ type LatencySpec struct {
 	Min   time.Duration // for uniform
 	Max   time.Duration // for uniform
 	File  string        // for matrix: path relative to the scenario file; see ReadMatrix
+	Unit  string        // for matrix: the unit of the values: s, ms (default) or us
 }
 
 // The latency models.
@@ -111,7 +114,7 @@ const (
 type Churn struct {
 	Kind  string        // sessions, poisson, flash-crowd, trace, groups or nights
 	From  time.Duration // start time
-	Until time.Duration // end time; default Scenario.Duration
+	Until time.Duration // end time; default Scenario.Duration. Servers that are down at that time still return.
 
 	// On is the distribution of a server's uptimes, and applies if Kind is "sessions". With that kind of churn, each
 	// server alternates between being up and being down. The field named "Off" gives the distribution of the downtimes.
@@ -119,7 +122,8 @@ type Churn struct {
 	// Off is the distribution of a server's downtimes. If the field is not set, the behavior depends on the kind of
 	// churn. With "sessions", a server returns immediately. With "poisson" or "groups", a server never returns.
 	Off    Distribution
-	Absent float64 // fraction of servers that are down at the start
+	Absent float64 // fraction of servers that are down at the start, not counting the stable ones
+	Stable float64 // for "sessions": fraction of the servers that the entry spares; they have the lowest numbers
 
 	// Return says whether a server comes back with its old disk after a downtime. It applies if Kind is "sessions" or
 	// "groups". It also applies if Kind is "poisson" and a distribution of downtimes is set.
@@ -134,7 +138,8 @@ type Churn struct {
 	Leaves  float64
 	Crashes float64
 	// Floor is the minimum number of live servers. This churn pattern takes no more servers down once the ring has
-	// shrunk to that size. The field applies if Kind is "poisson" or "groups". The default is Node.Successors + 1.
+	// shrunk to that size. The field applies if Kind is "poisson" or "groups". The default is 1, or
+	// Node.Successors + 1 if Checks.Ring or Checks.Lookups is set, because those checks are inactive in a smaller ring.
 	Floor int
 
 	// Count is the number of servers that join if Kind is "flash-crowd". The joins are evenly spaced over a period that
@@ -168,11 +173,11 @@ const (
 
 // Distribution is a probability distribution of durations. Exactly one of Mean, Median and Scale must be set.
 type Distribution struct {
-	Kind   string        // exponential (default), pareto, weibull or constant
+	Kind   string        // exponential (default), pareto, weibull, lognormal or constant
 	Mean   time.Duration // for constant: the value
 	Median time.Duration
-	Scale  time.Duration // for pareto: the minimum; for weibull: lambda
-	Shape  float64       // for pareto: alpha; for weibull: k
+	Scale  time.Duration // for pareto: the minimum; for weibull: lambda; for lognormal: the median
+	Shape  float64       // for pareto: alpha; for weibull: k; for lognormal: sigma
 }
 
 // The kinds of Distribution.
@@ -181,6 +186,8 @@ const (
 	DistPareto      = "pareto"
 	DistWeibull     = "weibull"
 	DistConstant    = "constant"
+
+	distLogNormal = "lognormal"
 )
 
 // Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/goccy/go-yaml"
@@ -10,9 +12,10 @@ import (
 	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
-// YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults.
+// YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults. It keeps
+// the protocol settings that the scenario's file has stated, so that a change of the preset does not replace them.
 func (s Scenario) YAML() []byte {
-	items := encodeStruct(reflect.ValueOf(s), reflect.ValueOf(s.implied()))
+	items := s.encodeStruct("", reflect.ValueOf(s), reflect.ValueOf(s.implied()))
 	if s.Seed == DefaultScenario().Seed {
 		items = append(items, yaml.MapItem{Key: "seed", Value: s.Seed})
 	}
@@ -23,30 +26,32 @@ func (s Scenario) YAML() []byte {
 	return text
 }
 
-// encodeStruct returns the fields of v that differ from those of base, in order.
-func encodeStruct(v, base reflect.Value) yaml.MapSlice {
+// encodeStruct returns the fields of v that differ from those of base or were stated, in order.
+func (s *Scenario) encodeStruct(path string, v, base reflect.Value) yaml.MapSlice {
 	var items yaml.MapSlice
-	for i := range v.NumField() {
-		if reflect.DeepEqual(v.Field(i).Interface(), base.Field(i).Interface()) {
+	for i, name := range yamlfile.FieldNames(v.Type()) {
+		field := yamlfile.Join(path, name)
+		stated := slices.ContainsFunc(s.stated, func(p string) bool { return p == field || strings.HasPrefix(p, field+".") })
+		if !stated && reflect.DeepEqual(v.Field(i).Interface(), base.Field(i).Interface()) {
 			continue
 		}
-		items = append(items, yaml.MapItem{Key: yamlfile.FieldName(v.Type().Field(i)), Value: encodeValue(v.Field(i), base.Field(i))})
+		items = append(items, yaml.MapItem{Key: name, Value: s.encodeValue(field, v.Field(i), base.Field(i))})
 	}
 	return items
 }
 
-func encodeValue(v, base reflect.Value) any {
+func (s *Scenario) encodeValue(path string, v, base reflect.Value) any {
 	switch {
 	case v.Type() == reflect.TypeFor[time.Duration]():
 		return time.Duration(v.Int()).String()
 	case v.Kind() == reflect.Struct:
-		return encodeStruct(v, base)
+		return s.encodeStruct(path, v, base)
 	case v.Kind() == reflect.Float64:
 		return number(strconv.FormatFloat(v.Float(), 'g', -1, 64))
 	case v.Kind() == reflect.Slice:
 		list := make([]any, v.Len())
 		for i := range list {
-			list[i] = encodeValue(v.Index(i), reflect.Zero(v.Type().Elem()))
+			list[i] = s.encodeValue(path, v.Index(i), reflect.Zero(v.Type().Elem()))
 		}
 		return list
 	}

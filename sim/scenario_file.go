@@ -94,30 +94,25 @@ func (s *Scenario) resolve(name string) error {
 	return nil
 }
 
+// Files returns the latency matrix and the traces that the scenario reads, except for built-in files.
+func (s Scenario) Files() []string {
+	files := []string{s.Network.Latency.File}
+	for _, c := range s.Churn {
+		files = append(files, c.File)
+	}
+	return slices.DeleteFunc(files, func(f string) bool { return f == "" || strings.HasPrefix(f, shippedPrefix) })
+}
+
 // fileProblems reports what is wrong with the files that the scenario names.
 func (s Scenario) fileProblems() []Problem {
 	var v validator
 	if file := s.Network.Latency.File; file != "" {
-		if _, err := ReadMatrix(file); err != nil {
+		if _, err := readMatrix(file, s.Network.Latency.Unit); err != nil {
 			v.bad("network.latency.file", "%v", err)
 		}
 	}
-	for i, c := range s.Churn {
-		if c.File == "" {
-			continue
-		}
-		t, err := ReadTrace(c.File)
-		if err == nil {
-			err = t.check(s.Nodes - s.absent())
-		}
-		if err == nil {
-			err = t.checkEnd(c.From, until(c.Until, s.Duration))
-		}
-		if err != nil {
-			v.bad(fmt.Sprintf("churn[%d].file", i), "%v", err)
-		}
-	}
-	return v.problems
+	_, problems := s.planTraces()
+	return append(v.problems, problems...)
 }
 
 // readFile reads the text of a file, however it was saved, or of one that comes with the program.

@@ -119,10 +119,11 @@ func (v *validator) network(n Network) {
 	l := n.Latency
 	if v.oneOf(path+".model", l.Model, LatencyConstant, LatencyUniform, LatencyExponential, LatencySpace, LatencyInternet, LatencyMatrix) {
 		fields := map[string][]string{
-			LatencyConstant: {"mean"}, LatencyExponential: {"mean"}, LatencySpace: {"mean"}, LatencyUniform: {"min", "max"}, LatencyMatrix: {"file"},
+			LatencyConstant: {"mean"}, LatencyExponential: {"mean"}, LatencySpace: {"mean"}, LatencyUniform: {"min", "max"}, LatencyMatrix: {"file", "unit"},
 		}[l.Model]
 		v.only(path, "model: "+l.Model, l, append([]string{"model"}, fields...)...)
 	}
+	v.oneOf(path+".unit", l.Unit, "s", "ms", "us", "")
 	v.duration(path+".mean", l.Mean, 0)
 	v.duration(path+".min", l.Min, 0)
 	v.duration(path+".max", l.Max, 0)
@@ -139,7 +140,7 @@ func (v *validator) network(n Network) {
 
 func (v *validator) churn(path string, c Churn, s Scenario) {
 	fields := map[string][]string{
-		ChurnSessions:   {"on", "off", "absent", "return", "leave"},
+		ChurnSessions:   {"on", "off", "absent", "stable", "return", "leave"},
 		ChurnPoisson:    {"joins", "leaves", "crashes", "off", "return", "floor"},
 		ChurnFlashCrowd: {"count", "within", "stay", "leave"},
 		ChurnTrace:      {"file"},
@@ -155,6 +156,7 @@ func (v *validator) churn(path string, c Churn, s Scenario) {
 	v.distribution(path+".off", c.Off, c.Kind == churnNights)
 	v.distribution(path+".stay", c.Stay, false)
 	v.fraction(path+".absent", c.Absent)
+	v.fraction(path+".stable", c.Stable)
 	v.fraction(path+".leave", c.Leave)
 	v.fraction(path+".share", c.Share)
 	v.oneOf(path+".return", c.Return, ReturnSame, ReturnNew, "")
@@ -166,8 +168,6 @@ func (v *validator) churn(path string, c Churn, s Scenario) {
 	v.duration(path+".within", c.Within, 0)
 	v.duration(path+".interval", c.Interval, 0)
 	switch {
-	case c.Kind == ChurnPoisson && c.Joins+c.Leaves+c.Crashes == 0:
-		v.bad(path, "set at least one of the fields \"joins\", \"leaves\" and \"crashes\", in events per second")
 	case c.Kind == ChurnFlashCrowd && c.Count == 0:
 		v.bad(path, "set the field \"count\" to the number of servers that join")
 	case c.Kind == ChurnTrace && c.File == "":

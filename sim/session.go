@@ -10,7 +10,7 @@ import (
 // sessions draws times from a Distribution.
 type sessions struct {
 	kind  string
-	scale float64 // ns: mean of exponential, least value of pareto, lambda of weibull, the value of constant
+	scale float64 // ns: mean of exponential, least value of pareto, lambda of weibull, median of lognormal, the value of constant
 	shape float64
 }
 
@@ -56,6 +56,10 @@ func (s sessions) checkShape(d Distribution) error {
 		if !(s.shape >= 0.05 && s.shape <= 100) {
 			return fmt.Errorf("the shape of a %s distribution must be between 0.05 and 100, but is %v", s.kind, s.shape)
 		}
+	case distLogNormal:
+		if !(s.shape >= 0.05 && s.shape <= 10) {
+			return fmt.Errorf("the shape of a %s distribution must be between 0.05 and 10, but is %v", s.kind, s.shape)
+		}
 	case DistExponential, DistConstant:
 		if s.shape != 0 {
 			return fmt.Errorf("the field \"shape\" does not apply to the %s distribution", s.kind)
@@ -64,7 +68,7 @@ func (s sessions) checkShape(d Distribution) error {
 			return errors.New(`a constant distribution takes its value from the field "mean", which is not set`)
 		}
 	default:
-		return fmt.Errorf(`the field "kind" must be %s, %s, %s or %s, but is %q`, DistExponential, DistPareto, DistWeibull, DistConstant, s.kind)
+		return fmt.Errorf(`the field "kind" must be %s, %s, %s, %s or %s, but is %q`, DistExponential, DistPareto, DistWeibull, distLogNormal, DistConstant, s.kind)
 	}
 	return nil
 }
@@ -79,6 +83,8 @@ func (s sessions) unitMean() float64 {
 		return s.shape / (s.shape - 1)
 	case DistWeibull:
 		return math.Gamma(1 + 1/s.shape)
+	case distLogNormal:
+		return math.Exp(s.shape * s.shape / 2)
 	}
 	return 1
 }
@@ -90,6 +96,8 @@ func (s sessions) unit(u float64) float64 {
 		return math.Pow(1-u, -1/s.shape)
 	case DistWeibull:
 		return math.Pow(-math.Log1p(-u), 1/s.shape)
+	case distLogNormal:
+		return math.Exp(s.shape * math.Sqrt2 * math.Erfinv(2*u-1))
 	case DistExponential:
 		return -math.Log1p(-u)
 	}
@@ -99,5 +107,10 @@ func (s sessions) unit(u float64) float64 {
 // quantile returns the time that a fraction u of the draws, 0 <= u < 1, does not exceed; at least 1ns, at most
 // maxDuration.
 func (s sessions) quantile(u float64) time.Duration {
-	return time.Duration(min(max(s.scale*s.unit(u), 1), float64(maxDuration)))
+	return clampDuration(s.scale * s.unit(u))
+}
+
+// clampDuration converts nanoseconds to a positive duration that cannot overflow the clock.
+func clampDuration(ns float64) time.Duration {
+	return time.Duration(min(max(ns, 1), float64(maxDuration)))
 }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,8 +11,8 @@ import (
 // TraceEvent is one row of a trace: a server joins, leaves or crashes.
 type TraceEvent struct {
 	At   time.Duration
-	Node string // the number of one of the initial servers, or any other name for a new server
-	Kind string // join, leave or crash
+	Node string // the number of one of the initial servers, or any other name
+	Kind string // join, leave or crash; as the first event of a server that starts down, also absent
 	Line int    // line number in the file
 }
 
@@ -22,6 +21,8 @@ const (
 	TraceJoin  = "join"
 	TraceLeave = "leave"
 	TraceCrash = "crash"
+
+	traceAbsent = "absent"
 )
 
 // Trace is a recorded sequence of joins, leaves and crashes, sorted by time.
@@ -42,11 +43,16 @@ func ReadTrace(name string) (*Trace, error) {
 	table.pick("time", "node", "event")
 	t := &Trace{File: name}
 	times := table.numbersOf(0, 1)
+	seen := map[string]bool{}
 	for _, row := range table.rows {
 		e, err := table.event(row, times)
 		if err == nil && len(t.Events) > 0 && e.At < t.Events[len(t.Events)-1].At {
 			err = fmt.Errorf("the time %v is earlier than the time in the previous row (%v)", e.At, t.Events[len(t.Events)-1].At)
 		}
+		if err == nil && e.Kind == traceAbsent && seen[e.Node] {
+			err = fmt.Errorf("only the first event of node %s can be %s", e.Node, traceAbsent)
+		}
+		seen[e.Node] = true
 		if err != nil {
 			return nil, fmt.Errorf("trace: %w", table.errorf(row, "%w", err))
 		}
@@ -71,7 +77,7 @@ func (t *table) event(row tableRow, times numbers) (TraceEvent, error) {
 	if node == "" {
 		return TraceEvent{}, fmt.Errorf("the row does not name a node")
 	}
-	if e.Kind != TraceJoin && e.Kind != TraceLeave && e.Kind != TraceCrash {
+	if e.Kind != TraceJoin && e.Kind != TraceLeave && e.Kind != TraceCrash && e.Kind != traceAbsent {
 		return TraceEvent{}, fmt.Errorf("the event must be %s, %s or %s, but is %q", TraceJoin, TraceLeave, TraceCrash, row.cells[2])
 	}
 	return e, nil
@@ -92,20 +98,4 @@ func (n numbers) time(cell string) (time.Duration, error) {
 		return 0, fmt.Errorf("%s is not between 0 and %v seconds", cell, maxDuration.Seconds())
 	}
 	return time.Duration(seconds * float64(time.Second)), nil
-}
-
-// check reports the first event that makes no sense when the processes 0 to nodes-1 are members at the start: the join
-// of a member, or the end of a process that is none.
-func (t *Trace) check(nodes int) error {
-	member := map[string]bool{}
-	for i := range nodes {
-		member[strconv.Itoa(i)] = true
-	}
-	for _, e := range t.Events {
-		if joins := e.Kind == TraceJoin; joins == member[e.Node] {
-			return fmt.Errorf("trace: %s:%d: node %s cannot %s, because it is %s at that time", t.File, e.Line, e.Node, e.Kind, map[bool]string{true: "a member", false: "not a member"}[joins])
-		}
-		member[e.Node] = e.Kind == TraceJoin
-	}
-	return nil
 }

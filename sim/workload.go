@@ -46,6 +46,10 @@ type client struct {
 	zipf   []float64
 	level  node.Level
 	style  node.Style
+
+	arrivals
+	effect  *Effect
+	waiting []*Operation // in the order of their starts; some have already been counted
 }
 
 // startWorkload sets all clients going.
@@ -65,48 +69,17 @@ func (r *runner) startWorkload() {
 		if w.Distribution == Zipf {
 			c.zipf = zipfTable(w.Keys, w.Exponent)
 		}
+		r.clients = append(r.clients, c)
+		c.effect = r.newEffect("workload", i, w.Op, "the client had no server in the ring")
 		c.preload()
 		for i := range w.Clients {
 			r.w.At(w.From+w.Preload, func() { c.loop(i % r.s.Nodes) })
 		}
 		if w.Clients == 0 {
+			c.setRate(w.From+w.Preload, c.currentRate())
 			c.after(w.From + w.Preload)
 		}
 	}
-}
-
-// after issues operations from a time on: a Poisson process whose rate is that of the moment.
-func (c *client) after(t time.Duration) {
-	rate := c.w.Rate
-	if c.w.Per == PerNode {
-		rate *= float64(max(1, len(c.r.members)))
-	}
-	batch := max(1, c.w.Batch)
-	t += gap(c.when, perSecond(rate/float64(batch)))
-	if t >= c.until {
-		return
-	}
-	c.r.w.At(t, func() {
-		if c.r.calm {
-			return
-		}
-		who := c.when.Float64() // drawn in any case, so that the next draw does not depend on how many there are
-		for range batch {
-			if n := len(c.r.members); n > 0 {
-				c.issue(c.r.members[int(who*float64(n))], c.drawKey(), c.w.Retries, nil)
-			} else {
-				c.unserved()
-			}
-		}
-		c.after(t)
-	})
-}
-
-// unserved counts an operation as failed because the ring has no member. No server issues it, so the Observer and the
-// checks do not see it.
-func (c *client) unserved() {
-	now := c.r.w.Now()
-	c.r.meter.count(&Operation{Workload: c.number, Kind: c.w.Op, Begin: now, End: now, Attempts: 1, Outcome: Failed})
 }
 
 // loop issues one operation after the other at a host, as a client with a connection to that server does.
@@ -116,12 +89,15 @@ func (c *client) loop(host int) {
 	switch {
 	case r.calm || r.w.Now() >= c.until:
 	case len(r.members) == 0:
-		c.unserved()
+		c.effect.due(1)
+		c.unserved(false)
 		again(retryPause)
 	case !slices.Contains(r.members, host):
+		c.effect.due(1)
 		again(retryPause)
 	default:
-		c.issue(host, c.drawKey(), c.w.Retries, func(op *Operation) {
+		c.effect.happen()
+		c.issue(host, c.drawKey(), false, func(op *Operation) {
 			if op.Outcome == Done {
 				again(thinkTime)
 			} else {
@@ -136,6 +112,8 @@ func (c *client) preload() {
 	if c.w.Preload == 0 {
 		return
 	}
+	effect := c.r.newEffect("workload", c.number, "preload", "the ring had no member")
+	effect.due(c.w.Keys)
 	var write func(i int)
 	write = func(i int) {
 		if i == c.w.Keys {
@@ -143,9 +121,10 @@ func (c *client) preload() {
 		}
 		c.r.w.At(c.w.From+time.Duration(float64(c.w.Preload)*float64(i)/float64(c.w.Keys)), func() {
 			if n := len(c.r.members); n > 0 && !c.r.calm {
-				c.issue(c.r.members[c.when.IntN(n)], i, preloadAttempts-1, nil)
+				c.issue(c.r.members[c.when.IntN(n)], i, true, nil)
+				effect.realize()
 			} else if !c.r.calm {
-				c.unserved()
+				c.unserved(true)
 			}
 			write(i + 1)
 		})
@@ -180,9 +159,12 @@ func zipfTable(keys int, exponent float64) []float64 {
 }
 
 // issue begins an operation at a member. If then is not nil, it is called when the operation has ended.
-func (c *client) issue(host, key, retries int, then func(*Operation)) {
-	r := c.r
-	op := &Operation{Number: r.ops, Workload: c.number, Kind: c.w.Op, From: host, Level: c.level, TTL: c.w.TTL, Begin: r.w.Now()}
+func (c *client) issue(host, key int, preload bool, then func(*Operation)) {
+	r, retries := c.r, c.w.Retries
+	if preload {
+		retries = preloadAttempts - 1
+	}
+	op := &Operation{Number: r.ops, Workload: c.number, Kind: c.w.Op, From: host, Level: c.level, TTL: c.w.TTL, Preload: preload, Begin: r.w.Now()}
 	r.ops++
 	if isCommand(op.Kind) {
 		op.Key = []byte(r.commands.object(c.w, key))
@@ -203,6 +185,8 @@ func (c *client) issue(host, key, retries int, then func(*Operation)) {
 		op.Value = c.value(op.Number)
 	}
 	r.open++
+	c.await(op)
+	r.inspectBeforeWrite(op)
 	if r.observer.Begin != nil {
 		r.observer.Begin(op)
 	}
@@ -393,7 +377,8 @@ func (c *client) lookup(ctx context.Context, p *node.Process, op *Operation) Out
 
 // mayOwn reports whether a node that the oracle has not as the owner is the right one all the same, from where the
 // lookup was made: it is a member, and all nodes before it are out of reach. Or it is about to be one, because its
-// successor has accepted it already; until it knows what is before it, it refuses whoever comes there.
+// successor has accepted it already; until it knows what is before it, it refuses whoever comes there. It sets
+// op.Skipped in the first case.
 func (r *runner) mayOwn(op *Operation) bool {
 	n, ok := numberOf(op.Owner.Addr)
 	if !ok || int(n) >= len(r.hosts) || r.hosts[n].phase == phaseAway || !slices.Contains(r.w.Host(int(n)).Process().Nodes(), op.Owner) {
@@ -410,6 +395,7 @@ func (r *runner) mayOwn(op *Operation) bool {
 		if n, ok := numberOf(m.Addr); ok {
 			h := r.w.Host(int(n))
 			right = h.Paused() || !r.w.Net().CanCall(from, h) || !r.w.Net().CanCall(h, from)
+			op.Skipped = right
 		}
 		return right
 	})
@@ -430,7 +416,7 @@ func (r *runner) finish(op *Operation) {
 	if r.checker != nil && !isCommand(op.Kind) {
 		r.checker.End(op)
 	}
-	r.meter.count(op)
+	r.clients[op.Workload].count(op)
 	if r.observer.End != nil {
 		r.observer.End(op)
 	}

@@ -102,9 +102,11 @@ const timersPerNode = 5
 
 // Bootstrap adds n hosts and starts a server on each. The servers start as one ring in which every node already has the
 // correct predecessor and the correct successor list. Host numbers are unrelated to ring order.
-func (w *World) Bootstrap(n int) error {
-	hosts := slices.Clone(w.addHosts(n))
-	refs := make([]ring.Ref, 0, n*w.options.VNodes)
+func (w *World) Bootstrap(n int) error { return w.bootstrap(w.addHosts(n)) }
+
+func (w *World) bootstrap(hosts []*Host) error {
+	hosts = slices.Clone(hosts)
+	refs := make([]ring.Ref, 0, len(hosts)*w.options.VNodes)
 	first := make([]ring.ID, len(w.hosts)) // of each host's nodes, by the host's number
 	for _, h := range hosts {
 		own := h.Identity().Refs(h.addr)

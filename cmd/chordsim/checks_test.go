@@ -89,3 +89,22 @@ faults: [{kind: crash, at: 5s, for: 1s, nodes: [0, 2], return: new}]
 	}
 	w.must(t, cli.ExitOK, "run", "lost.yaml", "--set", "revive=true")
 }
+
+func TestIneffectiveFaultsAreReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "s.yaml", "nodes: 3\nduration: 1s\nfaults: [{kind: pause, nodes: [3]}, {kind: slow, factor: 2}]\n")
+	w := newWorld()
+	for line, want := range map[string]string{
+		"seeds s.yaml --count 2":             "These faults never took effect: pause.",
+		"seeds s.yaml --count 2 -o json":     `"ineffective_faults"`,
+		"sweep s.yaml -o json":               `"gaps"`,
+		"run s.yaml --raw --out out -o json": `"gaps"`,
+	} {
+		if got := w.must(t, cli.ExitOK, strings.Fields(line)...); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s in it", line, got, want)
+		}
+	}
+	if _, err := os.Stat("out/operations.csv"); err != nil {
+		t.Error(err)
+	}
+}

@@ -149,6 +149,11 @@ func (a *app) experiment(cmd *cobra.Command, e *experiment.Experiment, f experim
 	m := a.describe(cmd, []string{e.Name}, experiment.Meta{
 		Kind: experiment.KindExperiment, Name: e.Name, Title: e.Title, Source: e.Source, About: e.About, Seed: p.Seed, Settings: p.Settings(),
 	})
+	for _, s := range m.Settings {
+		if s.Name == "matrix" && p.Text(s.Name) != "" {
+			m.AddInputs(p.Text(s.Name))
+		}
+	}
 	d, err := a.openDir(f.path(e, m), m, f.results.fresh)
 	if err != nil {
 		return err

@@ -89,6 +89,9 @@ func (a *app) opened(d *experiment.Dir, err error) (*experiment.Dir, error) {
 	if err == nil && d.Outdated != "" {
 		a.Note("%s: the existing results were produced by a different build (commit %s); starting over", d.Path, d.Outdated)
 	}
+	if err == nil && d.ChangedInput != "" {
+		a.Note("%s: the file %s has changed since the existing results were produced; starting over", d.Path, d.ChangedInput)
+	}
 	return d, err
 }
 
@@ -107,6 +110,7 @@ type resultJSON struct {
 	Checksum string                 `json:"checksum,omitempty"`
 	Tables   []experiment.TableJSON `json:"tables"`
 	Notes    []string               `json:"notes,omitempty"`
+	Gaps     []string               `json:"gaps,omitempty"`
 }
 
 // show prints a report and says where the rest is.
@@ -118,7 +122,7 @@ func (a *app) show(m experiment.Meta, d *experiment.Dir, r *experiment.Report, c
 		ok, missed := r.Verdicts()
 		return a.PrintJSON(resultJSON{
 			Kind: m.Kind, Name: m.Name, Seed: m.Seed, Dir: d.Path, Complete: d.Complete, Headline: r.Headline, Summary: r.Summary, OK: ok, Missed: missed,
-			Checksum: checksum, Tables: r.JSON(), Notes: r.Notes,
+			Checksum: checksum, Tables: r.JSON(), Notes: r.Notes, Gaps: r.Gaps,
 		})
 	}
 	a.printReport(r)

@@ -38,6 +38,7 @@ type runFlags struct {
 	seed     uint64
 	wire     bool
 	record   bool
+	raw      bool
 	real     bool
 	tls      bool
 }
@@ -67,6 +68,7 @@ func newRun(a *app) *cobra.Command {
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
 	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and also report the encoded size")
 	fl.BoolVar(&f.record, "record", false, "also write replay.html, which plays the run in a browser")
+	fl.BoolVar(&f.raw, "raw", false, "also write every operation, every membership event and each server's traffic as CSV")
 	fl.BoolVar(&f.real, "real", false, "also play the run on real chordd processes, and compare the results")
 	fl.BoolVar(&f.tls, "tls", false, "with --real, encrypt the real ring")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
@@ -95,6 +97,8 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 	switch {
 	case f.real && (f.wire || f.record):
 		return cli.Usagef("--real cannot be combined with --wire or --record")
+	case f.real && f.raw:
+		return cli.Usagef("--real cannot be combined with --raw")
 	case f.real:
 		return a.runReal(cmd.Context(), s, m, f, changed)
 	case f.tls:
@@ -104,15 +108,33 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 	if err != nil {
 		return err
 	}
+	return a.runInto(cmd.Context(), d, s, f)
+}
+
+// runInto simulates a scenario, and writes and prints the results.
+func (a *app) runInto(ctx context.Context, d *experiment.Dir, s sim.Scenario, f runFlags) (err error) {
 	observer := sim.Observer{Prepare: f.prepare()}
 	var recorder *replay.Recorder
 	if f.record {
 		recorder = replay.NewRecorder(s)
 		observer = recorder.Observe(observer)
 	}
-	res, failed := a.simulate(cmd.Context(), s, observer)
+	var raw *experiment.Raw
+	if f.raw {
+		if raw, err = d.OpenRaw(s); err != nil {
+			return err
+		}
+		defer raw.Discard()
+		observer = raw.Observe(observer)
+	}
+	res, failed := a.simulate(ctx, s, observer)
 	if res == nil {
 		return failed
+	}
+	if f.raw {
+		if err := raw.Commit(res); err != nil {
+			return errors.Join(failed, err)
+		}
 	}
 	canceled := errors.Is(failed, context.Canceled)
 	report := experiment.OfRun(res, failed)
@@ -127,7 +149,7 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 	if canceled {
 		return ended(failed, d, "Run the same command to start over.")
 	}
-	if err := a.show(m, d, report, fmt.Sprintf("%016x", res.Checksum)); err != nil {
+	if err := a.show(d.Meta(), d, report, fmt.Sprintf("%016x", res.Checksum)); err != nil {
 		return err
 	}
 	return suggestRevive(res, failed)
@@ -152,6 +174,7 @@ func (f *runFlags) prepare() func(*sim.Options) {
 func runMeta(s sim.Scenario, wire bool) experiment.Meta {
 	m := experiment.Meta{Kind: experiment.KindRun, Name: s.Name, Title: "Run of " + s.Name, About: s.Description, Seed: s.Seed}
 	m.Settings = []experiment.Setting{{Name: "scenario", Value: string(s.YAML()), Doc: "the scenario's fields that differ from the defaults"}}
+	m.AddInputs(s.Files()...)
 	if wire {
 		m.Settings = append(m.Settings, experiment.Setting{Name: "wire", Value: "true", Doc: "every message was encoded and decoded as protobuf"})
 	}

@@ -29,11 +29,7 @@ node:
   stabilize-interval: 30s
   fix-fingers-interval: 30s
   heal-interval: 10m
-  repair-interval: 10m
-  sweep-interval: 10m
   replicas: 1
-  write-quorum: 1
-  read-quorum: 1
 workload:
   - {op: lookup, rate: 10}
 `

@@ -108,7 +108,7 @@ func (f *seedsFlags) plan(cmd *cobra.Command, args []string) (sim.Scenario, erro
 }
 
 func (a *app) seeds(ctx context.Context, s sim.Scenario, f seedsFlags) error {
-	progress, found := &experiment.Progress{}, &findings{most: f.most}
+	progress, found := &experiment.Progress{}, &findings{most: f.most, faults: map[string]int{}}
 	bar := a.startProgress("seeds", "events", func() cli.Gauge {
 		g := gaugeOf(progress)
 		if n := found.count(); n > 0 {
@@ -208,6 +208,7 @@ func runSeed(ctx context.Context, s sim.Scenario, at *experiment.Point, prepare 
 	r := seedResult{Seed: s.Seed, Header: s.Header(), Events: res.Stats.Steps, Checksum: fmt.Sprintf("%016x", res.Checksum)}
 	r.checked, r.answers = res.Checked, experiment.AnswersOf(&res.Totals)
 	r.keys, r.revived = res.Keys, res.Revived
+	r.effects = res.Effects
 	if unchecked := new(sim.UncheckedError); err != nil && !errors.As(err, &unchecked) { // of all seeds together that is an error
 		r.Violation, r.err = err.Error(), err
 	}

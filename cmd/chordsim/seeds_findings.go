@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -26,6 +28,7 @@ type seedResult struct {
 	answers experiment.Answers
 	keys    sim.KeyState
 	revived int
+	effects []sim.Effect
 }
 
 // errEnough ends a search that has found what it was for.
@@ -42,6 +45,7 @@ type findings struct {
 	checked []sim.Coverage // sums of all
 	answers experiment.Answers
 	keys    keyTotals
+	faults  map[string]int // realized events by sim.Effect.Event
 }
 
 // keyTotals sums up what became of the keys of all seeds.
@@ -80,6 +84,11 @@ func (f *findings) add(r seedResult) error {
 	f.keys.Lost += r.keys.EverLost
 	f.keys.StillLost += r.keys.Lost
 	f.keys.Revived += r.revived
+	for _, e := range r.effects {
+		if strings.HasPrefix(e.Entry, "faults") && e.Event != "affected servers" { // that row only details the one before it
+			f.faults[e.Event] += e.Realized
+		}
+	}
 	for i, c := range r.checked {
 		if i == len(f.checked) {
 			f.checked = append(f.checked, sim.Coverage{Check: c.Check})
@@ -102,6 +111,11 @@ func (f *findings) count() int {
 	return len(f.failed)
 }
 
+// ineffective returns the kinds of fault that took effect with no seed.
+func (f *findings) ineffective() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.faults)), func(kind string) bool { return f.faults[kind] > 0 })
+}
+
 // unchecked returns an error if a check was active with no seed.
 func (f *findings) unchecked() error { return (&sim.Result{Checked: f.checked}).Unchecked() }
 
@@ -116,6 +130,7 @@ type seedsJSON struct {
 	Checked  []checkedJSON `json:"checked"`
 	experiment.Answers
 	keyTotals
+	Ineffective []string `json:"ineffective_faults,omitempty"`
 }
 
 // checkedJSON says for how long a check was active, in seconds of virtual time over all seeds.
@@ -131,7 +146,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 		for _, c := range found.checked {
 			checked = append(checked, checkedJSON{c.Check, c.Active.Seconds(), c.Of.Seconds()})
 		}
-		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers, found.keys})
+		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers, found.keys, found.ineffective()})
 	}
 	for _, r := range found.failed {
 		a.Printf("%s\n  %s\n  %s\n", r.Header, firstLine(r.Violation), replayLine(f.again(r.Scenario)))
@@ -145,6 +160,9 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 		if text != "" {
 			a.Printf("%s\n", text)
 		}
+	}
+	if kinds := found.ineffective(); len(kinds) > 0 {
+		a.Printf("These faults never took effect: %s.\n", strings.Join(kinds, ", "))
 	}
 	return nil
 }

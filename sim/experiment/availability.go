@@ -16,7 +16,8 @@ func availability() *Experiment {
 		Source: "Chun et al. (Carbonite), NSDI 2006, section 3",
 		About: "This uses the setup of the durability experiment, except that every server returns with its disk, and " +
 			"the mean downtime varies. Random servers read random keys, alternating between reads of one replica and " +
-			"reads of a majority. The experiment inspects all disks periodically. No key may be lost.\n\n" +
+			"reads of a majority. The experiment inspects all disks periodically. No key may be lost. A key range " +
+			"without a quorum continues with its surviving replicas after six times the mean downtime.\n\n" +
 			"The share of keys with no live replica is compared with two models. The first model assumes N replicas " +
 			"and no repair, so the share is the fraction of servers that are down, raised to the power of N. The " +
 			"second is the durability experiment's birth-death model, in which replicas fail and are repaired at " +

@@ -3,7 +3,6 @@ package experiment
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -44,7 +43,7 @@ func runLookups(ctx context.Context, s sim.Scenario, at *Point) (churnPoint, err
 	t := &r.Totals
 	live, gossip := t.NodeSeconds/t.Measured.Seconds(), 0.
 	if s.Gossip.On {
-		gossip = s.Gossip.Cost(int(math.Round(live)), float64(t.Joins)/t.Measured.Seconds(), float64(t.Leaves+t.Crashes)/t.Measured.Seconds()).Total()
+		gossip = gossipBytes(r)
 	}
 	return churnPoint{
 		Right: t.Lookups.Right, Wrong: t.Lookups.Wrong, Failed: t.Lookups.Failed,

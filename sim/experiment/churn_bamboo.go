@@ -7,11 +7,8 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// What Rhea, Geels, Roscoe and Kubiatowicz claim for Bamboo at a median session of 1.4 minutes.
-const (
-	bambooSession = 84 * time.Second
-	bambooBytes   = 900.0 // sent per node and second, less than
-)
+// bambooSession is the shortest median session in the paper by Rhea, Geels, Roscoe and Kubiatowicz.
+const bambooSession = 84 * time.Second
 
 func churnBamboo() *Experiment {
 	return &Experiment{
@@ -26,7 +23,8 @@ func churnBamboo() *Experiment {
 			"minutes, FreePastry failed most lookups, and MIT's Chord completed them but took seconds. Bamboo handled " +
 			"sessions of 1.4 minutes with less than 900 bytes per node per second.\n\n" +
 			"Differences from the paper: there are no queues and no message loss. Message sizes are estimated as in " +
-			"the p2psim simulator: 20 bytes per message, plus 4 for each node that the message names. The network is " +
+			"the p2psim simulator: 20 bytes per message, plus 4 for each node that the message names. Real messages " +
+			"are several times larger, so our bytes cannot be compared with Bamboo's. The network is " +
 			"the Internet model, with a median round trip of 140 ms.",
 		Params: []Param{
 			{
@@ -79,7 +77,7 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "bytes sent per live node, including lookups"},
 		Column{Name: "paper", Of: Paper, Doc: "what the paper reports: the lookup latency of MIT's Chord implementation, or the traffic of the Bamboo DHT"},
 		Column{Name: "verdict_right", Head: "right", Doc: "at least 99% correct"},
-		Column{Name: "verdict", Doc: "the median latency is below one second, and with sessions of 1.4 min the traffic is below Bamboo's"},
+		Column{Name: "verdict", Doc: "the median latency is below one second"},
 	)
 	f := r.AddFigure("latency", "Lookup latency by median session length",
 		Axis{Label: "median session [min]", Log: true}, Axis{Label: "latency [ms]", FromZero: true})
@@ -99,7 +97,6 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		switch {
 		case session == bambooSession:
 			paper = "seconds; < 900 B/node/s"
-			verdict.OK = verdict.OK && bytes.Mean < bambooBytes
 		case session < 23*time.Minute:
 			paper = "seconds"
 		}

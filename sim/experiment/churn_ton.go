@@ -37,7 +37,8 @@ func churnToN() *Experiment {
 			"events per second. Once per second, a random node looks up a random identifier. Nodes stabilize every 30 " +
 			"s. A lookup is correct if it returns a node that owned the identifier at some point during the lookup. " +
 			"Message delays are exponential with a mean of 50 ms, and RPCs time out after one second.\n\n" +
-			"Differences from the paper: our stabilization runs every 22.5 to 37.5 s and fetches the whole successor " +
+			"Differences from the paper: its RPCs time out after 500 ms, which one round trip in 2,000 exceeds. " +
+			"Our stabilization runs every 22.5 to 37.5 s and fetches the whole successor " +
 			"list. The paper's runs every 15 to 45 s and updates one successor or finger at a time. We refresh one " +
 			"finger every 30 s, and pause for 300 s when all are correct. In the paper, a leaving node notifies its " +
 			"neighbors. Here it does not, and the neighbors notice at their next RPC. Nodes join by Pamela Zave's " +

@@ -25,7 +25,7 @@ func cutLinks() *Experiment {
 			{"warmup", "time from the cut to the first lookup", 30 * time.Second, 10 * time.Second},
 			{"duration", "time over which the lookups are spread", time.Minute, 20 * time.Second},
 			{"lookups", "lookups per ring", 2000, 500},
-			{"seeds", "independent rings", 2, 1},
+			{"seeds", "independent rings", 12, 1},
 		},
 		Run: runCutLinks,
 	}
@@ -35,6 +35,7 @@ func cutLinks() *Experiment {
 type cutPoint struct {
 	Wrong, Failed int
 	Millis        []float64 // latencies of the correct lookups
+	Incorrect     []float64 // share of wrong and failed lookups in each ring
 }
 
 func runCutLinks(ctx context.Context, p Params, progress *Progress) (*Report, error) {
@@ -76,7 +77,7 @@ func (pt *cutPoint) measure(c clients, p Params, share float64) {
 	}
 	c.w.Net().CutLinks(func(a, b int) bool { return cut[a*len(hosts)+b] })
 	c.w.Sleep(p.Duration("warmup"))
-	lookups := p.Int("lookups")
+	lookups, before := p.Int("lookups"), pt.Wrong+pt.Failed
 	c.w.Gather(lookups, func(i int) {
 		c.w.Sleep(p.Duration("duration") / time.Duration(lookups) * time.Duration(i))
 		from, id, began := c.any(hosts), randomID(c.rng), c.w.Now()
@@ -93,6 +94,7 @@ func (pt *cutPoint) measure(c clients, p Params, share float64) {
 			}
 		})
 	})
+	pt.Incorrect = append(pt.Incorrect, float64(pt.Wrong+pt.Failed-before)/float64(max(1, lookups)))
 }
 
 func reportCutLinks(r *Report, shares []float64, points []*cutPoint) {
@@ -105,12 +107,13 @@ func reportCutLinks(r *Report, shares []float64, points []*cutPoint) {
 		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "of the correct lookups"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms", Doc: "of the correct lookups"},
 		Column{Name: "verdict", Doc: "with gossip and up to 10% of the links cut, every lookup is correct"},
+		Column{Name: "incorrect", Unit: "%", Digits: 2, Doc: "wrong and failed lookups, mean over the rings"},
 	)
 	x := Axis{Label: "links that are cut" + fractionUnit, Percent: true}
 	misses := r.AddFigure("incorrect", "Lookups that fail or return a wrong node", x, Axis{Label: "lookups" + fractionUnit, FromZero: true, Percent: true})
 	delays := r.AddFigure("latency", "Latency of the correct lookups", x, Axis{Label: "99th percentile [ms]", FromZero: true})
 	for i, proto := range protocols() {
-		missed, delay := misses.AddLine(proto.name, Ours, Curve), delays.AddLine(proto.name, Ours, Curve)
+		delay := delays.AddLine(proto.name, Ours, Curve)
 		for j, share := range shares {
 			pt := points[i*len(shares)+j]
 			if pt == nil {
@@ -129,8 +132,9 @@ func reportCutLinks(r *Report, shares []float64, points []*cutPoint) {
 			if proto.gossip && share <= 0.1 {
 				verdict = Demand(incorrect == 0, "%d of %d incorrect", incorrect, total)
 			}
-			t.Add(proto.name, 100*share, total, 100*float64(pt.Wrong)/float64(total), 100*float64(pt.Failed)/float64(total), p50, p99, verdict)
-			missed.Add(share, float64(incorrect)/float64(total))
+			t.Add(proto.name, 100*share, total, 100*float64(pt.Wrong)/float64(total), 100*float64(pt.Failed)/float64(total), p50, p99, verdict,
+				across(pt.Incorrect, func(x float64) float64 { return 100 * x }))
+			misses.addMean(proto.name, Curve, share, EstimateOf(pt.Incorrect))
 		}
 	}
 }

@@ -109,7 +109,7 @@ func runDurability(ctx context.Context, p Params, progress *Progress) (*Report, 
 			addCostRow(costs, f, name, s, p.Durations("patience"), runs)
 		}
 	}
-	reportAbsence(r, replicas, finished(away))
+	reportAbsence(r, replicas, away)
 	configs := make([]node.Config, len(points))
 	for i := range configs {
 		_, s, _ := setting(i)
@@ -181,7 +181,7 @@ func addDurabilityRow(t *Table, name string, s storage, runs []durabilityPoint) 
 		hidden, lost = hidden+100*f.Hidden/float64(len(runs)), lost+f.Lost*float64(pt.Acked)
 	}
 	t.Add(name, s.Replicas, sum.Departures, sum.Permanent, sum.Acked, s.restored(sum).Minutes(),
-		100*float64(sum.Hidden)/float64(max(1, sum.Seen)), hidden, sum.Lost, lost, float64(s.Keys)/float64(s.Slots),
+		100*float64(sum.Hidden)/float64(max(1, sum.Seen)), hidden, sum.Lost, lost, s.load()/float64(s.Replicas),
 		Demand(sum.Unexplained == 0 && sum.Acked == s.Keys*len(runs), "%d of %d keys written, %d lost without cause", sum.Acked, s.Keys*len(runs), sum.Unexplained))
 }
 

@@ -39,7 +39,7 @@ func oneAbsence(ctx context.Context, p Params, progress *Progress, replicas []in
 	})
 }
 
-func reportAbsence(r *Report, replicas []int, runs []storagePoint) {
+func reportAbsence(r *Report, replicas []int, runs []*storagePoint) {
 	t := r.AddTable("absence", "Twelve of 24 servers are down for an hour, one at a time",
 		Column{Name: "replicas", Head: "N", Of: Given},
 		Column{Name: "held", Head: "records on their disks"},
@@ -48,6 +48,9 @@ func reportAbsence(r *Report, replicas []int, runs []storagePoint) {
 		Column{Name: "verdict", Doc: "a server's records are copied at most once when it goes down, and none are copied when it returns, because nothing was written"},
 	)
 	for i, pt := range runs {
+		if pt == nil { // interrupted
+			continue
+		}
 		away := pt.Moved - pt.MovedWhole
 		t.Add(replicas[i], pt.Held, away, pt.MovedWhole, Demand(away <= pt.Held && pt.MovedWhole == 0, "%d records moved during the outages and %d after the returns, of %d", away, pt.MovedWhole, pt.Held))
 	}

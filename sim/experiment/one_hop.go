@@ -172,9 +172,9 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took one RPC"},
 		Column{Name: "hops", Head: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 4},
-		Column{Name: "p50", Head: "median", Unit: "ms"},
-		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
-		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
+		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "of the correct lookups"},
+		Column{Name: "p95", Head: "95th percentile", Unit: "ms", Doc: "of the correct lookups"},
+		Column{Name: "p99", Head: "99th percentile", Unit: "ms", Doc: "of the correct lookups"},
 		Column{Name: "stretch50", Head: "median stretch", Digits: 3, Doc: "latency / round-trip time to the owner"},
 		Column{Name: "stretch95", Head: "95th percentile of stretch", Digits: 3},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "traffic, excluding gossip"},
@@ -189,6 +189,7 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 		f.AddLine("OneHop in p2psim", Paper, Dots).Add(oneHopNodes, milli(oneHopMedian))
 	}
 	longest, paces := slices.Max(p.Durations("sessions")), p.Durations("paces")
+	f.Caption = fmt.Sprintf("Our mean sessions last %v. Those of OneHop last an hour, on a network with a median round trip of 156 ms.", longest)
 	for _, pt := range done {
 		var verdict any
 		pace := "no"

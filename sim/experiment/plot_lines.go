@@ -102,8 +102,8 @@ func (l *Line) plotters(points xyPoints, c color.RGBA) ([]plot.Plotter, error) {
 		e.Color, e.CapWidth = c, 4
 		out = append(out, e)
 	}
-	if l.Mark != Dots {
-		line, err := plotter.NewLine(points)
+	for _, segment := range l.segments(points) {
+		line, err := plotter.NewLine(segment)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +113,8 @@ func (l *Line) plotters(points xyPoints, c color.RGBA) ([]plot.Plotter, error) {
 		}
 		out = append(out, line)
 	}
-	if l.Mark == Dots || l.Mark == Curve && len(points) <= mostMarked && l.Of != Theory {
+	isolated := slices.ContainsFunc(l.segments(points), func(s xyPoints) bool { return len(s) == 1 })
+	if l.Mark == Dots || l.Mark == Curve && (len(points) <= mostMarked || isolated) && l.Of != Theory {
 		dots, err := l.dots(points, c)
 		if err != nil {
 			return nil, err
@@ -121,6 +122,23 @@ func (l *Line) plotters(points xyPoints, c color.RGBA) ([]plot.Plotter, error) {
 		out = append(out, dots...)
 	}
 	return out, nil
+}
+
+// segments returns the runs of points to connect. A line has a gap where it has no value, such as a latency during an
+// outage.
+func (l *Line) segments(points xyPoints) (runs []xyPoints) {
+	if l.Mark == Dots {
+		return nil
+	}
+	for _, gap := range l.Points {
+		if !math.IsNaN(gap.Y) {
+			continue
+		}
+		if i := slices.IndexFunc(points, func(p XY) bool { return p.X > gap.X }); i > 0 {
+			runs, points = append(runs, points[:i]), points[i:]
+		}
+	}
+	return append(runs, points)
 }
 
 // dots marks points: full circles for ours, open ones for the paper's, which hide what is behind them.

@@ -14,6 +14,7 @@ type Report struct {
 	Notes    []string // caveats for interpreting the results, one paragraph each
 	Replay   string   // name of the file in the same directory that plays the run; may be empty
 	Failed   int      // number of a sweep's runs in which a check failed or was never active
+	Gaps     []string // where runs differ from their scenario; see sim.Effect.Gap
 }
 
 // Origin says where a value in a report comes from, for example from a measurement or from a published paper.

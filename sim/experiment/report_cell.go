@@ -64,7 +64,7 @@ func (t *Table) Text(row, column int) string {
 // isShare reports whether the metric with this name is a fraction from 0 to 1.
 func isShare(metric string) bool {
 	_, suffix, _ := strings.Cut(metric, "_")
-	return slices.Contains([]string{"right", "wrong", "done", "failed", "unknown", "stale", "checked", "failures", "rerouted", "succeeded", "unavailable", "lost"}, suffix)
+	return slices.Contains([]string{"right", "wrong", "done", "failed", "unknown", "stale", "checked", "failures", "rerouted", "succeeded", "unavailable", "lost", "strict", "conflicted"}, suffix)
 }
 
 // percent formats a fraction with up to two decimals. It uses more where rounding would turn a rare failure into 0% or

@@ -34,6 +34,8 @@ type Meta struct {
 	Commit   string    // identifies the exact code
 	Go       string    // Go version
 	Shard    Shard     // the shard of a sweep; zero for a whole sweep
+
+	inputs []inputJSON // see AddInputs
 }
 
 // The kinds of results.
@@ -61,6 +63,7 @@ type paramsJSON struct {
 	Command  []string      `json:"command"`
 	Seed     uint64        `json:"seed"`
 	Settings []settingJSON `json:"settings"`
+	Inputs   []inputJSON   `json:"inputs,omitempty"`
 	Version  string        `json:"version"`
 	Commit   string        `json:"commit"`
 	Go       string        `json:"go"`
@@ -81,7 +84,7 @@ const madeBy = "chordsim"
 func (m Meta) json() paramsJSON {
 	p := paramsJSON{
 		MadeBy: madeBy, Kind: m.Kind, Name: m.Name, Command: m.Command, Seed: m.Seed, Version: m.Version, Commit: m.Commit, Go: m.Go,
-		Shard: m.Shard.String(), Settings: []settingJSON{}, Files: []string{},
+		Shard: m.Shard.String(), Settings: []settingJSON{}, Files: []string{}, Inputs: m.inputs,
 	}
 	for _, s := range m.Settings {
 		p.Settings = append(p.Settings, settingJSON{s.Name, s.Value})
@@ -109,11 +112,14 @@ type Dir struct {
 	// Outdated is set if OpenDir discarded earlier results because the code has changed since they were produced. It
 	// holds the commit that produced those results.
 	Outdated string
+	// ChangedInput is set if OpenDir discarded earlier results because this input file has changed.
+	ChangedInput string
 	// Shortfall summarizes the failures in the saved report; see Report.Shortfall.
 	Shortfall string
 
-	meta  Meta
-	files []string // of the earlier run
+	meta     Meta
+	files    []string   // of the earlier run
+	streamed []datafile // files that Raw has written; they have no rows in memory
 }
 
 // OpenDir creates or reopens a result directory. The second argument describes the new run. If the last argument is
@@ -121,7 +127,7 @@ type Dir struct {
 // that the earlier run saved.
 //
 // If the settings and the code are the same, OpenDir keeps the results, so that an interrupted run can resume. If only
-// the code differs, OpenDir discards the results. If the settings differ, OpenDir returns ErrOther.
+// the code or an input file differs, OpenDir discards the results. If the settings differ, it returns ErrOther.
 //
 // If the directory contains files but was not created by OpenDir, OpenDir returns ErrForeign and changes nothing.
 func OpenDir(path string, meta Meta, fresh bool) (*Dir, error) {
@@ -136,11 +142,13 @@ func OpenDir(path string, meta Meta, fresh bool) (*Dir, error) {
 		return nil, err
 	case !fresh && !old.same(meta.json()):
 		return nil, fmt.Errorf("%s: %w: %s", path, ErrOther, difference(old, meta.json()))
-	case !fresh && old.sameCode(meta.json()):
+	case !fresh && old.sameCode(meta.json()) && old.changedInput(meta.json()) == "":
 		d.Complete, d.Shortfall, d.files = old.Complete, old.Shortfall, old.Files
 		return d, nil
 	default:
-		if !fresh {
+		if !fresh && old.sameCode(meta.json()) {
+			d.ChangedInput = old.changedInput(meta.json())
+		} else if !fresh {
 			d.Outdated = old.Commit
 		}
 		d.files = old.Files

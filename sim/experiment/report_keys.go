@@ -23,28 +23,20 @@ func keyMetrics(res *sim.Result) []Metric {
 	succeeded, all := operations(&res.Totals)
 	written := float64(res.Keys.Written)
 	return []Metric{
-		{"ops_succeeded", "", "share of operations on keys that succeeded and were not stale", 5, float64(succeeded) / float64(all)},
+		{"ops_succeeded", "", "share of operations on keys that succeeded and were not stale, excluding preloads and aborted operations", 5, float64(succeeded) / float64(all)},
 		{"keys", "", "keys with an acknowledged write in the whole run", 0, written},
 		{"keys_unavailable", "", "share of keys without a quorum at the end of the whole run", 5, float64(res.Keys.Unavailable) / written},
-		{"mean_unavailable", "", "share of keys without a quorum, mean over the time series", 5, meanUnavailable(res)},
+		{"mean_unavailable", "", "share of keys without a quorum, mean over time; excludes waits for a failover", 5, meanUnavailable(res)},
 		{"keys_lost", "", "share of keys that lost an acknowledged value in the whole run", 5, float64(res.Keys.EverLost) / written},
 		{"revived", "", "permanently crashed servers that were restarted for the recovery period", 0, float64(res.Revived)},
 	}
 }
 
-// meanUnavailable returns NaN if no row of the measured part has keys.
 func meanUnavailable(res *sim.Result) float64 {
-	sum, rows := 0.0, 0
-	for _, row := range res.Rows {
-		if row.At > res.Scenario.Warmup && row.At <= res.Scenario.Duration && row.Keys.Written > 0 {
-			sum += float64(row.Keys.Unavailable) / float64(row.Keys.Written)
-			rows++
-		}
-	}
-	if rows == 0 {
+	if res.Totals.Inspections == 0 {
 		return math.NaN()
 	}
-	return sum / float64(rows)
+	return res.Totals.Unavailable
 }
 
 // keysText says how many keys ended up unavailable or lost.

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -23,8 +22,8 @@ func runHeadline(res *sim.Result) string {
 			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), groupDigits((t.Lookups.Latency.ValueAtQuantile(50)+500)/1000))
 		}
 		parts = append(parts, text+".")
-		if slices.ContainsFunc(res.Scenario.Faults, func(f sim.Fault) bool { return f.Kind == sim.FaultPartition }) {
-			parts = append(parts, "During a partition, the correct owner is the one among the reachable nodes.")
+		if t.Lookups.Skipped > 0 {
+			parts = append(parts, fmt.Sprintf("If the true owner is paused or unreachable, the correct owner is the one among the reachable nodes; %s found the true owner.", percent(strictShare(&t.Lookups))))
 		}
 	}
 	if done, all := operations(t); all > 0 {

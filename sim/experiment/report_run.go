@@ -49,7 +49,7 @@ type Metric struct {
 var plotted = []string{
 	"lookup_failures", "lookups_rerouted", "maintenance", "hops", "lookup_p50", "lookup_p99", "timeouts",
 	"commands_done", "puts_done", "gets_done", "get_p50", "put_p50", "puts_failed", "puts_unknown", "gets_failed", "gets_stale",
-	"keys_unavailable", "keys_lost",
+	"ops_succeeded", "mean_unavailable", "keys_unavailable", "keys_lost",
 	"bytes", "healed", "lookups_right", "lookups_wrong", "lookups_failed",
 }
 
@@ -57,18 +57,18 @@ var plotted = []string{
 var failures = []string{"lookup_failures", "lookups_rerouted", "lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale", "keys_unavailable", "keys_lost"}
 
 // MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric excludes the run's
-// warm-up and final recovery period, unless the metric's Doc field says otherwise. Proportions are given as fractions
-// from 0 to 1.
+// warm-up and final recovery period, unless the metric's Doc field says otherwise. Metrics of operations also exclude
+// preloads and aborted operations. Proportions are given as fractions from 0 to 1.
 func MetricsOf(res *sim.Result) []Metric {
 	t := &res.Totals
 	lookups := float64(t.Lookups.Done())
 	m := []Metric{
 		{"lookups", "", "finished lookups", 0, lookups},
-		{"lookups_right", "", "share of lookups that returned the correct owner", 5, float64(t.Lookups.Right) / lookups},
+		{"lookups_right", "", "share of lookups that returned the correct owner among the reachable nodes", 5, float64(t.Lookups.Right) / lookups},
 		{"lookups_wrong", "", "share of lookups that returned a wrong node", 5, float64(t.Lookups.Wrong) / lookups},
 		{"lookups_failed", "", "share of lookups that returned no owner", 5, float64(t.Lookups.Failed) / lookups},
-		{"hops", "calls", "successful RPCs per lookup, mean", 3, t.Lookups.Hops.Mean()},
-		{"timeouts", "calls", "unanswered RPCs per lookup, mean", 3, t.Lookups.Timeouts.Mean()},
+		{"hops", "calls", "successful RPCs per answered lookup, mean", 3, meanOf(t.Lookups.Hops)},
+		{"timeouts", "calls", "unanswered RPCs per answered lookup, mean", 3, meanOf(t.Lookups.Timeouts)},
 	}
 	m = append(m, latencyMetrics("lookup", t.Lookups.Latency)...)
 	for _, op := range []struct {
@@ -88,22 +88,25 @@ func MetricsOf(res *sim.Result) []Metric {
 		m = append(m, latencyMetrics(op.name, op.of.Latency)...)
 	}
 	m = append(m,
-		Metric{"messages", "1/s", "messages sent per live server", 3, t.MessagesPerNode()},
+		Metric{"messages", "1/s", "messages sent per live server, excluding gossip and clients", 3, t.MessagesPerNode()},
 		Metric{"bytes", "B/s", "estimated bytes sent per live server, excluding gossip, clients, and real encodings and headers", 2, t.BytesPerNode()},
-		Metric{"live", "", "mean number of live servers", 1, t.NodeSeconds / t.Measured.Seconds()},
+		Metric{"live", "", "mean number of live servers, excluding those that are joining", 1, t.NodeSeconds / t.Measured.Seconds()},
 		Metric{"joins", "", "servers that joined or restarted", 0, float64(t.Joins)},
 		Metric{"leaves", "", "servers that left gracefully", 0, float64(t.Leaves)},
 		Metric{"crashes", "", "servers that crashed", 0, float64(t.Crashes)},
-		Metric{"healed", "s", "time to recover after the faults ended", 1, healedSeconds(res)},
+		Metric{"healed", "s", "time to recover after the faults ended, from the last fault or churn event", 1, healedSeconds(res)},
 		Metric{"steps", "", "events executed in the whole run", 0, float64(res.Stats.Steps)},
 	)
 	m = append(append(m, coverageMetrics(res.Checked)...),
 		Metric{"lookup_failures", "", "share of lookups that returned a wrong node or no owner", 5, float64(t.Lookups.Wrong+t.Lookups.Failed) / lookups},
 		Metric{"lookups_rerouted", "", "share of answered lookups with at least one unanswered RPC", 5, rerouted(t.Lookups.Timeouts)},
-		Metric{"maintenance", "1/s", "messages sent per live server, excluding the workload's lookups", 3, maintenance(res)},
+		Metric{"maintenance", "1/s", "messages sent per live server, excluding gossip and the workload's lookups", 3, maintenance(res)},
 	)
-	return append(m, keyMetrics(res)...)
+	return slices.Concat(m, keyMetrics(res), detailMetrics(res))
 }
+
+// meanOf returns NaN for an empty tally.
+func meanOf(t sim.Tally) float64 { return float64(t.Sum()) / float64(t.Count()) }
 
 func rerouted(timeouts sim.Tally) float64 {
 	if timeouts.Count() == 0 {
@@ -129,9 +132,9 @@ func latencyMetrics(op string, h *hdrhistogram.Histogram) []Metric {
 		return float64(h.ValueAtQuantile(q)) / 1000 // microseconds
 	}
 	return []Metric{
-		{op + "_p50", "ms", op + " latency, median", 1, quantile(50)},
-		{op + "_p90", "ms", op + " latency, 90th percentile", 1, quantile(90)},
-		{op + "_p99", "ms", op + " latency, 99th percentile", 1, quantile(99)},
+		{op + "_p50", "ms", op + " latency without failures, median", 1, quantile(50)},
+		{op + "_p90", "ms", op + " latency without failures, 90th percentile", 1, quantile(90)},
+		{op + "_p99", "ms", op + " latency without failures, 99th percentile", 1, quantile(99)},
 	}
 }
 
@@ -139,13 +142,16 @@ func healedSeconds(res *sim.Result) float64 {
 	if res.Scenario.Heal == 0 || res.Healed == 0 {
 		return math.NaN()
 	}
-	return res.Healed.Seconds()
+	return res.Healed.Round(time.Millisecond).Seconds()
 }
 
 // OfRun builds the report for a simulator run. The second argument is the error that the run returned, or nil if all
 // checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Headline: runHeadline(res), Summary: runSummary(res, failed)}
+	if r.Gaps = gapsOf(res); len(r.Gaps) > 0 {
+		r.Headline = "The run differs from its scenario: " + listGaps(r.Gaps) + ". " + r.Headline
+	}
 	var unchecked *sim.UncheckedError
 	switch {
 	case errors.Is(failed, context.Canceled):
@@ -169,6 +175,8 @@ func OfRun(res *sim.Result, failed error) *Report {
 	for _, note := range res.Scenario.Notes() {
 		r.AddNote("Cut short by the end of the run: " + note + ".")
 	}
+	addWarnings(r, res.Scenario.Warnings())
+	addEffects(r, res.Effects)
 	addMessages(r, res)
 	addParameters(r, res.Scenario.Node)
 	addHops(r, res)

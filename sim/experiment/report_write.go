@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/chordkv/chord/internal/input/outfile"
 )
@@ -32,6 +33,9 @@ func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 		}
 		names[f.Name] = true
 		list = append(list, f.Name)
+	}
+	for _, f := range d.streamed {
+		list = append(list, f.name+".csv")
 	}
 	if err := d.clearStale(list); err != nil {
 		return err
@@ -92,7 +96,7 @@ func (d *Dir) render(r *Report, complete bool) ([]File, error) {
 		files = append(files, File{f.file() + ".png", png}, File{f.file() + ".svg", []byte(svg)})
 	}
 	if len(data) > 0 {
-		schema, err := json.MarshalIndent(schemaOf(data), "", "  ")
+		schema, err := json.MarshalIndent(schemaOf(slices.Concat(data, d.streamed)), "", "  ")
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -188,6 +189,9 @@ func (r *storing) comes(slot int) {
 	r.away--
 	h, members := r.hosts[slot], r.present()
 	var seeds []*sim.Host
+	if len(members) == 0 { // all servers are down or joining, so ask those that will form the ring again
+		members = slices.DeleteFunc(slices.Clone(r.hosts), func(other *sim.Host) bool { return other == nil })
+	}
 	for range 5 {
 		seeds = append(seeds, r.any(members))
 	}
@@ -252,8 +256,15 @@ func (r *storing) readNowAndThen() {
 	if r.storage.Reads == 0 {
 		return
 	}
+	interval := time.Duration(float64(time.Second) / r.storage.Reads)
 	for i := 0; r.on; i++ {
-		key, from, level := r.rng.IntN(r.Keys), r.any(r.present()), i%2
+		key, members, level := r.rng.IntN(r.Keys), r.present(), i%2
+		if len(members) == 0 {
+			r.reads[key][level].Failed++
+			r.w.Sleep(interval)
+			continue
+		}
+		from := r.any(members)
 		r.w.Go(func() {
 			op := node.Op{Kind: node.OpGet, Key: lossKey(key), Level: [...]node.Level{node.LevelOne, node.LevelQuorum}[level]}
 			got, err := r.do(from, op)
@@ -267,7 +278,7 @@ func (r *storing) readNowAndThen() {
 				of.Done++
 			}
 		})
-		r.w.Sleep(time.Duration(float64(time.Second) / r.storage.Reads))
+		r.w.Sleep(interval)
 	}
 }
 

@@ -174,7 +174,7 @@ type stretchMeter struct {
 	wrong           int
 }
 
-// run makes the lookups, the same ones in each style.
+// run makes the lookups, between random nodes and identifiers.
 func (m *stretchMeter) run(ctx context.Context, lookups int) error {
 	rng := m.w.Rand("lookups")
 	return m.w.Exec(func() {

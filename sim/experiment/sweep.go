@@ -152,7 +152,13 @@ func (s Sweep) Meta() Meta {
 	for _, a := range s.Axes {
 		list = append(list, Setting{Name: a.Path, Value: strings.Join(a.Values, ",")})
 	}
-	return Meta{Kind: KindSweep, Name: s.Base.Name, Title: sweepTitle(s.Base.Name), Seed: s.First, Settings: list}
+	m := Meta{Kind: KindSweep, Name: s.Base.Name, Title: sweepTitle(s.Base.Name), Seed: s.First, Settings: list}
+	for setting := range s.settings() {
+		if scenario, err := s.Scenario(setting * s.seeds()); err == nil { // Validate and Run report the error
+			m.AddInputs(scenario.Files()...)
+		}
+	}
+	return m
 }
 
 func seedsText(first, last uint64) string { return fmt.Sprintf("%d..%d", first, last) }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/chordkv/chord/sim"
 )
@@ -17,7 +18,7 @@ import (
 const runsTable = "runs"
 
 // Open opens the sweep's result directory, as OpenDir does. It also reuses the finished runs of earlier sweeps. An
-// earlier sweep qualifies if it had the same scenario and axes, and was run by the same build.
+// earlier sweep qualifies if it had the same scenario, input files and axes, and was run by the same build.
 //
 // If the result directory already holds a qualifying sweep with fewer seeds, Open extends that sweep. The trailing
 // arguments name other directories from which to reuse runs. Those directories may cover any range of seeds.
@@ -50,7 +51,7 @@ func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, e
 
 // sameGrid reports whether two results are of one sweep, by one program, but for the seeds.
 func (p paramsJSON) sameGrid(q paramsJSON) bool {
-	return p.Kind == KindSweep && p.Shard == "" && p.withSeeds(q.Seed, setting(q, settingSeeds)).same(q) && p.sameCode(q)
+	return p.Kind == KindSweep && p.Shard == "" && p.withSeeds(q.Seed, setting(q, settingSeeds)).same(q) && p.sameCode(q) && p.changedInput(q) == ""
 }
 
 // withSeeds describes the same sweep over other seeds.
@@ -174,7 +175,18 @@ func (s Sweep) readRuns(path string) ([]*Outcome, error) {
 		o := &Outcome{}
 		o.Checksum, _ = cells["checksum"].(string)
 		o.Failed, _ = cells["check"].(string)
-		for _, c := range columns[len(s.Axes)+1 : len(columns)-2] { // behind the axes and the seed, before checksum and check
+		o.Stopped, _ = cells["stopped"].(bool)
+		list := func(column string) []string {
+			if text, _ := cells[column].(string); text != "" {
+				return strings.Split(text, listSeparator)
+			}
+			return nil
+		}
+		o.Gaps, o.Warnings = list("gaps"), list("warnings")
+		for _, c := range columns[len(s.Axes)+1:] { // after the axes and the seed
+			if slices.ContainsFunc(outcomeColumns, func(other Column) bool { return other.Name == c.Name }) {
+				continue
+			}
 			v := Value{Name: c.Name, Unit: c.Unit, Doc: c.Doc, Digits: digits[c.Name]}
 			if x, ok := cells[c.Name].(float64); ok {
 				v.Value = &x

@@ -27,6 +27,9 @@ func (s Sweep) headline(m means) string {
 			parts = append(parts, s.rangeOf(subjects[c.metrics[i]], m[c.metrics[i]], c.text, len(parts) == 0))
 		}
 	}
+	if m.has("gossip_bytes") {
+		parts = append(parts, "Messages exclude gossip, whose traffic gossip_bytes estimates.")
+	}
 	return strings.Join(parts, " ")
 }
 
@@ -108,7 +111,7 @@ func (f *Figure) addMean(name string, mark Mark, x float64, y Estimate) {
 var mainMetrics = []string{
 	"lookup_failures", "maintenance", "lookups_rerouted", "hops", "lookup_p99",
 	"puts_done", "put_p99", "gets_done", "gets_stale", "get_p99", "deletes_done", "changes_done", "commands_done", "command_p99",
-	"ops_succeeded", "keys_unavailable", "keys_lost", "messages", "healed",
+	"ops_succeeded", "keys_unavailable", "keys_lost", "messages", "gossip_bytes", "healed",
 }
 
 // briefMeans selects the main metrics from the table of means, and shortens the headings of the swept fields.

@@ -117,6 +117,8 @@ func checkParts(parts []part) error {
 			bad.add(p.path, "this part belongs to a different sweep than %s: %s", first.path, difference(first.params, like))
 		case !first.params.sameCode(like):
 			bad.add(p.path, "this part was produced by commit %s, but %s was produced by commit %s", like.Commit, first.path, first.params.Commit)
+		case first.params.changedInput(like) != "":
+			bad.add(p.path, "this part read another version of %s than %s", first.params.changedInput(like), first.path)
 		}
 	}
 	if bad != nil {
@@ -214,6 +216,7 @@ func (s Sweep) wholeMeta(p paramsJSON) Meta {
 	}
 	m := Meta{
 		Kind: p.Kind, Name: p.Name, Title: sweepTitle(p.Name), Command: p.Command, Seed: p.Seed, Version: p.Version, Commit: p.Commit, Go: p.Go,
+		inputs: p.Inputs,
 	}
 	for _, s := range p.Settings {
 		m.Settings = append(m.Settings, Setting{Name: s.Name, Value: s.Value})

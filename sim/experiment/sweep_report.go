@@ -22,7 +22,9 @@ func (s Sweep) report(results []*Outcome, base []byte) (*Report, error) {
 	}
 	r := &Report{}
 	r.Failed = s.addRuns(r, results, shape)
-	done := s.addMeans(r, results, shape)
+	s.addMeans(r, results, shape)
+	s.addCaveats(r, results)
+	done := len(finished(results))
 	configs, err := s.configs(base)
 	if err != nil {
 		return nil, err
@@ -66,6 +68,18 @@ func cellsOf(values []string) []any {
 	return cells
 }
 
+// outcomeColumns are the columns of the table of runs that are not metrics.
+var outcomeColumns = []Column{
+	{Name: "checksum", Doc: "hash of all steps"},
+	{Name: "check", Doc: "the check that failed or was never active; empty if all passed"},
+	{Name: "stopped", Doc: "whether a check ended the run early, so that the means exclude it"},
+	{Name: "gaps", Doc: "entries of the scenario that did not happen as asked"},
+	{Name: "warnings", Doc: "fields of the scenario that have no effect, or bias the results"},
+}
+
+// listSeparator separates several texts in one cell.
+const listSeparator = " | "
+
 // addRuns adds the table of the single runs that failed a check, and all of them as a file.
 func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int) {
 	columns := append(s.axisColumns(), Column{Name: "seed", Of: Given, Doc: "seed of the run"})
@@ -74,7 +88,12 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 	for _, m := range shape {
 		all.Columns = append(all.Columns, Column{Name: m.Name, Unit: m.Unit, Doc: m.Doc, Digits: m.Digits})
 	}
-	all.Columns = append(all.Columns, Column{Name: "checksum", Doc: "hash of all steps"}, Column{Name: "check", Doc: "the check that failed or was never active; empty if all passed"})
+	// Scripts select columns by position, so the detailMetrics follow the outcome.
+	outcomeAt := len(all.Columns)
+	if i := slices.IndexFunc(shape, func(v Value) bool { return v.Name == firstDetailMetric }); i >= 0 {
+		outcomeAt = len(columns) + i
+	}
+	all.Columns = slices.Insert(all.Columns, outcomeAt, outcomeColumns...)
 	for i, o := range results {
 		if o == nil {
 			continue
@@ -91,7 +110,7 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 				cells = append(cells, *m.Value)
 			}
 		}
-		all.Add(append(cells, o.Checksum, o.Failed)...)
+		all.Add(slices.Insert(cells, outcomeAt, []any{o.Checksum, o.Failed, o.Stopped, strings.Join(o.Gaps, listSeparator), strings.Join(o.Warnings, listSeparator)}...)...)
 	}
 	if failed > 0 {
 		r.Tables = append(r.Tables, bad)
@@ -101,7 +120,7 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 }
 
 // addMeans adds the means over the seeds, with figures of the main ones.
-func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int) {
+func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) {
 	columns := append(s.axisColumns(), Column{Name: "runs", Doc: "number of seeds averaged"})
 	estimates := make([][]Estimate, len(shape)) // by metric and setting
 	runs := make([]int, s.settings())
@@ -111,7 +130,7 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 			var values []float64
 			runs[setting] = 0
 			for _, o := range results[setting*s.seeds() : (setting+1)*s.seeds()] {
-				if o == nil {
+				if o == nil || o.Stopped {
 					continue
 				}
 				runs[setting]++
@@ -124,7 +143,7 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 	}
 	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns, metrics: true}
 	for setting, n := range runs {
-		if done += n; n == 0 {
+		if n == 0 {
 			continue
 		}
 		cells := append(cellsOf(s.values(setting)), n)
@@ -132,6 +151,9 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 			cells = append(cells, estimates[m][setting])
 		}
 		t.Add(cells...)
+	}
+	if len(t.Rows) == 0 {
+		return
 	}
 	dropEmpty(t)
 	t.brief = s.briefMeans(t)
@@ -147,7 +169,6 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 	}
 	s.addTradeOff(r, byName)
 	r.Headline = s.headline(byName)
-	return done
 }
 
 // dropEmpty removes the columns that have no number in any row, such as those of operations that the scenario does not

@@ -18,6 +18,10 @@ type Outcome struct {
 	// the failure.
 	Failed   string `json:",omitempty"`
 	Checksum string // hash of all steps
+
+	Stopped  bool     `json:",omitempty"` // a check ended the run before its duration, so the means exclude it
+	Gaps     []string `json:",omitempty"` // see Report.Gaps
+	Warnings []string `json:",omitempty"` // see sim.Scenario.Warnings
 }
 
 // Value is the value of one metric in the result of a run; see [Outcome].
@@ -125,6 +129,7 @@ func (s Sweep) runPoint(ctx context.Context, point int, at *Point, prepare func(
 		return Outcome{}, err
 	}
 	o := Outcome{Metrics: Values(MetricsOf(res)), Checksum: fmt.Sprintf("%016x", res.Checksum)}
+	o.Stopped, o.Gaps, o.Warnings = res.End < sc.Duration, gapsOf(res), sc.Warnings()
 	if err != nil {
 		o.Failed = err.Error()
 	}

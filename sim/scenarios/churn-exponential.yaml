@@ -9,11 +9,7 @@ series: 5m
 node:
   stabilize-interval: 30s
   fix-fingers-interval: 30s
-  sweep-interval: 10m # sweeps can be rare because no keys are stored
-  repair-interval: 10m
   replicas: 1
-  write-quorum: 1
-  read-quorum: 1
 churn:
   - kind: sessions
     on: {mean: 1h}

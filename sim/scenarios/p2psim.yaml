@@ -10,11 +10,7 @@ series: 5m
 node:
   stabilize-interval: 36s
   fix-fingers-interval: 36s
-  sweep-interval: 10m # sweeps can be rare because no keys are stored
-  repair-interval: 10m
   replicas: 1
-  write-quorum: 1
-  read-quorum: 1
 churn:
   - kind: sessions
     on: {mean: 1h}

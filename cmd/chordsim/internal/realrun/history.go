@@ -83,7 +83,7 @@ func (h *history) measure(first, last int) map[string]float64 {
 	var hops, lookupRPCs float64
 	for _, op := range h.ops {
 		switch {
-		case op.Begin < times[first] || op.Begin >= times[last] || op.Outcome == sim.Aborted:
+		case op.Begin < times[first] || op.Begin >= times[last] || op.Outcome == sim.Aborted || op.Preload:
 		case op.Kind == sim.OpLookup:
 			m["lookups"]++
 			count("lookups_failed", failed(op))

@@ -109,7 +109,7 @@ func (p *player) play(ctx context.Context, r *Recording) error {
 		if err := p.sleepUntil(ctx, o.Begin); err != nil {
 			break
 		}
-		op := &sim.Operation{Workload: o.Workload, Kind: o.Kind, From: o.From, Key: o.Key, ID: o.ID, Value: o.Value, Level: o.Level, Begin: o.Begin}
+		op := &sim.Operation{Workload: o.Workload, Kind: o.Kind, From: o.From, Key: o.Key, ID: o.ID, Value: o.Value, Level: o.Level, Preload: o.Preload, Begin: o.Begin}
 		p.ops = append(p.ops, op)
 		tasks.Go(func() { p.perform(ctx, op) })
 	}

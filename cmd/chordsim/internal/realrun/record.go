@@ -2,7 +2,9 @@ package realrun
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -49,6 +51,9 @@ func Simulate(ctx context.Context, s sim.Scenario, run func(context.Context, sim
 		if err != nil {
 			return nil, fmt.Errorf("simulation with seed %d: %w", s.Seed, err)
 		}
+		if r.scattered {
+			return nil, errors.New("real runs need the servers that start down to have the highest numbers; give them names in the trace instead")
+		}
 		if servers == nil {
 			servers = r.positions()
 		}
@@ -66,6 +71,8 @@ type recorder struct {
 	servers []ring.Server // see sim.Options.Servers
 	world   *sim.World    // nil while the founders start
 	paused  map[int]bool  // by host number
+
+	scattered bool // the founders are not the first hosts
 }
 
 func (r *recorder) observer() sim.Observer {
@@ -81,12 +88,18 @@ func (r *recorder) observer() sim.Observer {
 		},
 		Start: func(w *sim.World) {
 			r.world, r.founders = w, len(r.steps)
+			r.scattered = slices.ContainsFunc(r.steps, func(s []step) bool { return len(s) == 0 })
 			for _, at := range sampleTimes(r.scenario) {
 				w.At(at, func() { r.samples = append(r.samples, simulatedRPCs(w.Stats())) })
 			}
 		},
 		Event: r.event,
 		Begin: func(op *sim.Operation) { r.ops = append(r.ops, op) },
+		Counted: func(op *sim.Operation) { // like a real client, it has given up on a paused server
+			if op.Number >= 0 {
+				r.ops[op.Number] = op
+			}
+		},
 	}
 }
 

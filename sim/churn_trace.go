@@ -1,0 +1,202 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// tracePlan assigns the servers that the traces of a scenario name to its initial servers.
+type tracePlan struct {
+	traces  []*Trace         // by churn entry; nil for other kinds
+	initial []map[string]int // by churn entry: the host number for each name that is not a new server
+	down    map[int]bool     // hosts that start down, because their first event says so
+}
+
+// planTraces reads the traces. The first event of a server says whether it is up at the start.
+func (s *Scenario) planTraces() (tracePlan, []Problem) {
+	p := tracePlan{make([]*Trace, len(s.Churn)), make([]map[string]int, len(s.Churn)), map[int]bool{}}
+	var v validator
+	numbered := map[int]bool{}
+	named := make([][]string, len(s.Churn)) // servers that are up at the start, and need a number
+	for i, c := range s.Churn {
+		if c.File == "" {
+			continue
+		}
+		t, err := ReadTrace(c.File)
+		if err == nil {
+			err = t.checkEnd(c.From, until(c.Until, s.Duration))
+		}
+		if err != nil {
+			v.bad(fmt.Sprintf("churn[%d].file", i), "%v", err)
+			continue
+		}
+		p.traces[i], p.initial[i] = t, map[string]int{}
+		for _, e := range t.firstEvents() {
+			n, err := strconv.Atoi(e.Node)
+			switch {
+			case err == nil && n >= 0 && n < s.Nodes && strconv.Itoa(n) == e.Node:
+				if !numbered[n] && !e.departs() {
+					p.down[n] = true
+				}
+				p.initial[i][e.Node], numbered[n] = n, true
+			case e.departs():
+				named[i] = append(named[i], e.Node)
+			}
+		}
+	}
+	next := s.Nodes - s.absent() - 1
+	for i, names := range named {
+		for _, name := range names {
+			for numbered[next] {
+				next--
+			}
+			p.initial[i][name] = next
+			next--
+		}
+		if len(names) > 0 && next < -1 {
+			v.bad(fmt.Sprintf("churn[%d].file", i), `the trace has more servers that are up at the start than the scenario; set the field "nodes" to at least %d`, s.Nodes-next-1)
+		}
+	}
+	p.keepFounder(s.Nodes - s.absent())
+	return p, v.problems
+}
+
+// keepFounder lets the first server that joins start the ring at time 0, if all present servers would start down.
+func (p *tracePlan) keepFounder(present int) {
+	for n := range present {
+		if !p.down[n] {
+			return
+		}
+	}
+	for i, t := range p.traces {
+		if t == nil {
+			continue
+		}
+		for _, e := range t.Events {
+			if n, ok := p.initial[i][e.Node]; ok && n < present && e.Kind == TraceJoin {
+				delete(p.down, n)
+				return
+			}
+		}
+	}
+	delete(p.down, 0)
+}
+
+func (e TraceEvent) departs() bool { return e.Kind == TraceLeave || e.Kind == TraceCrash }
+
+// firstEvents returns the first event of each server.
+func (t *Trace) firstEvents() (first []TraceEvent) {
+	seen := map[string]bool{}
+	for _, e := range t.Events {
+		if !seen[e.Node] {
+			seen[e.Node], first = true, append(first, e)
+		}
+	}
+	return first
+}
+
+// redundant marks the events that do not change the state of their server. Overlapping outages end with the last of
+// their joins. If too few joins follow, the departures were duplicates, and the next join ends the outage.
+func (t *Trace) redundant() []bool {
+	spare, after := make([]int, len(t.Events)), map[string]int{} // later joins that no later departure accounts for
+	for i, e := range slices.Backward(t.Events) {
+		spare[i] = after[e.Node]
+		if e.Kind == TraceJoin {
+			after[e.Node]++
+		} else {
+			after[e.Node] = max(0, after[e.Node]-1)
+		}
+	}
+	marks, outages := make([]bool, len(t.Events)), map[string]int{}
+	for i, e := range t.Events {
+		open, seen := outages[e.Node]
+		if e.Kind == TraceJoin {
+			outages[e.Node] = max(0, min(open-1, spare[i]))
+			marks[i] = seen && open == 0 || outages[e.Node] > 0
+		} else {
+			outages[e.Node], marks[i] = open+1, open > 0
+		}
+	}
+	return marks
+}
+
+// tracedServer is a server that a trace names.
+type tracedServer struct {
+	host     *Host // nil until a new server joins
+	lastJoin int   // index of the event
+	down     bool  // the trace has taken the server down
+	epoch    int32 // account.epoch before that
+}
+
+// startTrace replays a file.
+func (d *driver) startTrace() {
+	r, t := d.r, d.r.plan.traces[d.number]
+	effect := d.newEffect("events", "outages of one server overlap, the server was already up, or a leave did not finish")
+	servers := map[string]*tracedServer{}
+	for _, e := range t.firstEvents() {
+		servers[e.Node] = &tracedServer{}
+		if n, ok := r.plan.initial[d.number][e.Node]; ok {
+			servers[e.Node].host = r.w.Host(n)
+		}
+	}
+	for i, redundant := range t.redundant() {
+		e := t.Events[i]
+		s, at := servers[e.Node], d.c.From+e.At
+		switch e.Kind {
+		case TraceJoin:
+			s.lastJoin = i
+			d.returnAt(at, func() {
+				if at >= d.until && !s.down {
+					return
+				}
+				effect.due(1)
+				if !redundant {
+					s.join(r, effect)
+				}
+			})
+		case TraceLeave, TraceCrash:
+			d.at(at, func() {
+				effect.due(1)
+				// A crash can interrupt a leave that the trace has begun.
+				if !redundant || s.down && r.hosts[s.host.Number()].epoch == s.epoch {
+					s.down, s.epoch = true, r.hosts[s.host.Number()].epoch
+					r.stop(s.host, e.Kind == TraceLeave, i < s.lastJoin, effect.realize)
+				}
+			})
+		}
+	}
+}
+
+func (s *tracedServer) join(r *runner, effect *Effect) {
+	if s.host == nil {
+		s.host = r.newcomer()
+		r.join(s.host, "join")
+		effect.realize()
+		return
+	}
+	s.down = false
+	switch st := &r.hosts[s.host.Number()]; {
+	case st.phase == phaseAway && st.epoch == 0 && r.plan.down[s.host.Number()]:
+		r.join(s.host, "join")
+		effect.realize()
+	case st.phase == phaseAway && st.returns || st.phase == phaseLeaving:
+		r.comeBack(s.host, ReturnSame)
+		effect.realize()
+	}
+}
+
+// traceMember reports a change of the membership to Observer.Member.
+func (r *runner) traceMember(h *Host, kind string) {
+	if r.observer.Member != nil {
+		r.observer.Member(TraceEvent{At: r.w.Now(), Node: h.serverName(), Kind: kind})
+	}
+}
+
+// serverName distinguishes the servers that use a host one after another.
+func (h *Host) serverName() string {
+	if h.generation == 0 {
+		return strconv.Itoa(h.Number())
+	}
+	return fmt.Sprintf("%d_%d", h.number, h.generation)
+}

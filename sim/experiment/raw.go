@@ -1,0 +1,136 @@
+package experiment
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/chordkv/chord/internal/input/outfile"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/sim"
+)
+
+// The indexes of rawFiles.
+const (
+	rawOperations = iota
+	rawMembership
+	rawTraffic
+)
+
+var rawFiles = []datafile{
+	rawOperations: {name: "operations", title: "Operations as their clients saw them", columns: []Column{
+		{Name: "begin", Unit: "s", Doc: "when the client issued the operation"},
+		{Name: "end", Unit: "s", Doc: "when the client got the outcome or gave up"},
+		{Name: "workload", Doc: "index of the workload entry"},
+		{Name: "op", Doc: "kind of operation"},
+		{Name: "host", Doc: "number of the machine that issued the operation; -1 if the ring had no member"},
+		{Name: "key", Doc: "empty for a lookup of a random identifier"},
+		{Name: "phase", Doc: "preload, warmup or measured; the totals count only measured operations"},
+		{Name: "outcome", Doc: "done, wrong (a lookup), failed, unknown (a write) or aborted (its own server stopped)"},
+		{Name: "detail", Doc: "stale (a get that is done), skipped (a lookup that is done, but skipped an unreachable owner), conflict (a false condition) or empty"},
+		{Name: "attempts", Doc: "1 plus the retries; 1 if the client gave up on its server"},
+		{Name: "hops", Doc: "successful RPCs of a lookup"},
+		{Name: "timeouts", Doc: "unanswered RPCs of a lookup"},
+	}},
+	rawMembership: {name: "membership", title: "Membership events, as a churn trace", columns: []Column{
+		{Name: "time", Unit: "s", Doc: "when the event began"},
+		{Name: "node", Doc: "number of the machine; later servers on that machine have the suffixes _1, _2 and so on"},
+		{Name: "event", Doc: "absent (down at the start), join, leave or crash; a rolling restart appears as crashes"},
+	}},
+	rawTraffic: {name: "traffic", title: "Traffic of each machine in the measured part of the run", columns: []Column{
+		{Name: "host", Doc: "number of the machine"},
+		{Name: "up", Unit: "s", Doc: "how long a server ran on it"},
+		{Name: "sent", Unit: "B", Doc: "estimated bytes to other machines, excluding gossip"},
+		{Name: "received", Unit: "B", Doc: "estimated bytes from other machines, excluding gossip"},
+	}},
+}
+
+// Raw streams the raw data of one run to the files operations.csv, membership.csv and traffic.csv.
+type Raw struct {
+	dir     *Dir
+	warmup  time.Duration
+	files   []*outfile.File
+	writers []*csv.Writer
+}
+
+// OpenRaw begins the raw files for a run of the scenario. The caller must call Raw.Commit before Write, or Raw.Discard.
+func (d *Dir) OpenRaw(s sim.Scenario) (*Raw, error) {
+	r := &Raw{dir: d, warmup: s.Warmup}
+	for i, data := range rawFiles {
+		f, err := outfile.Create(filepath.Join(d.Path, data.name+".csv"))
+		if err != nil {
+			r.Discard()
+			return nil, err
+		}
+		r.files, r.writers = append(r.files, f), append(r.writers, csv.NewWriter(f))
+		var header []string
+		for _, c := range data.columns {
+			header = append(header, c.Name)
+		}
+		r.write(i, header...)
+	}
+	return r, nil
+}
+
+func (r *Raw) write(file int, cells ...string) {
+	_ = r.writers[file].Write(cells) // the writer keeps the error for Commit
+}
+
+// Observe returns o with the callbacks Counted and Member replaced by those that write the files.
+func (r *Raw) Observe(o sim.Observer) sim.Observer {
+	o.Counted = r.operation
+	o.Member = func(e sim.TraceEvent) { r.write(rawMembership, exactSeconds(e.At), e.Node, e.Kind) }
+	return o
+}
+
+func (r *Raw) operation(op *sim.Operation) {
+	phase, detail := "measured", ""
+	switch {
+	case op.Preload:
+		phase = "preload"
+	case op.Begin < r.warmup:
+		phase = "warmup"
+	}
+	switch {
+	case op.Stale:
+		detail = "stale"
+	case op.Skipped:
+		detail = "skipped"
+	case op.Outcome == sim.Failed && errors.Is(op.Err, node.ErrCondition):
+		detail = "conflict"
+	}
+	r.write(rawOperations, exactSeconds(op.Begin), exactSeconds(op.End), strconv.Itoa(op.Workload), op.Kind, strconv.Itoa(op.From), string(op.Key),
+		phase, op.Outcome.String(), detail, strconv.Itoa(op.Attempts), strconv.Itoa(op.Hops), strconv.Itoa(op.Timeouts))
+}
+
+func exactSeconds(d time.Duration) string {
+	return fmt.Sprintf("%d.%09d", int64(d/time.Second), int64(d%time.Second))
+}
+
+// Commit adds the traffic of the finished run, and puts the files in their place. It returns any earlier write error.
+func (r *Raw) Commit(res *sim.Result) error {
+	for host, t := range res.Traffic {
+		r.write(rawTraffic, strconv.Itoa(host), exactSeconds(t.Up), strconv.FormatUint(t.Sent, 10), strconv.FormatUint(t.Received, 10))
+	}
+	for i, w := range r.writers {
+		w.Flush()
+		if err := w.Error(); err != nil {
+			return fmt.Errorf("write %s.csv: %w", rawFiles[i].name, err)
+		}
+		if err := r.files[i].Commit(); err != nil {
+			return err
+		}
+	}
+	r.dir.streamed = rawFiles
+	return nil
+}
+
+// Discard removes the files that have not been committed.
+func (r *Raw) Discard() {
+	for _, f := range r.files {
+		f.Discard()
+	}
+}

@@ -1,0 +1,72 @@
+package experiment
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/chordkv/chord/sim"
+)
+
+const firstDetailMetric = "lookups_strict"
+
+// detailMetrics measures what the main metrics leave out. A new metric belongs at the end of this list.
+func detailMetrics(res *sim.Result) []Metric {
+	t := &res.Totals
+	aborted := t.Lookups.Aborted + t.Puts.Aborted + t.Gets.Aborted + t.Deletes.Aborted + t.Changes.Aborted + t.Commands.Aborted
+	changes := t.Changes.Done + t.Changes.Failed + t.Changes.Unknown
+	joinTime := math.NaN()
+	if t.Joins > 0 {
+		joinTime = t.JoiningSeconds / float64(t.Joins)
+	}
+	return slices.Concat([]Metric{
+		{firstDetailMetric, "", "share of lookups that returned the true owner, reachable or not", 5, strictShare(&t.Lookups)},
+		{"changes_conflicted", "", "share of changes that failed because their condition was false", 5, float64(t.Changes.Conflicts) / float64(changes)},
+		{"aborted", "", "operations whose own server stopped; other metrics exclude them", 0, float64(aborted)},
+		{"joining", "", "mean number of joining servers, which issue no operations", 2, t.JoiningSeconds / t.Measured.Seconds()},
+		{"join_time", "s", "time spent in all joins, per finished join", 2, joinTime},
+		{"gossip_bytes", "B/s", "gossip per live server, from a formula; messages and bytes exclude it", 2, gossipBytes(res)},
+	},
+		trafficMetrics("sent", res.Traffic, func(t sim.Traffic) uint64 { return t.Sent }),
+		trafficMetrics("received", res.Traffic, func(t sim.Traffic) uint64 { return t.Received }))
+}
+
+func strictShare(t *sim.LookupTotals) float64 { return float64(t.Right-t.Skipped) / float64(t.Done()) }
+
+// gossipBytes returns NaN for a run without gossip.
+func gossipBytes(res *sim.Result) float64 {
+	t, seconds := &res.Totals, res.Totals.Measured.Seconds()
+	if !res.Scenario.Gossip.On || seconds == 0 {
+		return math.NaN()
+	}
+	live := max(1, int(math.Round(t.NodeSeconds/seconds)))
+	return res.Scenario.Gossip.Cost(live, float64(t.Joins)/seconds, float64(t.Leaves+t.Crashes)/seconds).Total()
+}
+
+// trafficMetrics returns percentiles of the servers' rates. Servers are weighted by their uptime, because one that
+// crashes just after its join has an extreme rate.
+func trafficMetrics(direction string, hosts []sim.Traffic, bytes func(sim.Traffic) uint64) []Metric {
+	rate := func(t sim.Traffic) float64 { return float64(bytes(t)) / t.Up.Seconds() }
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(t sim.Traffic) bool { return t.Up == 0 })
+	slices.SortFunc(hosts, func(a, b sim.Traffic) int { return cmp.Compare(rate(a), rate(b)) })
+	total := 0.0
+	for _, t := range hosts {
+		total += t.Up.Seconds()
+	}
+	quantile := func(q float64) float64 {
+		sum := 0.0
+		for _, t := range hosts {
+			sum += t.Up.Seconds()
+			if sum >= q*total {
+				return rate(t)
+			}
+		}
+		return math.NaN()
+	}
+	doc := "estimated bytes " + direction + " by a server, excluding gossip, "
+	return []Metric{
+		{direction + "_p50", "B/s", doc + "median", 1, quantile(0.5)},
+		{direction + "_p90", "B/s", doc + "90th percentile", 1, quantile(0.9)},
+		{direction + "_p99", "B/s", doc + "99th percentile", 1, quantile(0.99)},
+	}
+}
