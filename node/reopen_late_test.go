@@ -167,3 +167,68 @@ func TestStoredOvertakenResultIsResolved(t *testing.T) {
 		c.wantAll(keys)
 	})
 }
+
+// isolatedVoter returns a server that has voted in a forced election, and the result that it has yet to receive.
+func (c *cluster) isolatedVoter(procs []*process) (*process, node.Promise) {
+	c.t.Helper()
+	c.converge(time.Minute)
+	c.setLinks(procs[:1], procs[1:], errLinkDown)
+	vote := node.Ballot{Epoch: 1 << 62, Owner: ring.ID{1}}
+	granted, err := procs[0].Grant(c.t.Context(), node.Member{}, vote, []ring.Arc{arcOfKey("key")})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	result := node.Promise{Arc: arcOfKey("key"), Settled: vote, Group: granted.Holdings[0].Deed.Group}
+	result.Lineage = node.Lineage{Forced: vote.Epoch, By: vote.Owner, Since: 1}
+	return procs[0], result
+}
+
+// The abandoned owner has only begun to refill a voter when the result arrives, and the candidate then dies. Another
+// voter has stored the result, so its history continues, and must not contain the abandoned write.
+func TestPartlyRefilledVoterCarriesNoWrites(t *testing.T) {
+	for seed := range uint64(4) { // either voter may become the owner
+		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
+			procs, ctx := c.bootstrap(3, 1), c.t.Context()
+			c.put(procs[0], "key", "before the fork")
+			time.Sleep(time.Second)
+			voter, result := c.isolatedVoter(procs)
+			c.kill(procs[2])
+			refill := node.Ballot{Epoch: result.Settled.Epoch + 1, Owner: ring.ID{2}}
+			old, _, _ := voter.store.Get([]byte("key"))
+			abandoned := old
+			abandoned.Value, abandoned.Version.Time = []byte("abandoned"), old.Version.Time+1
+			_, grantErr := voter.Grant(ctx, node.Member{}, refill, []ring.Arc{result.Arc})
+			_, fillErr := voter.Apply(ctx, node.Member{}, refill, []node.Record{abandoned}, []node.Version{old.Version})
+			if err := errors.Join(grantErr, fillErr, procs[1].Settle(ctx, node.Member{}, []node.Promise{result})); err != nil {
+				c.t.Fatal(err)
+			}
+			if err := voter.Settle(ctx, node.Member{}, []node.Promise{result}); !errors.Is(err, node.ErrSuperseded) {
+				c.t.Fatalf("got error %v, want a report of the newer ballot", err)
+			}
+			if setAsideOn(procs[:1], "key", "abandoned") {
+				c.t.Error("the voter has given up its records for an election that may have failed")
+			}
+			c.setLinks(procs[:1], procs[1:2], nil)
+			time.Sleep(time.Minute)
+			c.wantValue(voter, "key", "before the fork")
+			if !setAsideOn(procs[:1], "key", "abandoned") {
+				c.t.Error("the voter has not set its records aside")
+			}
+		})
+	}
+}
+
+// A voter runs an election of the other history, and receives the result between that election's survey and its copy.
+func TestVoterCopiesNoAbandonedWrites(t *testing.T) {
+	inCluster(t, 11, node.DefaultConfig(), func(c *cluster) {
+		procs := c.bootstrap(3, 1)
+		voter, result := c.isolatedVoter(procs)
+		if err := voter.Settle(c.t.Context(), node.Member{}, []node.Promise{result}); err != nil {
+			c.t.Fatal(err)
+		}
+		source, _ := c.holdings(procs[1], result.Arc)
+		if err := voter.CopyFrom(c.t.Context(), source, result.Arc, node.Ballot{Epoch: 1 << 61}); !errors.Is(err, node.ErrSuperseded) {
+			c.t.Errorf("got error %v, want the copy to end before it contacts its source", err)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -45,6 +46,11 @@ func (e *Election) CatchUp(ctx context.Context, span *Span) error {
 		// An owner synchronized this store just before the promise, so there is nothing to copy. The store may now have
 		// records that the voter lacks.
 		return nil
+	}
+	// The result of a forced election may have arrived since the survey, and the local records would then be its own.
+	abandonsSource := func(own kv.Promise) bool { return replica.Abandons(&own, &span.holdingFrom(from.Seen).Deed) }
+	if slices.ContainsFunc(o.replica.Promises.Within(span.Arc), abandonsSource) && !mutant.AbandonedMerged.On() && !mutant.BallotOutranks.On() {
+		return replica.ErrAbandoned
 	}
 	r := reconcile.Comparison{
 		Replica: o.replica, Peer: from.Member, By: e.Ballot, Direction: reconcile.TakeNewer, Urgent: e.urgent,
