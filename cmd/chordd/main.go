@@ -16,6 +16,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/node"
 )
 
 func main() {
@@ -81,7 +82,7 @@ func explain(err error) *cli.Failure {
 	switch {
 	case errors.As(err, &config):
 		f.Exit, f.Hint = cli.ExitUsage, `Run "chordd config" with the same settings to see where each value comes from.`
-	case errors.As(err, &access):
+	case errors.As(err, &access), errors.Is(err, node.ErrTaken):
 		f.Exit = cli.ExitUsage // so that systemd does not try for ever
 	case errors.As(err, &listen):
 		f.Message = adviseListen(listen)

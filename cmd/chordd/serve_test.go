@@ -200,11 +200,18 @@ func TestJoinRetries(t *testing.T) {
 		}
 		d := startHere(t, alone(t, "--data", dir)...)
 		addr := d.ready(t)["advertise"]
-		twin := startHere(t, alone(t, "--data", copied, "--join", addr)...)
-		line := twin.await(t, "not a member of the ring yet; retrying")
-		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+" and is running at "+addr) {
-			t.Errorf("the log does not say what is wrong: %v", text)
+		for _, join := range [][]string{{"--join", addr}, nil} { // the second start meets no other server
+			twin := startHere(t, alone(t, append(join, "--data", copied)...)...)
+			twin.awaitMatch(t, node.ErrTaken.Error()+" .it responded from "+addr)
+			if code := twin.exit(t); code != cli.ExitUsage {
+				t.Errorf("got exit code %d, after which systemd would restart the copy", code)
+			}
 		}
+		d.stop(t)
+		if err := os.Remove(filepath.Join(copied, "duplicate")); err != nil {
+			t.Fatal(err)
+		}
+		startHere(t, alone(t, "--data", copied)...).ready(t)
 	})
 }
 
