@@ -39,6 +39,7 @@ type gossiper struct {
 	witness  *dash.Witness // remembers for the dashboard what gossip has said
 	counted  *telemetry.Counters
 	listener *gossip.Listener // nil: the process does not gossip
+	failure  error            // the fatal error for which the server stops, if any
 
 	mu     sync.Mutex
 	gossip *gossip.Gossip // nil until the process is a member of a ring
@@ -290,7 +291,7 @@ func (c *gossiper) leave() {
 		c.meetNeighbors(g)
 		// Peers wait for one that has kept its data, which an in-memory peer cannot do.
 		left := c.member.handedOver.Load() || c.cfg.PeerToPeer && c.cfg.Store == StoreMemory
-		if err := g.Leave(left, gossipLeaveTimeout); err != nil {
+		if err := g.LeaveAfter(c.failure, left, gossipLeaveTimeout); err != nil {
 			c.log.Debug().Err(err).Msg("could not tell all other servers that this server is shutting down")
 		}
 	}

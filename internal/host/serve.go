@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -178,6 +179,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 			break
 		}
 		p.log.Error().Err(broken).Msg("fatal error; stopping")
+		p.gossiper.failure = broken
 	}
 	end()
 	tasks.Wait()
@@ -250,6 +252,13 @@ func (p *process) release() error {
 	p.halt()
 	if p.losses != nil {
 		p.flushLosses()
+	}
+	select {
+	case <-p.killed:
+		if records := p.data.onDisk(); records != nil {
+			records.Internal(contract.InModule{}).Kill()
+		}
+	default:
 	}
 	err := p.data.close(p.core)
 	for _, l := range []net.Listener{p.listener, p.admin.listener} {

@@ -294,10 +294,18 @@ func (g *Gossip) AdvertiseListeners(open bool) {
 // release and do not understand the direct notice. The announcement also lets other members find this server if it
 // quickly restarts at a new address.
 func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
+	return g.LeaveAfter(nil, permanent, timeout)
+}
+
+// LeaveAfter is like [Gossip.Leave], but also announces the fatal error for which the server stops. It may be nil.
+func (g *Gossip) LeaveAfter(failure error, permanent bool, timeout time.Duration) error {
 	g.unfollow()
 	g.following.Wait()
 	self := g.self
 	self.Stops, self.Left = true, permanent
+	if failure != nil {
+		self.Failure = failure.Error()
+	}
 	notice, err := leaveNoticeOf(self)
 	if err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)

@@ -39,6 +39,9 @@ type Lag struct {
 	LeftMS int64   `json:"left_ms"`         // at the rate so far; 0 if unknown
 	IdleMS int64   `json:"idle_ms"`         // since the copy last advanced; 0 while the server is down
 	Error  string  `json:"error,omitempty"` // of the last attempt to copy
+
+	// BlockedBy is the address of the server that has caused Error, unless that is the server at Addr or is unknown.
+	BlockedBy string `json:"blocked_by,omitempty"`
 }
 
 // Stalled reports whether the copy has stopped advancing.
@@ -55,7 +58,10 @@ func Merge(lags []Lag) []Lag {
 			continue
 		}
 		m := &merged[i]
-		m.State, m.Error = m.State.Or(l.State), cmp.Or(m.Error, l.Error)
+		m.State = m.State.Or(l.State)
+		if m.Error == "" || l.Error != "" && l.IdleMS > m.IdleMS {
+			m.Error, m.BlockedBy = l.Error, l.BlockedBy
+		}
 		m.Share, m.Copied, m.Left = min(1, m.Share+l.Share), m.Copied+l.Copied, m.Left+l.Left
 		m.LeftMS, m.IdleMS = max(m.LeftMS, l.LeftMS), max(m.IdleMS, l.IdleMS)
 	}

@@ -198,7 +198,7 @@ func hearsay(a *chordv1.Acquaintance) *doctor.Process {
 // runOf says how a process is started again.
 func runOf(a *chordv1.Acquaintance) doctor.Run {
 	command, pid := gossip.Launch(a.GetLaunch()).Command()
-	return doctor.Run{Command: command, PID: pid}
+	return doctor.Run{Command: command, PID: pid, Failure: a.GetFailure()}
 }
 
 // silent takes in that a process did not answer.

@@ -148,7 +148,7 @@ func ReplicationOf(status *chordv1.StatusResponse) *replication.Status {
 	for _, l := range m.GetBehind() {
 		s.Behind = append(s.Behind, replication.Lag{
 			Addr: l.GetAddr(), State: replication.State(l.GetState()), Share: l.GetShare(),
-			Copied: l.GetCopied(), Left: l.GetLeft(), LeftMS: l.GetLeftMs(), IdleMS: l.GetIdleMs(), Error: l.GetError(),
+			Copied: l.GetCopied(), Left: l.GetLeft(), LeftMS: l.GetLeftMs(), IdleMS: l.GetIdleMs(), Error: l.GetError(), BlockedBy: l.GetBlockedBy(),
 		})
 	}
 	s.Behind = replication.Merge(s.Behind)

@@ -108,7 +108,7 @@ func (w *Witness) Hear(kind eventlog.Kind, m gossip.Member) {
 		})
 		w.known[id] = &chordv1.Acquaintance{
 			Process: m.Identity.Process[:], Incarnation: m.Identity.Incarnation, Vnodes: uint32(m.Identity.VNodes),
-			Addr: m.Addr, Zone: m.Zone, Version: m.Version, State: string(kind), SinceMs: now.UnixMilli(), Launch: string(m.Launch),
+			Addr: m.Addr, Zone: m.Zone, Version: m.Version, State: string(kind), SinceMs: now.UnixMilli(), Launch: string(m.Launch), Failure: m.Failure,
 		}
 		w.forget(now)
 	}

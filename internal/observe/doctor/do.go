@@ -34,6 +34,8 @@ func (p *Process) restart(name string) Step {
 		s.Command = fmt.Sprintf("kill -9 %d; sleep 1; %s", p.Run.PID, p.Run.Command)
 	case p.Hangs:
 		s.Text = "restart " + name
+	case p.failed():
+		s.Text = "fix the cause of the error or replace the disk, and then start " + name
 	case p.State == Stopped:
 		s.Text = "start " + name
 	}

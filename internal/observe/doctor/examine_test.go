@@ -195,6 +195,12 @@ func TestExamine(t *testing.T) {
 			}, "10.0.0.1:7400 cannot repair the corrupt data on its disk.", "corrupt soon id1: ", "3 attempts have failed, the last with: input/output error",
 		},
 		{
+			"disk errors recur", func(v *View) {
+				v.Processes[0].Troubles = []Trouble{{Kind: DiskTrouble, Text: "input/output error", Count: 3}}
+				v.Processes[1].Troubles = []Trouble{{Kind: DiskTrouble, Text: "transient", Count: 2}}
+			}, "10.0.0.1:7400 has recurring disk errors.", "disk-errors soon id1: ", "3 operations have failed, the last with: input/output error",
+		},
+		{
 			"refill fails", func(v *View) {
 				v.Processes[0].Counts = Counts{LostStretches: 1}
 				v.Processes[0].Troubles = []Trouble{{Kind: "compared", Addr: "10.0.0.2:7400", Text: "timed out", Count: 3}}

@@ -133,6 +133,8 @@ func (p *Process) absent() Finding {
 	switch {
 	case p.Hangs:
 		why = "it accepts connections but does not respond to requests; it may be paused, overloaded, or blocked on its disk"
+	case p.failed():
+		what, why = "has exited after a fatal error", "it reported: "+p.Run.Failure
 	case p.State == Stopped:
 		what, why = "is stopped", "it announced its shutdown and kept its data"
 	}

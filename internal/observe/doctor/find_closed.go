@@ -58,6 +58,9 @@ func closed(x *exam) []Finding {
 		}
 	}
 	for _, addr := range missed {
+		if p := x.server(addr); p.failed() {
+			f.Why += "; " + addr + " has exited after a fatal error: " + p.Run.Failure
+		}
 		if !slices.Contains(unreached, addr) {
 			f.Do = append(f.Do, x.restore(addr))
 		}

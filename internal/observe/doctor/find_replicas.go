@@ -39,8 +39,11 @@ func (x *exam) lagging() []replication.Lag {
 func stalled(x *exam) (all []Finding) {
 	for _, l := range x.lagging() {
 		if l.Stalled() {
-			p := x.server(l.Addr)
-			all = append(all, p.found("is behind and is not catching up", DescribeLag(l),
+			p, what, why := x.server(l.Addr), "is behind and is not catching up", DescribeLag(l)
+			if l.BlockedBy != "" {
+				p, what, why = x.server(l.BlockedBy), "keeps "+l.Addr+" from catching up", l.Addr+" is behind: "+why
+			}
+			all = append(all, p.found(what, why,
 				p.readLog("check the server's disk, network and log"),
 				forEach("run a repair now to see the error", "repair", x.replicas.reporting(l.Addr))))
 		}

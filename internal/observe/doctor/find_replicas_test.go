@@ -47,6 +47,15 @@ func TestReplicas(t *testing.T) {
 			s[0].Behind, s[1].Behind = lag(replication.Missed, 1, 1, 1), lag(replication.Missed, 1, 1, 0)
 			s[1].Behind[0].IdleMS, s[1].Behind[0].Error = 130_000, "timeout"
 		}, "stalled soon", "no progress for 2 minutes; the last attempt failed: timeout"},
+		{"another server blocks a copy", func(_ *View, s reports) {
+			s[0].Behind, s[1].Behind = lag(replication.Filling, 1, 1, 1), lag(replication.Filling, 1, 1, 0)
+			s[0].Behind[0].Error = "transient"
+			s[1].Behind[0].IdleMS, s[1].Behind[0].Error, s[1].Behind[0].BlockedBy = 130_000, "bad disk", "10.0.0.3:7400"
+		}, "stalled soon", "10.0.0.3:7400 keeps " + last + " from catching up."},
+		{"a blocked copy has no estimate", func(_ *View, s reports) {
+			s[0].Behind = lag(replication.Filling, 1, 1, 4000)
+			s[0].Behind[0].Error, s[0].Behind[0].BlockedBy = "bad disk", "10.0.0.3:7400"
+		}, "behind soon", "copied; the last attempt failed because of 10.0.0.3:7400: bad disk"},
 		{"a long fill", func(v *View, s reports) {
 			v.Processes[3].Repair, s[0].Behind = Repair{Behind: 1, Progress: ago(time.Hour)}, lag(replication.Filling, 1, 1, 3_600_000)
 		}, "behind soon", "about 60 minutes left"},

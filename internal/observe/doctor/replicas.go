@@ -91,12 +91,15 @@ func DescribeLag(l replication.Lag) string {
 	switch left := time.Duration(l.LeftMS) * time.Millisecond; {
 	case l.Stalled():
 		text += "; no progress for " + count(int(l.IdleMS/time.Minute.Milliseconds()), "minute")
+	case l.BlockedBy != "": // the rate so far predicts nothing
 	case left > time.Minute:
 		text += ", about " + about(left) + " left"
 	case left > 0:
 		text += ", about " + count(int((left+time.Second-1)/time.Second), "second") + " left"
 	}
-	if l.Error != "" {
+	if l.BlockedBy != "" {
+		text += "; the last attempt failed because of " + l.BlockedBy + ": " + l.Error
+	} else if l.Error != "" {
 		text += "; the last attempt failed: " + l.Error
 	}
 	return readable(text)

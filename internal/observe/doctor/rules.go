@@ -362,6 +362,12 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "disk-errors", Severity: Soon, find: diskErrors,
+			Means:   "A server's reads, flushes or compactions have failed repeatedly, most recently within five minutes.",
+			Do:      "Fix the cause of the error, or replace the disk.",
+			Section: "operations.md#damaged-disk",
+		},
+		{
 			ID: "space", Severity: Soon, find: space,
 			Means:   "A server's disk or [in-memory store](" + fullMemory + ") is nearly full, or its disk will be full within a day.",
 			Do:      "Free up or add space, or add a server.",

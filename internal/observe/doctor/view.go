@@ -147,6 +147,8 @@ type Tombstones struct {
 type Run struct {
 	Command string `json:"command"` // for a shell; empty: it did not say
 	PID     int    `json:"pid"`     // of the process, which has to end first if it hangs; 0: Command sees to that
+
+	Failure string `json:"failure,omitempty"` // the fatal error for which it has stopped, and which has to be fixed first
 }
 
 // Gossip is what a process hears of the others.
@@ -223,7 +225,7 @@ const SalvageTrouble = "salvage"
 
 // Trouble is what has failed at a process, of one kind and with one peer.
 type Trouble struct {
-	Kind  string `json:"kind"` // unreachable, clock, violation, compared, salvage, Undialable, CalledByOtherRing or ReachedOtherRing
+	Kind  string `json:"kind"` // unreachable, clock, violation, compared, salvage, disk, Undialable, CalledByOtherRing or ReachedOtherRing
 	Addr  string `json:"addr"` // of the peer; empty: it has none
 	Text  string `json:"text"` // the last error
 	Count int    `json:"count"`

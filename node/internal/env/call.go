@@ -222,5 +222,5 @@ func AskLonger[T any](ctx context.Context, e *Env, to ring.Ref, extra time.Durat
 		answer, err = f(ctx)
 		return err
 	})
-	return answer, err
+	return answer, FromPeer(to.Addr, err)
 }

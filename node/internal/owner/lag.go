@@ -24,6 +24,12 @@ import (
 // then rejects a few writes, which the repair after the election copies. That is not worth reporting.
 const renewalTime = 10 * time.Second
 
+// obstacle is the error of a current replica that keeps a repair from adding new replicas.
+type obstacle struct {
+	addr string
+	err  error
+}
+
 // candidacy describes the latest election of a virtual node. It is immutable.
 type candidacy struct {
 	began   time.Time
@@ -162,7 +168,7 @@ func (n *Node) track(ctx context.Context, r *reconcile.Comparison, arc ring.Arc,
 	t := &transfer{node: n, to: behind.Addr, arc: arc, progress: r.Progress, before: r.Progress.Moved.Load()}
 	o.catchUps.begin(behind, t, o.Steady())
 	err := r.Perform(ctx, arc)
-	o.catchUps.end(t, err, o.Steady())
+	o.catchUps.end(t, err, o.AtFault(err), o.Steady())
 	return err
 }
 

@@ -179,10 +179,14 @@ func (n *Node) futureMembers(rng *Range, now time.Time) (behind []replication.La
 		if member || o.Suspected(ring.Ref{Addr: addr}) {
 			return
 		}
-		receiver, _ := o.catchUps.at(addr)
+		receiver, running := o.catchUps.at(addr)
 		receiver.Addr = addr
 		for _, arc := range arcs {
-			behind = append(behind, replication.Lag{Addr: addr, State: replication.Filling, Share: arc.Share(), Left: n.leftToFill(receiver, arc)})
+			l := replication.Lag{Addr: addr, State: replication.Filling, Share: arc.Share(), Left: n.leftToFill(receiver, arc)}
+			if blocking := n.obstacle.Load(); blocking != nil && blocking.addr != addr && len(running) == 0 {
+				l.BlockedBy, l.Error = blocking.addr, blocking.err.Error()
+			}
+			behind = append(behind, l)
 		}
 	}
 	// The node does not know where the ring has assigned its other keys, until it is asked to copy them.

@@ -139,7 +139,12 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	// That error must not block the change that removes a replica.
 	var stuck error
 	var moved []kv.Member // with their old addresses
+	var blocking *obstacle
 	n.syncReplicas(ctx, owned, progress, func(rng *Range, m kv.Member, err error) {
+		gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
+		if err != nil && !gone {
+			blocking = &obstacle{cmp.Or(o.AtFault(err), m.Addr), err}
+		}
 		if !slices.Contains(rng.Group, m) {
 			moved = append(moved, rng.Group[slices.IndexFunc(rng.Group, m.Is)])
 		}
@@ -159,7 +164,6 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			errs = append(errs, err)
 			return
 		}
-		gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
 		since := o.Steady()
 		if errors.Is(err, kv.ErrAnother) {
 			neverReturns := rng.replaced(ctx, m)
@@ -175,6 +179,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 			errs = append(errs, err)
 		}
 	})
+	n.obstacle.Store(blocking)
 	quorumLost := n.markNoQuorum(owned, moved...)
 	if quorumLost {
 		return 0, ErrElecting
@@ -201,6 +206,7 @@ func (n *Node) maintainGroup(ctx context.Context, snap *overlay.Snapshot, then s
 	if err := errors.Join(errs...); err != nil {
 		return 0, err
 	}
+	n.obstacle.Store(nil)
 	n.recordSyncedEarly(ctx, owned)
 	targets := make([][]kv.Member, len(owned))
 	for i, rng := range owned {
@@ -283,14 +289,39 @@ func (n *Node) repairWithin(ctx context.Context, within ring.Arc, report func(kv
 			parts++
 			one := *rng
 			one.Arc = part
-			for _, m := range rng.Group[1:] {
+			group := n.findMoved(ctx, snap, rng.Group)
+			for _, m := range group[1:] {
 				errs = append(errs, n.syncReplica(ctx, &one, m, progress, count))
 			}
 			// If the owner has received records from one replica, the replicas that it compared earlier may lack them.
-			for i := 1; i < len(rng.Group) && received > 0; i++ {
-				errs = append(errs, n.syncReplica(ctx, &one, rng.Group[i], progress, report))
+			for i := 1; i < len(group) && received > 0; i++ {
+				errs = append(errs, n.syncReplica(ctx, &one, group[i], progress, report))
 			}
 		}
 	}
 	return parts, errors.Join(errs...)
+}
+
+// findMoved returns a replica set with the current addresses of its members. The set keeps the old address of a server
+// that has moved until an election succeeds, and an operator is likely to run a repair when something prevents that.
+func (n *Node) findMoved(ctx context.Context, snap *overlay.Snapshot, group []kv.Member) []kv.Member {
+	found, last := slices.Clone(group), n.located(group)
+	for i, m := range group {
+		inPlace := last[i] == m && slices.ContainsFunc(snap.Group, kv.At(m.Addr)) && n.absent(m, n.owner.Steady()) == 0
+		if inPlace {
+			continue
+		}
+		for _, r := range append([]ring.Ref{kv.RefOf(last[i])}, snap.Group...) {
+			if r.Addr == m.Addr {
+				continue
+			}
+			moved := m
+			moved.Addr = r.Addr
+			if _, err := n.owner.replica.CallProbe(ctx, moved); err == nil { // Any other server responds with kv.ErrAnother.
+				found[i] = moved
+				break
+			}
+		}
+	}
+	return found
 }

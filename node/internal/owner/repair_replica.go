@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/internal/replica"
@@ -76,7 +77,7 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 	}
 	o.missed.subtract(rng, m, missed)
 	if filled && contract.IsDamaged(granted) { // The replica refills itself. Until then, no former replica may drop its records.
-		return fmt.Errorf("%s: %w", m.Addr, replica.ErrDamaged)
+		return fmt.Errorf("%s: %w", m.Addr, env.FromPeer(m.Addr, replica.ErrDamaged))
 	}
 	if o.replica.Damaged(rng.Arc) {
 		return replica.ErrDamaged

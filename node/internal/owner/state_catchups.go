@@ -24,6 +24,7 @@ type catchUp struct {
 	running   []*transfer
 	copied    int64         // records, by the transfers that have ended
 	err       error         // of the last transfer
+	atFault   string        // the address of the server whose store has caused err
 	busy      time.Duration // for how long transfers have run; waiting for the next one says nothing about the rate
 	used      time.Time     // the last transfer or report
 	advanced  time.Time     // when a report last found progress
@@ -68,13 +69,13 @@ func (s *catchUps) begin(m kv.Member, t *transfer, now time.Time) {
 	c.running = append(c.running, t)
 }
 
-func (s *catchUps) end(t *transfer, err error, now time.Time) {
+func (s *catchUps) end(t *transfer, err error, atFault string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.entry(t.to, now)
 	c.running = slices.DeleteFunc(c.running, func(other *transfer) bool { return other == t })
 	c.copied += t.copied()
-	c.err = err
+	c.err, c.atFault = err, atFault
 }
 
 // at returns the identity of the server at addr and its running transfers. The identity is zero if no transfer to that
@@ -122,8 +123,11 @@ func (s *catchUps) addProgress(l *replication.Lag, now time.Time) {
 	for _, t := range c.running {
 		l.Copied += t.copied()
 	}
-	if c.err != nil {
+	if c.err != nil && l.BlockedBy == "" {
 		l.Error = c.err.Error()
+		if c.atFault != l.Addr {
+			l.BlockedBy = c.atFault
+		}
 	}
 	// Only a few repairs run at a time. If they are stalled, their own servers are reported.
 	queued := len(c.running) == 0 && c.err == nil && slices.ContainsFunc(s.all, func(other *catchUp) bool { return len(other.running) > 0 })

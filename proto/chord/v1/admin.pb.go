@@ -626,13 +626,14 @@ func (x *ReplicationStatus) GetOwnerlessShare() float64 {
 type ReplicaLag struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                  // "unchecked", "down", "missed" or "filling"
-	Share         float64                `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`                // fraction of the ring in which the server is behind
-	Copied        int64                  `protobuf:"varint,4,opt,name=copied,proto3" json:"copied,omitempty"`               // records copied since it fell behind
-	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                   // estimated records remaining
-	LeftMs        int64                  `protobuf:"varint,6,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // estimated time remaining; 0 if unknown
-	IdleMs        int64                  `protobuf:"varint,7,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"` // time since the copy last advanced; 0 while the server is down
-	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                  // why the last attempt to copy failed
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                          // "unchecked", "down", "missed" or "filling"
+	Share         float64                `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`                        // fraction of the ring in which the server is behind
+	Copied        int64                  `protobuf:"varint,4,opt,name=copied,proto3" json:"copied,omitempty"`                       // records copied since it fell behind
+	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                           // estimated records remaining
+	LeftMs        int64                  `protobuf:"varint,6,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"`         // estimated time remaining; 0 if unknown
+	IdleMs        int64                  `protobuf:"varint,7,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`         // time since the copy last advanced; 0 while the server is down
+	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                          // why the last attempt to copy failed
+	BlockedBy     string                 `protobuf:"bytes,9,opt,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"` // address of the server that has caused the error, if that is another server
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +720,13 @@ func (x *ReplicaLag) GetIdleMs() int64 {
 func (x *ReplicaLag) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *ReplicaLag) GetBlockedBy() string {
+	if x != nil {
+		return x.BlockedBy
 	}
 	return ""
 }
@@ -2129,7 +2137,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\fsmallest_set\x18\x03 \x01(\rR\vsmallestSet\x12%\n" +
 	"\x0eoutgoing_share\x18\x04 \x01(\x01R\routgoingShare\x12%\n" +
 	"\x0eincoming_share\x18\x05 \x01(\x01R\rincomingShare\x12'\n" +
-	"\x0fownerless_share\x18\x06 \x01(\x01R\x0eownerlessShare\"\xc0\x01\n" +
+	"\x0fownerless_share\x18\x06 \x01(\x01R\x0eownerlessShare\"\xdf\x01\n" +
 	"\n" +
 	"ReplicaLag\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x14\n" +
@@ -2139,7 +2147,9 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x17\n" +
 	"\aleft_ms\x18\x06 \x01(\x03R\x06leftMs\x12\x17\n" +
 	"\aidle_ms\x18\a \x01(\x03R\x06idleMs\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"\x88\x01\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"blocked_by\x18\t \x01(\tR\tblockedBy\"\x88\x01\n" +
 	"\x0fTombstoneStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x19\n" +

@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1363,7 +1362,8 @@ type Acquaintance struct {
 	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
 	State         string                 `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"` // alive, dead, stopped or left
 	SinceMs       int64                  `protobuf:"varint,8,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Launch        string                 `protobuf:"bytes,9,opt,name=launch,proto3" json:"launch,omitempty"` // how the server was started, if known
+	Launch        string                 `protobuf:"bytes,9,opt,name=launch,proto3" json:"launch,omitempty"`    // how the server was started, if known
+	Failure       string                 `protobuf:"bytes,10,opt,name=failure,proto3" json:"failure,omitempty"` // the fatal error that a stopped server has announced, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1457,6 +1457,13 @@ func (x *Acquaintance) GetSinceMs() int64 {
 func (x *Acquaintance) GetLaunch() string {
 	if x != nil {
 		return x.Launch
+	}
+	return ""
+}
+
+func (x *Acquaintance) GetFailure() string {
+	if x != nil {
+		return x.Failure
 	}
 	return ""
 }
@@ -1598,7 +1605,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\rR\x05count\x12\x19\n" +
 	"\bfirst_ms\x18\x05 \x01(\x03R\afirstMs\x12\x17\n" +
-	"\alast_ms\x18\x06 \x01(\x03R\x06lastMs\"\xed\x01\n" +
+	"\alast_ms\x18\x06 \x01(\x03R\x06lastMs\"\x87\x02\n" +
 	"\fAcquaintance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
@@ -1608,7 +1615,9 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x12\x14\n" +
 	"\x05state\x18\a \x01(\tR\x05state\x12\x19\n" +
 	"\bsince_ms\x18\b \x01(\x03R\asinceMs\x12\x16\n" +
-	"\x06launch\x18\t \x01(\tR\x06launch2P\n" +
+	"\x06launch\x18\t \x01(\tR\x06launch\x12\x18\n" +
+	"\afailure\x18\n" +
+	" \x01(\tR\afailure2P\n" +
 	"\x0eObserveService\x12>\n" +
 	"\aObserve\x12\x18.chord.v1.ObserveRequest\x1a\x19.chord.v1.ObserveResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 
@@ -1624,32 +1633,29 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var (
-	file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
-	file_chord_v1_observe_proto_goTypes  = []any{
-		(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
-		(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-		(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
-		(*LoadStatus)(nil),       // 3: chord.v1.LoadStatus
-		(*ForcedStatus)(nil),     // 4: chord.v1.ForcedStatus
-		(*ForcedElection)(nil),   // 5: chord.v1.ForcedElection
-		(*PeerLinks)(nil),        // 6: chord.v1.PeerLinks
-		(*PeerLink)(nil),         // 7: chord.v1.PeerLink
-		(*Activity)(nil),         // 8: chord.v1.Activity
-		(*HotName)(nil),          // 9: chord.v1.HotName
-		(*SlowCommand)(nil),      // 10: chord.v1.SlowCommand
-		(*Happening)(nil),        // 11: chord.v1.Happening
-		(*Sample)(nil),           // 12: chord.v1.Sample
-		(*Trouble)(nil),          // 13: chord.v1.Trouble
-		(*Acquaintance)(nil),     // 14: chord.v1.Acquaintance
-		nil,                      // 15: chord.v1.ObserveResponse.SettingsEntry
-		nil,                      // 16: chord.v1.Activity.RatesEntry
-		(*InventoryRequest)(nil), // 17: chord.v1.InventoryRequest
-		(*StatusResponse)(nil),   // 18: chord.v1.StatusResponse
-		(*Inventory)(nil),        // 19: chord.v1.Inventory
-	}
-)
-
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_chord_v1_observe_proto_goTypes = []any{
+	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
+	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
+	(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
+	(*LoadStatus)(nil),       // 3: chord.v1.LoadStatus
+	(*ForcedStatus)(nil),     // 4: chord.v1.ForcedStatus
+	(*ForcedElection)(nil),   // 5: chord.v1.ForcedElection
+	(*PeerLinks)(nil),        // 6: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 7: chord.v1.PeerLink
+	(*Activity)(nil),         // 8: chord.v1.Activity
+	(*HotName)(nil),          // 9: chord.v1.HotName
+	(*SlowCommand)(nil),      // 10: chord.v1.SlowCommand
+	(*Happening)(nil),        // 11: chord.v1.Happening
+	(*Sample)(nil),           // 12: chord.v1.Sample
+	(*Trouble)(nil),          // 13: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 14: chord.v1.Acquaintance
+	nil,                      // 15: chord.v1.ObserveResponse.SettingsEntry
+	nil,                      // 16: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 17: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 18: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 19: chord.v1.Inventory
+}
 var file_chord_v1_observe_proto_depIdxs = []int32{
 	17, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
 	18, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse

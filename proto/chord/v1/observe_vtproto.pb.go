@@ -7,11 +7,10 @@ package chordv1
 import (
 	binary "encoding/binary"
 	fmt "fmt"
-	io "io"
-	math "math"
-
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	io "io"
+	math "math"
 )
 
 const (
@@ -1262,6 +1261,13 @@ func (m *Acquaintance) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Failure) > 0 {
+		i -= len(m.Failure)
+		copy(dAtA[i:], m.Failure)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Failure)))
+		i--
+		dAtA[i] = 0x52
+	}
 	if len(m.Launch) > 0 {
 		i -= len(m.Launch)
 		copy(dAtA[i:], m.Launch)
@@ -1880,6 +1886,10 @@ func (m *Acquaintance) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	l = len(m.Failure)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2069,7 +2079,6 @@ func (m *ObserveRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *ObserveResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2826,7 +2835,6 @@ func (m *ObserveResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *ConnectionStatus) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2936,7 +2944,6 @@ func (m *ConnectionStatus) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *LoadStatus) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3027,7 +3034,6 @@ func (m *LoadStatus) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *ForcedStatus) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3202,7 +3208,6 @@ func (m *ForcedStatus) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *ForcedElection) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3380,7 +3385,6 @@ func (m *ForcedElection) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *PeerLinks) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3466,7 +3470,6 @@ func (m *PeerLinks) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *PeerLink) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3653,7 +3656,6 @@ func (m *PeerLink) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Activity) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3951,7 +3953,6 @@ func (m *Activity) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *HotName) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -4096,7 +4097,6 @@ func (m *HotName) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *SlowCommand) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -4320,7 +4320,6 @@ func (m *SlowCommand) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Happening) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -4835,7 +4834,6 @@ func (m *Happening) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Sample) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -5010,7 +5008,6 @@ func (m *Sample) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Trouble) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -5215,7 +5212,6 @@ func (m *Trouble) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Acquaintance) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -5495,6 +5491,38 @@ func (m *Acquaintance) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.Launch = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 10:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Failure", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Failure = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -28,7 +28,7 @@ func (a adminService) addReplication(ctx context.Context, status *chordv1.Status
 	for _, l := range s.Behind {
 		m.Behind = append(m.Behind, &chordv1.ReplicaLag{
 			Addr: l.Addr, State: string(l.State), Share: l.Share,
-			Copied: l.Copied, Left: l.Left, LeftMs: l.LeftMS, IdleMs: l.IdleMS, Error: wire.Clip(l.Error),
+			Copied: l.Copied, Left: l.Left, LeftMs: l.LeftMS, IdleMs: l.IdleMS, Error: wire.Clip(l.Error), BlockedBy: l.BlockedBy,
 		})
 	}
 	if askOwners && len(s.Owners) > 0 {
