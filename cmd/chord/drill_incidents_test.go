@@ -37,6 +37,12 @@ func (d *drill) strike(first bool) {
 	if first { // it would erase the effects of earlier incidents
 		incidents = append(incidents, d.interruptRestore, d.interruptRestore)
 	}
+	if d.allFaults {
+		incidents = append(incidents, d.breakSector, d.breakSector, d.deleteLogs)
+	}
+	if d.allFaults && first { // these need a healthy ring
+		incidents = append(incidents, d.deleteDirectory, d.clone)
+	}
 	for struck := false; !struck; {
 		struck = oneOf(d.rand, incidents...)(oneOf(d.rand, d.where(func(*machine) bool { return true })...))
 	}
@@ -133,9 +139,12 @@ func (d *drill) fillDisk(m *machine) bool {
 }
 
 // flipBit corrupts a random record in a table. The server finds out only when it reads that block.
-func (d *drill) flipBit(m *machine) bool {
+func (d *drill) flipBit(m *machine) bool { return d.flipRecord(m) != nil }
+
+// flipRecord returns the byte that it has changed, or nil.
+func (d *drill) flipRecord(m *machine) *diskByte {
 	if !*drillFlips {
-		return false
+		return nil
 	}
 	synctest.Wait()
 	tables, err := filepath.Glob(filepath.Join(m.data, "records", "*.sst"))
@@ -151,10 +160,10 @@ func (d *drill) flipBit(m *machine) bool {
 			d.logf("INCIDENT: a bit of %s flips on %v", drillKeyName(i), m)
 			text[at] ^= 1
 			d.damage(func() { d.must(os.WriteFile(table, text, 0o600)) })
-			return true
+			return &diskByte{table, int64(at)}
 		}
 	}
-	return false
+	return nil
 }
 
 func (d *drill) move(m *machine) bool {

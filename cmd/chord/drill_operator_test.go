@@ -41,6 +41,7 @@ var remedies = []struct {
 }{
 	{`^start the server( if it is not running|$)`, func(d *drill, a advice) bool { return d.startAny(d.named(a.Addr)) }},
 	{`^start (127\S+)`, func(d *drill, a advice) bool { return d.startAny(d.named(a.match[1])) }},
+	{`and then start (the server|127\S+)$`, func(d *drill, a advice) bool { return d.startAny(d.named(a.Addr + " " + a.match[1])) }},
 	{`^start any of these servers`, func(d *drill, a advice) bool { return d.startAny(d.named(a.Why)) }},
 	{`^start (any servers that are down|every server that belonged)`, func(d *drill, _ advice) bool { return d.startAny(d.machines) }},
 	{`^if the finding persists, check the network and whether the server is running`, func(d *drill, a advice) bool { return d.startAny(d.named(a.Addr)) }},

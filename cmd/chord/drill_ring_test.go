@@ -42,6 +42,10 @@ type drill struct {
 	cluster   node.ClusterID     // of the ring that has the keys
 	snapshot  []byte             // of a restore that has yet to succeed
 
+	// allFaults adds deletes, and the incidents of drill_disks_test.go. That changes what a seed draws, so the tests of
+	// particular seeds leave it unset.
+	allFaults bool
+
 	keys         [drillKeys]drillKey
 	lastRollback time.Time
 }
@@ -57,6 +61,8 @@ type machine struct {
 	destroyed bool // it can never be started again
 	lostData  bool // its disk has been replaced or rolled back
 	full      atomic.Bool
+	readsFail atomic.Bool
+	badSector atomic.Pointer[diskByte]
 
 	join    []string // at the last start
 	started time.Time
@@ -164,7 +170,7 @@ func (d *drill) start(m *machine) {
 	o := host.Options{
 		Outside: m.outside,
 		TuneStore: func(o *store.PebbleOptions) {
-			o.FS, o.BallastBytes, o.MemTableBytes = drillDisk{vfs.Default, &m.full}, 0, 64<<10 // so that a few keys fill tables
+			o.FS, o.BallastBytes, o.MemTableBytes = drillDisk{vfs.Default, m}, 0, 64<<10 // so that a few keys fill tables
 			// A store with less than four times its reserve does not pace its flushes. Pacing would stop virtual time,
 			// because it sleeps while writers wait for a mutex.
 			o.ReserveBytes = drillFreeBytes / 2
@@ -199,7 +205,7 @@ func (m *machine) running() bool {
 	}
 }
 
-// crash stops servers at the same moment, and without notifying their peers.
+// crash stops servers at the same moment, and without notifying their peers or flushing their stores.
 func (d *drill) crash(machines ...*machine) {
 	// A server that is just changing its ID needs a second kill.
 	for ; slices.ContainsFunc(machines, (*machine).running); time.Sleep(10 * time.Millisecond) {
@@ -289,14 +295,14 @@ func (d *drill) copyOf(dir string) string {
 
 const drillFreeBytes = 1 << 30
 
-// drillDisk is a file system that another program can fill, up to a part of the store's reserve.
+// drillDisk is a file system that another program can fill, up to a part of the store's reserve. Its reads can fail.
 type drillDisk struct {
 	vfs.FS
-	full *atomic.Bool
+	m *machine
 }
 
 func (f drillDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	if f.full.Load() {
+	if f.m.full.Load() {
 		return vfs.DiskUsage{AvailBytes: 8 << 20}, nil
 	}
 	return vfs.DiskUsage{AvailBytes: drillFreeBytes}, nil

@@ -33,7 +33,11 @@ func TestDrill(t *testing.T) {
 		count = testtier.Pick(1, 60)
 	}
 	for seed := *drillFirst; seed < *drillFirst+count; seed++ {
-		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) { newDrill(t, uint64(seed)).run() })
+		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
+			d := newDrill(t, uint64(seed))
+			d.allFaults = true
+			d.run()
+		})
 	}
 }
 

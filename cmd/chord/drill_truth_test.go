@@ -53,7 +53,21 @@ func (d *drill) current(key int, value []byte) bool {
 	return write >= d.keys[key].acknowledged && bytes.Equal(value, drillValue(key, write))
 }
 
-// write overwrites n random keys, and returns how many writes were acknowledged.
+// deletion returns the number of the write that deletes a key, or 0 if none does.
+func (d *drill) deletion(key int) uint64 {
+	if !d.allFaults || key%3 != 0 {
+		return 0
+	}
+	return uint64(2 + key%2)
+}
+
+// mayBeDeleted reports whether a key's last acknowledged write, or a later attempt, is a delete.
+func (d *drill) mayBeDeleted(key int) bool {
+	write := d.deletion(key)
+	return write > 0 && d.keys[key].acknowledged <= write && write <= d.keys[key].attempted
+}
+
+// write overwrites or deletes n random keys, and returns how many writes were acknowledged.
 func (d *drill) write(n int) int {
 	members := d.members()
 	if len(members) == 0 {
@@ -69,7 +83,12 @@ func (d *drill) write(n int) int {
 		writes.Go(func() {
 			k := &d.keys[i]
 			k.attempted++
-			_, err := c.Put(ctx, drillKeyName(i), drillValue(i, k.attempted), node.LevelQuorum)
+			var err error
+			if k.attempted == d.deletion(i) {
+				_, err = c.Delete(ctx, drillKeyName(i), node.LevelQuorum)
+			} else {
+				_, err = c.Put(ctx, drillKeyName(i), drillValue(i, k.attempted), node.LevelQuorum)
+			}
 			if err == nil {
 				*k = drillKey{acknowledged: k.attempted, attempted: k.attempted}
 				done.Add(1)
@@ -96,7 +115,7 @@ func (d *drill) inspect(data string) (has [drillKeys]bool) {
 		r, _, err := records.GetAt(ring.BySlot.Of(drillKeyName(i)), drillKeyName(i))
 		if !errors.Is(err, node.ErrCorrupt) {
 			d.must(err)
-			has[i] = d.current(i, r.Value)
+			has[i] = d.current(i, r.Value) || r.Tombstone && d.mayBeDeleted(i)
 		}
 	}
 	d.must(records.Close())
@@ -170,6 +189,7 @@ func (d *drill) checkHealthy(members []*machine) {
 		case n >= replicas:
 			k.rolledBack = false
 		case k.exempt:
+		case d.mayBeDeleted(i): // a purge or a restore leaves no tombstone; checkService notices if the key is back
 		case k.rolledBack && n > 0 && time.Since(d.lastRollback) < 2*d.config(members[0]).RepairEvery: // unnoticed so far
 		case n > 0:
 			problem = fmt.Sprintf("have %d of %d replicas", n, replicas)
@@ -201,7 +221,7 @@ func (d *drill) checkService() {
 	defer c.Close()
 	for i, k := range d.keys {
 		r, err := c.Get(d.t.Context(), drillKeyName(i), node.LevelQuorum)
-		excused := k.destroyed || k.exempt
+		excused := k.destroyed || k.exempt || !r.Found && d.mayBeDeleted(i)
 		if err != nil || !excused && !d.current(i, r.Value) {
 			d.t.Fatalf("get %s: got write %.8x, %v, want write %d", drillKeyName(i), r.Value, err, k.acknowledged)
 		}

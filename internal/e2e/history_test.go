@@ -84,19 +84,11 @@ var linearizable = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// checkShared checks the registers, and returns how many those are. Where several processes may own one at a time (not
-// exact), they are those for which always the same process answered. The answer that a condition did not hold does not
-// tell who gave it, and is left out then.
-func (w *workload) checkShared(t *testing.T, exact bool) (checked int) {
+// checkShared checks the registers, and returns how many those are.
+func (w *workload) checkShared(t *testing.T) (checked int) {
 	t.Helper()
 	for i := range w.shared {
 		h := &w.shared[i]
-		if h.moved && !exact {
-			continue
-		}
-		if !exact {
-			h.steps = slices.DeleteFunc(h.steps, func(o porcupine.Operation) bool { return o.Input.(step).refused })
-		}
 		checked++
 		slices.SortStableFunc(h.steps, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 		steps := append(h.steps, porcupine.Operation{Input: step{kind: end}, Call: math.MaxInt64 - 1, Return: math.MaxInt64 - 1})

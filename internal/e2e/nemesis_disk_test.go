@@ -50,11 +50,7 @@ func spoilLog(e *engagement) {
 
 // spoilFiles changes a byte in every 64 KiB of some of a stopped process's files.
 func spoilFiles(e *engagement, d *chordd, pattern string) {
-	files, err := filepath.Glob(filepath.Join(d.data, "records", pattern))
-	if err != nil || len(files) == 0 {
-		e.Fatal("no files like", pattern, err)
-	}
-	for _, file := range files {
+	for _, file := range e.filesOf(d, pattern) {
 		content, err := os.ReadFile(file)
 		if err != nil {
 			e.Fatal(err)
@@ -69,28 +65,71 @@ func spoilFiles(e *engagement, d *chordd, pattern string) {
 	}
 }
 
-// twins starts a copy of a process, with its identity and its records, beside it.
+// twins starts a copy of a server beside it. The copy must exit, and must not start while the original is down either.
 func twins(e *engagement) {
 	d := e.any()
 	d.kill()
 	twin := newChordd(e.T, "twin of "+d.name, d.args...)
-	for _, d := range append(e.ring, twin) {
-		d.doubtful = true
-	}
 	if err := os.CopyFS(twin.data, os.DirFS(d.data)); err != nil {
 		e.Fatal(err)
 	}
 	e.back(d)
-	twin.start("--join", e.ring[e.rng.IntN(len(e.ring))].listen)
-	time.Sleep(5 * time.Second)
-	e.Logf("the twin runs: %v; %s runs: %v; end of the twin's log:\n%s", twin.running(), d.name, d.running(), lastLine(twin.tail(2<<10)))
-	twin.kill()
-	if !d.running() {
-		e.back(d)
+	wantRejected := func() {
+		twin.start("--join", e.any().listen)
+		if code := twin.wait(20 * time.Second); code == 0 || !strings.Contains(twin.tail(2<<10), node.ErrTaken.Error()) {
+			e.Errorf("the copy has exited with code %d:\n%s", code, twin.tail(2<<10))
+		}
 	}
+	wantRejected()
+	d.kill()
+	wantRejected()
+	e.back(d)
 }
 
-func lastLine(log string) string {
-	lines := strings.Split(strings.TrimSpace(log), "\n")
-	return lines[len(lines)-1]
+// deleteLogs deletes the logs of all running servers, and kills the servers once they have noticed.
+func deleteLogs(e *engagement) {
+	e.work.fill(e.T, 1000)
+	e.withoutClients(func() { // a server that fills its log replaces it without noticing
+		for _, d := range e.ring {
+			for _, log := range e.filesOf(d, "*.log") {
+				if err := os.Remove(log); err != nil {
+					e.Fatal(err)
+				}
+			}
+		}
+		for _, d := range e.ring {
+			eventually(e.T, time.Minute, "has replaced its logs", func() error {
+				if !strings.Contains(d.tail(64<<10), "their writes were saved from memory") {
+					return errors.New(d.name + " has not noticed")
+				}
+				return nil
+			})
+		}
+	})
+	killAll(e)
+}
+
+// deleteDirectory deletes the data directory of a running server, which must exit. An empty server replaces it.
+func deleteDirectory(e *engagement) {
+	d := e.any()
+	eventually(e.T, 20*time.Second, "deleted", func() error { return os.RemoveAll(d.data) }) // the server may add a file meanwhile
+	if code := d.wait(time.Minute); code == 0 {
+		e.Errorf("%s has exited with code 0 without its data directory", d.name)
+	}
+	e.back(d)
+}
+
+func (e *engagement) withoutClients(f func()) {
+	e.work.quiet.Lock()
+	defer e.work.quiet.Unlock()
+	f()
+}
+
+// filesOf returns the paths of some files of a server's store, oldest first.
+func (e *engagement) filesOf(d *chordd, pattern string) []string {
+	files, err := filepath.Glob(filepath.Join(d.data, "records", pattern))
+	if err != nil || len(files) == 0 {
+		e.Fatal("no files like", pattern, err)
+	}
+	return files
 }

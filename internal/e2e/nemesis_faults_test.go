@@ -32,6 +32,7 @@ var faults = []nemesis{
 	{name: "failed syncs", strike: func(e *engagement) { failing(e, "sync", 20) }},
 	{name: "failed writes", strike: func(e *engagement) { failing(e, "write", 50) }},
 	{name: "failed reads", strike: failedReads},
+	{name: "bad sectors", strike: badSectors},
 	{name: "crash at a step of a hand-over", args: []string{"--leave-on-stop"}, strike: crashAtSteps},
 }
 
@@ -126,6 +127,25 @@ func failedReads(e *engagement) {
 			e.back(d)
 		}
 	}
+}
+
+// badSectors makes a part of a server's largest table unreadable for good. The server must repair it.
+func badSectors(e *engagement) {
+	e.work.fill(e.T, 3000)
+	d := e.any()
+	d.kill() // what is in the log is in a table after the next start
+	e.back(d)
+	e.end(d)
+	var largest os.FileInfo
+	for _, table := range e.filesOf(d, "*.sst") {
+		if info, err := os.Stat(table); err == nil && (largest == nil || info.Size() > largest.Size()) {
+			largest = info
+		}
+	}
+	// The records are in the middle, between the store's metadata and the table's index.
+	d.suffer(fmt.Sprint("sectors ", largest.Name(), " ", largest.Size()/2+e.rng.Int64N(largest.Size()/4)))
+	d.start(e.join(d)...)
+	e.awaitRefilled(d, func() {})
 }
 
 // crashAtSteps has a process die at some step of handing its records over, one that is new while it gets its share, and

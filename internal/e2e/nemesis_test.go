@@ -21,9 +21,6 @@ var nemesisRuns = flag.Int("nemesis.runs", 1, "number of runs of each nemesis, w
 type nemesis struct {
 	name string
 	args []string // of the processes
-	// twins says that two processes run on one directory and its copy: what one has promised, the other does not know.
-	// Then increments can be lost to each other, and registers that move need not be linearizable.
-	twins bool
 	// strike does harm, and makes it good again.
 	strike func(e *engagement)
 }
@@ -53,7 +50,9 @@ var nemeses = []nemesis{
 	{name: "flip bits during a restart", strike: flipDuringRestart},
 	{name: "flip bits during a rebuild", strike: flipDuringRebuild},
 	{name: "spoil a log", strike: spoilLog},
-	{name: "two processes with one identity", twins: true, strike: twins},
+	{name: "two processes with one identity", strike: twins},
+	{name: "delete the logs", strike: deleteLogs},
+	{name: "delete a directory", strike: deleteDirectory},
 	{
 		name: "sleep through a delete", args: []string{"--tombstone-grace", "2s", "--grace", "2s"},
 		strike: sleepThroughDelete,
@@ -90,7 +89,7 @@ func (n *nemesis) engage(t *testing.T, seed uint64, ring []*chordd, work *worklo
 	waitReady(t, e.ring...)
 	waitSettled(t, e.ring...)
 	more(t, work, enoughAfter, "work after the fault")
-	work.end(t, !n.twins)
+	work.end(t)
 }
 
 // more waits until so many more operations have succeeded.

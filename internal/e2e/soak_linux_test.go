@@ -167,11 +167,11 @@ func (s *soak) conclude(chores []*chore) {
 		}
 	}
 	t.Logf("%d operations succeeded, %d failed, %d reads were stale", s.work.done.Load(), s.work.failed.Load(), s.work.stale.Load())
-	eventually(t, 30*time.Second, "as it was acknowledged", func() error { return s.work.checkOwn(t.Context(), true) })
-	if err := s.work.checkCounters(t.Context(), true); err != nil {
+	eventually(t, 30*time.Second, "as it was acknowledged", func() error { return s.work.checkOwn(t.Context()) })
+	if err := s.work.checkCounters(t.Context()); err != nil {
 		t.Error(err)
 	}
-	t.Logf("%d registers checked", s.work.checkShared(t, true))
+	t.Logf("%d registers checked", s.work.checkShared(t))
 	for d, f := range figuresOf(t, s.ring) {
 		for _, wrong := range []string{"chord_rpc_panics_total", "chord_violations_total", "chord_store_tree_errors_total", "chord_store_corrupt_reads_total"} {
 			if n, ok := f[wrong]; !ok || n != 0 {

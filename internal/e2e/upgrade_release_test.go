@@ -121,6 +121,6 @@ func startUpgradeLoad(t *testing.T, ring []*chordd) (replace func(d *chordd, pro
 		t.Helper()
 		lists.end(t)
 		load.stop()
-		work.end(t, true)
+		work.end(t)
 	}
 }

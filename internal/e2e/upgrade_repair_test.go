@@ -80,7 +80,7 @@ func testRepairsWith(t *testing.T, commit string, format int) {
 			}
 		})
 	}
-	work.end(t, true)
+	work.end(t)
 	for _, d := range ring {
 		for line := range strings.Lines(d.printed()) {
 			if strings.Contains(line, "corrupt") || strings.Contains(line, "did not match") {

@@ -66,7 +66,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 				lists.end(t)
 			}
 			load.stop()
-			work.end(t, true)
+			work.end(t)
 		})
 	}
 }

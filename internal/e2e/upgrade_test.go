@@ -133,7 +133,7 @@ func upgradeAndBack(t *testing.T, was string, collections bool) {
 	if collections {
 		lists.end(t)
 	}
-	work.end(t, true)
+	work.end(t)
 }
 
 // dataFormat returns the format of a server's data directory.

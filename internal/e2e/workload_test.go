@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -65,11 +64,7 @@ type register struct {
 	last    string   // that was acknowledged; empty: none, or a delete
 	written bool     // something was acknowledged
 	unknown []string // writes that may take effect at any time; a delete is empty
-	slow    []string // that were acknowledged, after they had been sent again
 }
-
-// slowWrite is how long a write takes at least that was sent again because nobody answered.
-const slowWrite = time.Second
 
 // allows reports whether the key may have a value, empty for none.
 func (r *register) allows(value string) bool {
@@ -137,19 +132,18 @@ func startWorkload(t *testing.T, seed uint64, servers []*chordd, dial func(i int
 	return w
 }
 
-// end stops the clients, and checks all that they were told. exact: never did two processes take themselves for the
-// owner of a key at a time.
-func (w *workload) end(t *testing.T, exact bool) {
+// end stops the clients, and checks all that they were told.
+func (w *workload) end(t *testing.T) {
 	t.Helper()
 	w.stop()
 	ended := time.Now()
 	t.Logf("%d operations succeeded, %d failed, %d reads were stale", w.done.Load(), w.failed.Load(), w.stale.Load())
-	eventually(t, 30*time.Second, "as it was acknowledged", func() error { return w.checkOwn(t.Context(), exact) })
-	if err := w.checkCounters(t.Context(), exact); err != nil {
+	eventually(t, 30*time.Second, "as it was acknowledged", func() error { return w.checkOwn(t.Context()) })
+	if err := w.checkCounters(t.Context()); err != nil {
 		t.Error(err)
 	}
 	eventually(t, 20*time.Second, "everything can be written", func() error { return w.checkWritable(t.Context()) })
-	t.Logf("%d registers checked", w.checkShared(t, exact))
+	t.Logf("%d registers checked", w.checkShared(t))
 	time.Sleep(time.Until(ended.Add(judged))) // see chordd.wantRightAnswers
 }
 
@@ -223,7 +217,7 @@ func (c *worker) own(i int) {
 		return
 	}
 	var err error
-	value, began := "", time.Now()
+	value := ""
 	if n < 4 {
 		_, err = c.client.Delete(ctx, key, node.LevelQuorum)
 	} else {
@@ -233,9 +227,6 @@ func (c *worker) own(i int) {
 	switch c.w.judge(err) {
 	case done:
 		r.last, r.written = value, true
-		if time.Since(began) >= slowWrite {
-			r.slow = append(r.slow, value)
-		}
 	case unknown:
 		r.unknown = append(r.unknown, value)
 	}
@@ -363,16 +354,14 @@ func (w *workload) each(do func(c *worker, key string) error) error {
 	return errors.Join(errs...)
 }
 
-// checkOwn reads every key that only one client writes. Unless no two processes took themselves for its owner at a time
-// (exact), it may have the value of a write that was sent again: the process that had it first may have been stopped or
-// cut off, and have carried it out when it went on (docs/guarantees.md, What is not guaranteed).
-func (w *workload) checkOwn(ctx context.Context, exact bool) error {
+// checkOwn reads every key that only one client writes.
+func (w *workload) checkOwn(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.clients {
 		for i := range c.keys {
 			r, key := &c.keys[i], w.ownKey(c.number, i)
 			got, err := c.client.Get(ctx, key, node.LevelQuorum)
-			if err == nil && !r.allows(string(got.Value)) && (exact || !slices.Contains(r.slow, string(got.Value))) {
+			if err == nil && !r.allows(string(got.Value)) {
 				err = fmt.Errorf("is %q, the last write that was acknowledged is %q, others of unknown outcome %q", got.Value, r.last, r.unknown)
 			}
 			if err != nil && len(errs) < 5 {
@@ -389,9 +378,8 @@ func (w *workload) checkOwn(ctx context.Context, exact bool) error {
 	}))...)
 }
 
-// checkCounters reads the counters. Where several processes may have owned one at a time, acknowledged increments can
-// be lost to each other: exact says that they cannot.
-func (w *workload) checkCounters(ctx context.Context, exact bool) error {
+// checkCounters reads the counters.
+func (w *workload) checkCounters(ctx context.Context) error {
 	var errs []error
 	for i := range w.counters {
 		k := &w.counters[i]
@@ -401,11 +389,11 @@ func (w *workload) checkCounters(ctx context.Context, exact bool) error {
 			continue
 		}
 		n, err := strconv.ParseInt(string(bytes.TrimSpace(got.Value)), 10, 64)
-		if err != nil && k.acked > 0 || n > k.acked+k.unknown || exact && n < k.acked {
+		if err != nil && k.acked > 0 || n > k.acked+k.unknown || n < k.acked {
 			errs = append(errs, fmt.Errorf("counter %d is %q after %d acknowledged increments and %d of unknown outcome", i, got.Value, k.acked, k.unknown))
 		}
 		for number, times := range k.numbers {
-			if times > 1 && exact {
+			if times > 1 {
 				errs = append(errs, fmt.Errorf("%d increments of counter %d were number %d", times, i, number))
 			}
 		}

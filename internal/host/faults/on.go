@@ -5,6 +5,7 @@ package faults
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -21,6 +22,7 @@ import (
 //	clock 1h           how far ahead the clock is
 //	slow 200ms         how much longer a sync takes
 //	sync 10            every tenth sync fails; likewise write, read
+//	sectors 7.sst 900  reads of that file fail if they begin within 16 KiB after that offset
 //	crash 10           the process dies at the tenth crash point
 //	without ack-early  a safeguard is missing; this takes the tag mutants, too
 const faultsVariable = "FAULTS_OF_CHORDD"
@@ -29,6 +31,17 @@ type faults struct {
 	clock, slow       atomic.Int64 // time.Duration
 	sync, write, read everyNth
 	crash             everyNth
+	sectors           atomic.Pointer[badSectors]
+}
+
+// badSectors is the start of an unreadable part of a file.
+type badSectors struct {
+	file string
+	from int64
+}
+
+func (b *badSectors) hit(op errorfs.Op) bool {
+	return b != nil && filepath.Base(op.Path) == b.file && b.from <= op.Offset && op.Offset < b.from+16<<10
 }
 
 // everyNth fails at every n-th call; at none if n is 0.
@@ -64,6 +77,9 @@ func (f *faults) load(path string) {
 		said[what] = how
 	}
 	setMutant(said["without"])
+	var bad badSectors
+	_, _ = fmt.Sscan(said["sectors"], &bad.file, &bad.from) // without that line, no file matches
+	f.sectors.Store(&bad)
 	for what, to := range map[string]*atomic.Int64{"clock": &f.clock, "slow": &f.slow, "sync": &f.sync.n, "write": &f.write.n, "read": &f.read.n, "crash": &f.crash.n} {
 		n := int64(0)
 		if d, err := time.ParseDuration(said[what]); err == nil {
@@ -93,6 +109,9 @@ func Disk() vfs.FS {
 		case errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpRename, errorfs.OpReuseForWrite:
 			return present.write.err()
 		case errorfs.OpFileRead, errorfs.OpFileReadAt:
+			if present.sectors.Load().hit(op) {
+				return syscall.EIO
+			}
 			return present.read.err()
 		}
 		return nil
