@@ -115,7 +115,7 @@ row_idle() {
   done
 }
 
-# kvrocks_servers starts a primary and two replicas.
+# kvrocks_servers [CACHE] starts a primary and two replicas, each with a cache of that many MiB.
 kvrocks_servers() {
   reserve kvrocks 1
   local first=${ports[kvrocks]} p
@@ -123,6 +123,7 @@ kvrocks_servers() {
     mkdir -p "$dir/data/$p"
     {
       printf '%s\n' 'bind 127.0.0.1' "port $p" "dir $dir/data/$p" "workers $(getconf _NPROCESSORS_ONLN)"
+      if [ -n "${1-}" ]; then echo "rocksdb.block_cache_size $1"; fi
       if [ "$p" -gt "$first" ]; then echo "slaveof 127.0.0.1 $first"; fi
     } >"$dir/data/$p.conf"
     serve "$p" kvrocks -c "$dir/data/$p.conf"
@@ -130,20 +131,71 @@ kvrocks_servers() {
   side_pids[kvrocks]=${pids[*]: -3}
 }
 
-row_data() {
-  local side
-  for side in $builds; do
-    found "$side" "$side" "$@"
-    include "$side" $any_port
-  done
-  if baseline kvrocks; then
-    kvrocks_servers
-    processes=1 include kvrocks 0
-  fi
-  compare -costs -keys "${given_keys:-2000000}" -prime 4s get get16
+# disk_sides sets $sides to the builds, and to Kvrocks if it is installed.
+disk_sides() {
+  sides=$builds
+  if baseline kvrocks; then sides+=' kvrocks'; fi
 }
 
-row_data96() { row_data --cache-bytes 96MiB; }
+# start_on_disk SIDE [CACHE] starts one of those sides. Each server has a cache of that many MiB, or its default.
+start_on_disk() {
+  if [ "$1" = kvrocks ]; then kvrocks_servers "${2-}"; else found "$1" "$1" ${2:+--cache-bytes "${2}MiB"}; fi
+}
+
+# include_on_disk SIDE adds such a side to the next comparison. The clients of Kvrocks use only its primary.
+include_on_disk() {
+  if [ "$1" = kvrocks ]; then processes=1 include "$1" 0; else include "$1" $any_port; fi
+}
+
+# compare_on_disk CACHE WORKLOAD... compares all those sides.
+compare_on_disk() {
+  local side sides
+  disk_sides
+  for side in $sides; do
+    start_on_disk "$side" "$1"
+    include_on_disk "$side"
+  done
+  compare -costs -keys "${given_keys:-2000000}" -prime 4s "${@:2}"
+}
+
+row_data() { compare_on_disk '' get get16; }
+
+row_data96() { compare_on_disk 96 get get16; }
+
+row_overwrite() { compare_on_disk 96 set set16; }
+
+# The sides cannot take turns, because each measurement must begin right after a start.
+row_restart() {
+  local keys=${given_keys:-2000000} duration=${duration:-60} rounds=1 cache=1024 side sides workload
+  disk_sides
+  for side in $sides; do
+    restart
+    start_on_disk "$side" $cache
+    include_on_disk "$side"
+    generate -keys "$keys" load
+    for workload in get16 set16; do
+      kill -9 "${pids[@]}"
+      wait "${pids[@]}" 2>/dev/null || true
+      pids=() free_port=$port # the same ports select the same directories
+      start_on_disk "$side" $cache
+      include_on_disk "$side"
+      generate -cold -costs -keys "$keys" "$workload"
+      cat "$dir/out"
+    done
+  done
+}
+
+row_listing() {
+  local keys=${given_keys:-150000} side sides
+  disk_sides
+  for side in $sides; do
+    start_on_disk "$side" 96
+    include_on_disk "$side"
+  done
+  generate -rounds 1 -keys "$keys" load
+  for side in $sides; do include_on_disk "$side"; done
+  compare -costs -keys "$keys" keys scan
+}
 
 row_load() {
   local large=${given_keys:-3000000} side keys rate small_rates large_rate

@@ -25,7 +25,7 @@
 # --tls also compares an encrypted ring with the plaintext one, for the Go client. memcaslap and the echo report no p99.
 #
 # --scale measures more servers, more data or more clients. docs/internals/benchmarks.md describes its rows:
-#   servers idle data data96 load pipelines fanout clients footprint single transactions
+#   servers idle data data96 overwrite restart listing load pipelines fanout clients footprint single transactions
 # Each row has its own number of keys and length of a turn, and --settle defaults to 10.
 #
 # Options for all modes:
@@ -80,7 +80,7 @@ if [ -n "$scale" ]; then
   [ -z "$rows$workloads$stores$servers$clients$value_bytes$at_owner$tls" ] ||
     refuse "--scale cannot be combined with --rows, --workloads or their options"
   for row in $scale; do
-    [[ $row =~ ^(servers|idle|data|data96|load|pipelines|fanout|clients|footprint|single|transactions)$ ]] || refuse "no such row: $row"
+    [[ $row =~ ^(servers|idle|data|data96|overwrite|restart|listing|load|pipelines|fanout|clients|footprint|single|transactions)$ ]] || refuse "no such row: $row"
   done
   : "${rounds:=5}" "${settle:=10}"
 elif [ -n "$workloads" ]; then

@@ -20,6 +20,7 @@ type comparison struct {
 	clients, rounds, keys   int
 	valueBytes              int
 	duration, warmup, prime time.Duration
+	cold                    bool
 }
 
 func main() {
@@ -31,6 +32,7 @@ func main() {
 	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")
 	flag.DurationVar(&c.warmup, "warmup", 0, "minimum time before the first measurement")
 	flag.DurationVar(&c.prime, "prime", 0, "length of each workload's run before the measurements (default a fifth of -duration)")
+	flag.BoolVar(&c.cold, "cold", false, "use the data that the systems already have, and do not run the workloads before the measurements")
 	costs := flag.Bool("costs", false, "also report the CPU time of all servers and the messages between them; needs Linux and ss")
 	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of the workloads that use many")
 	flag.IntVar(&c.valueBytes, "value-bytes", 100, "size of a value")
@@ -165,6 +167,9 @@ func (c *comparison) others(except int) *system {
 
 // prepare writes the datasets, and runs each workload briefly to fill caches and open connections between servers.
 func (c *comparison) prepare() error {
+	if c.cold {
+		return nil
+	}
 	for _, s := range c.systems {
 		written := map[*dataset]bool{nil: true}
 		for i, w := range c.workloads {

@@ -73,3 +73,12 @@ func TestReportCosts(t *testing.T) {
 		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }
+
+func TestScanContinuesAfterAnEmptyPage(t *testing.T) {
+	page := func(cursor string, keys int) string {
+		return fmt.Sprintf("*2\r\n%s*%d\r\n%s", bulkString(cursor), keys, strings.Repeat(bulkString("k"), keys))
+	}
+	if n, err := listWithScan(replying(page("7", 2) + page("9", 0) + page("0", 1))); n != 3 || err != nil {
+		t.Errorf("got %d keys, %v; want 3", n, err)
+	}
+}

@@ -118,6 +118,8 @@ func allWorkloads(keys, valueBytes int) []workload {
 			return command{"HSET", c.pick("h", keys), "f", "v"}
 		})},
 		{name: "load", byName: true, trial: func(s *system, _ int, _ time.Duration) (sample, error) { return s.load(plain, keys) }},
+		{name: "keys", byName: true, trial: listing(listWithKeys, keys)},
+		{name: "scan", byName: true, trial: listing(listWithScan, keys)},
 		{name: "fanout", byName: true, trial: (*system).fanOut},
 		{name: "crowd", byName: true, trial: (*system).crowd},
 	}
