@@ -31,18 +31,19 @@ const fakeLatency = 100 * time.Microsecond
 type fakeRing struct {
 	t testing.TB
 
-	mu        sync.Mutex
-	members   []*fakeProcess // by identifier, the dead ones too until heal
-	replicas  int
-	ahead     int                             // so many places behind its owner by the ring each key is kept
-	epoch     uint64                          // of titles
-	protocol  uint32                          // that all speak; 0: the newest
-	writes    map[node.RequestID]node.Version // the answers already given
-	unmarked  bool                            // listings do not mark tombstones, as in earlier releases
-	timeAhead time.Duration                   // of the ring's time that Hello reports; 0: it reports none
-	clock     uint64
-	applied   map[string]int // writes that took effect, by key
-	forwards  int            // operations that a process handed to another
+	mu         sync.Mutex
+	members    []*fakeProcess // by identifier, the dead ones too until heal
+	replicas   int
+	ahead      int                             // so many places behind its owner by the ring each key is kept
+	epoch      uint64                          // of titles
+	protocol   uint32                          // that all speak; 0: the newest
+	writes     map[node.RequestID]node.Version // the answers already given
+	readQuorum uint32                          // 0: a majority
+	unmarked   bool                            // listings do not mark tombstones, as in earlier releases
+	timeAhead  time.Duration                   // of the ring's time that Hello reports; 0: it reports none
+	clock      uint64
+	applied    map[string]int // writes that took effect, by key
+	forwards   int            // operations that a process handed to another
 }
 
 // fakeProcess is a process of one node.
@@ -63,8 +64,9 @@ type fakeProcess struct {
 	disturb      func(op fakeOp) misbehavior // nil: none
 	electing     bool                        // it rejects the operations that do not wait for the election
 	received     []fakeOp
-	asked        int // Neighbors calls
-	lists        int // List calls
+	asked        int  // Neighbors calls
+	lists        int  // List calls
+	votes        bool // it votes for all that it lists; otherwise it sends no votes, as in earlier releases
 	onList       func(calls int)
 	unsure       bool                                                                                        // it does not know whether the change of a group is over
 	watch        func(m *chordv1.WatchRequest, stream grpc.ServerStreamingServer[chordv1.GetResponse]) error // nil: nobody may
@@ -346,7 +348,11 @@ func opOf(call *chordv1.OpCall) fakeOp {
 		copy(op.Request[:], m.Delete.Request)
 		return op
 	}
-	return fakeOp{node.Op{Kind: node.OpGet, Key: call.GetGet().GetKey(), Bare: call.GetGet().GetBare()}, call.GetGet().GetDirect()}
+	op := fakeOp{node.Op{Kind: node.OpGet, Key: call.GetGet().GetKey(), Bare: call.GetGet().GetBare()}, call.GetGet().GetDirect()}
+	if call.GetGet().GetLevel() == chordv1.Level_LEVEL_ONE {
+		op.Level = node.LevelOne
+	}
+	return op
 }
 
 func itemError(code codes.Code, reason string) *chordv1.OpReply {
@@ -388,7 +394,7 @@ func (p *fakeProcess) Hello(context.Context, *chordv1.HelloRequest) (*chordv1.He
 	}
 	return &chordv1.HelloResponse{
 		Protocol: cmp.Or(p.ring.protocol, 3), Self: &chordv1.Process{Id: bytes.Repeat([]byte{p.self.ID[0]}, 16), Vnodes: 1, Addr: p.self.Addr}, Member: true,
-		Replicas: uint32(p.ring.replicas), WriteQuorum: 2, ReadQuorum: 2, MaxKeyBytes: 1 << 10, MaxValueBytes: 1 << 20,
+		Replicas: uint32(p.ring.replicas), WriteQuorum: 2, ReadQuorum: max(2, p.ring.readQuorum), MaxKeyBytes: 1 << 10, MaxValueBytes: 1 << 20,
 		Nodes: refMessages([]ring.Ref{p.self}), RingTimeMs: now,
 	}, nil
 }
@@ -452,8 +458,12 @@ func (p *fakeProcess) List(_ context.Context, m *chordv1.ListRequest) (*chordv1.
 			tombstones = append(tombstones, p.data[string(e.Key)].Tombstone)
 		}
 	}
+	var votes []bool
+	if m.Votes && p.votes {
+		votes = slices.Repeat([]bool{true}, len(entries))
+	}
 	promise, owned := p.promise(arc)
-	return &chordv1.ListResponse{Entries: entries, Tombstones: tombstones, Omitted: omitted, Deed: promise, Owned: owned}, nil
+	return &chordv1.ListResponse{Votes: votes, Entries: entries, Tombstones: tombstones, Omitted: omitted, Deed: promise, Owned: owned}, nil
 }
 
 // promise returns by which title the process keeps the beginning of an arc.

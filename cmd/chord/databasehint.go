@@ -53,7 +53,7 @@ func (a *app) noteSingleShardKeys(ctx context.Context, c client) {
 		return
 	}
 	filter := census.Filter{Databases: census.Database(db)}
-	opts := rpc.ScanOptions{Level: a.globals.level, Bare: true, Only: filter.Selects}
+	opts := rpc.ScanOptions{Level: a.globals.level, KeysOnly: true, Only: filter.Selects}
 	err := c.Scan(census.WithFilter(ctx, filter), ring.FullArc(), node.Cursor{}, opts, func(node.Record) error { return errEnoughKeys })
 	if errors.Is(err, errEnoughKeys) {
 		a.Note("Database %d of the --resp-single port has keys. List them with --db %d.", a.globals.db, db)

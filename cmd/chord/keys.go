@@ -97,7 +97,7 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		return err
 	}
 	defer c.Close()
-	opts := rpc.ScanOptions{Level: a.globals.level, Bare: !l.long, Only: func(key []byte) bool {
+	opts := rpc.ScanOptions{Level: a.globals.level, KeysOnly: !l.long, Only: func(key []byte) bool {
 		return bytes.HasPrefix(key, l.prefix) && a.listed(key)
 	}}
 	filter := census.Filter{Databases: census.Database(a.globals.db), Prefix: l.prefix}

@@ -79,8 +79,9 @@ func (k *Keys) ClearRangesAcked(ctx context.Context, arcs []ring.Arc, match func
 		batch = nil
 		return nil
 	}
+	opts := rpc.ScanOptions{Level: levelWithoutReads, Only: collect, Passed: remove}
 	for _, arc := range arcs {
-		err := k.Scan(ctx, arc, node.Cursor{}, rpc.ScanOptions{Only: collect, Passed: remove}, func(node.Record) error { return nil })
+		err := k.Scan(ctx, arc, node.Cursor{}, opts, func(node.Record) error { return nil })
 		if err != nil {
 			return err
 		}

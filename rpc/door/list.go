@@ -9,6 +9,10 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
+// levelWithoutReads is the level of a scan that reads no key. Its listings still come from a quorum, but the
+// replicas are spared the work of proving which versions are current.
+const levelWithoutReads = node.LevelOne
+
 // errListed ends the scan of List.
 var errListed = errors.New("enough keys have been listed")
 
@@ -19,6 +23,7 @@ var errListed = errors.New("enough keys have been listed")
 func (k *Keys) List(ctx context.Context, arc ring.Arc, visit func(key []byte) bool) error {
 	more := true
 	opts := rpc.ScanOptions{
+		Level: levelWithoutReads,
 		Only: func(key []byte) bool {
 			more = more && visit(key)
 			return false

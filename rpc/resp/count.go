@@ -34,12 +34,12 @@ func (d *Door) count(ctx context.Context, limit int, wanted func([]byte) bool) (
 func (d *Door) countOutside(ctx context.Context, skip []ring.Arc, limit int, wanted func([]byte) bool) (total tally, exact bool, err error) {
 	var seen atomic.Int64
 	var counters [parts]partCounter
-	err = eachPart(ctx, func(ctx context.Context, part int, whole ring.Arc) error {
+	err = d.eachPart(ctx, func(ctx context.Context, part int, whole ring.Arc) error {
 		c := &counters[part]
 		for _, arc := range without(whole, skip) {
 			for more := true; more; more = c.skipTag && arc.After != arc.Through {
 				c.skipTag = false
-				err := d.walk(ctx, arc, 0, wanted, func(r node.Record) error {
+				err := d.walkMetadata(ctx, arc, wanted, func(r node.Record) error {
 					if seen.Add(1) > int64(limit) && c.extrapolate(r.Place, limit/parts) {
 						return errEnough
 					}

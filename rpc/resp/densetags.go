@@ -69,13 +69,13 @@ func outliers(arcs []ring.Arc, counts []int64) (dense []ring.Arc) {
 func (d *Door) countDense(ctx context.Context, dense []ring.Arc, limit int, wanted func([]byte) bool, total *tally) error {
 	sample := max(limit/len(dense), minSample)
 	var counters [parts]partCounter
-	err := eachPart(ctx, func(ctx context.Context, part int, _ ring.Arc) error {
+	err := d.eachPart(ctx, func(ctx context.Context, part int, _ ring.Arc) error {
 		c := &counters[part]
 		for i := part; i < len(dense); i += parts {
 			for arc, more := dense[i], true; more; more = c.skipTag && arc.After != arc.Through {
 				c.skipTag = false
 				listed := 0
-				err := d.walk(ctx, arc, 0, func(key []byte) bool {
+				err := d.walkMetadata(ctx, arc, func(key []byte) bool {
 					listed++
 					return listed > sample+maxSkipped || wanted(key)
 				}, func(r node.Record) error {

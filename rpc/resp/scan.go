@@ -72,25 +72,30 @@ const (
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
-// walk passes the wanted live keys in a key range to fn, in ring order.
+// walk passes the wanted live keys in a key range to fn, in ring order. A record has only its key and position.
 func (d *Door) walk(ctx context.Context, arc ring.Arc, page int, wanted func([]byte) bool, fn func(node.Record) error) error {
-	err := d.keys.Scan(ctx, arc, node.Cursor{}, rpc.ScanOptions{Bare: true, Page: page, Only: wanted}, fn)
-	if errors.Is(err, errEnough) {
-		return nil
-	}
-	return err
+	return d.scan(ctx, arc, rpc.ScanOptions{KeysOnly: true, Page: page, Only: wanted}, fn)
+}
+
+// walkMetadata is like walk, but reads each key, so that a record lacks only its value.
+func (d *Door) walkMetadata(ctx context.Context, arc ring.Arc, wanted func([]byte) bool, fn func(node.Record) error) error {
+	return d.scan(ctx, arc, rpc.ScanOptions{Bare: true, Only: wanted}, fn)
 }
 
 // walkAll walks the whole ring. Calls of fn for the same part do not overlap.
 func (d *Door) walkAll(ctx context.Context, wanted func([]byte) bool, fn func(part int, r node.Record) error) error {
-	return eachPart(ctx, func(ctx context.Context, part int, arc ring.Arc) error {
+	return d.eachPart(ctx, func(ctx context.Context, part int, arc ring.Arc) error {
 		return d.walk(ctx, arc, 0, wanted, func(r node.Record) error { return fn(part, r) })
 	})
 }
 
 // eachPart calls fn for all parts of the ring concurrently, so that their round trips overlap. The first error cancels
 // the other calls.
-func eachPart(ctx context.Context, fn func(ctx context.Context, part int, arc ring.Arc) error) error {
+func (d *Door) eachPart(ctx context.Context, fn func(ctx context.Context, part int, arc ring.Arc) error) error {
+	if err := d.ringWalks.enter(ctx); err != nil {
+		return err
+	}
+	defer d.ringWalks.leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var walks sync.WaitGroup
@@ -195,7 +200,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 	defer cancel()
 	seen, read, size, listings, last := 0, 0, 0, 0, cursor
 	wanted := func(key []byte) bool { return s.mine(key) && like(key) }
-	opts := rpc.ScanOptions{Bare: true, Page: min(count+1, 512)}
+	opts := rpc.ScanOptions{Bare: true, KeysOnly: form == "", Page: min(count+1, 512)}
 	opts.Only = func(key []byte) bool {
 		seen++
 		return seen > max(minSeen, count) || wanted(key)
@@ -207,7 +212,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 		next = s.cursorAt(c.Place)
 		return errEnough
 	}
-	err = s.door.keys.Scan(ctx, s.rangeFrom(cursor), node.Cursor{}, opts, func(r node.Record) error {
+	err = s.door.scan(ctx, s.rangeFrom(cursor), opts, func(r node.Record) error {
 		at, ok := s.cursorAt(r.Place), wanted(r.Key)
 		if at != last && (read >= count || size >= maxNames/2 || !ok) {
 			next = at
@@ -221,9 +226,6 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
 	return append(names, s.probedPage(ctx, cursor, next, like, form)...), next, err
 }
 

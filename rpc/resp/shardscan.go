@@ -52,7 +52,7 @@ func (s *session) randomRange() ring.Arc {
 // of the key range that they occupy.
 func (d *Door) countShard(ctx context.Context, db, limit int) (n census.Size, err error) {
 	mine := func(key []byte) bool { return door.DatabaseOf(key) == db }
-	err = d.walk(ctx, door.DatabaseArc(db), 0, mine, func(r node.Record) error {
+	err = d.walkMetadata(ctx, door.DatabaseArc(db), mine, func(r node.Record) error {
 		if n.Keys == int64(limit) {
 			factor := (1 << cursorBits) / float64(program.ShardCursor(r.Place)+1)
 			n = census.Size{Keys: int64(math.Round(float64(n.Keys) * factor)), Expiring: int64(math.Round(float64(n.Expiring) * factor))}

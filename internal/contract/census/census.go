@@ -62,6 +62,19 @@ func FilterOf(ctx context.Context) Filter {
 	return filter
 }
 
+type votesKey struct{}
+
+// WithVotes returns a context for which a replica's listing sets kv.Entry.Vote, for the keys that a filter selects.
+func WithVotes(ctx context.Context, filter Filter) context.Context {
+	return context.WithValue(ctx, votesKey{}, filter)
+}
+
+// VotesOf returns the filter that WithVotes has set, and reports whether there is one.
+func VotesOf(ctx context.Context) (Filter, bool) {
+	filter, ok := ctx.Value(votesKey{}).(Filter)
+	return filter, ok
+}
+
 // Size is a number of keys, and the number of those that have a TTL.
 type Size struct{ Keys, Expiring int64 }
 

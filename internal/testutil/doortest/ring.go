@@ -21,6 +21,7 @@ import (
 type Process struct {
 	*rpc.Client // Scan, Watch, WatchPrefix
 	*Server
+	Here *rpc.Here // how the Client reaches the server
 
 	local *rpc.Local
 }
@@ -118,7 +119,7 @@ func start(
 	var err error
 	cfg := rpc.DefaultClientConfig(addr)
 	here.Do = p.Core.Do
-	cfg.Here = here
+	cfg.Here, p.Here = here, here
 	if p.Client, err = rpc.NewClient(cfg); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	if l.Deed.None() || !ring.Between(arc.After, l.Deed.Arc.Through, arc.Through) {
 		l.Deed.Arc.Through = arc.Through
 	}
-	if l.Entries, err = o.replica.List(ctx, arc, from, limit); err != nil {
+	if l.Entries, err = o.replica.ListWithVotes(ctx, &l.Deed, arc, from, limit); err != nil {
 		return kv.Listing{}, err
 	}
 	for i := range l.Entries {

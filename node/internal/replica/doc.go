@@ -48,7 +48,7 @@
 //	handle.go          the remaining RPC handlers
 //	call.go            RPCs to other replicas
 //	start.go           the forms of those RPCs that do not block
-//	nearread.go        votes in reads that bypass the owner
+//	nearread.go        votes in reads that bypass the owner, and listvotes.go those in listings
 //	state_promises.go  the table of promises
 //	state_inflight.go  the barrier between store accesses and new promises
 //

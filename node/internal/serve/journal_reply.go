@@ -15,9 +15,10 @@ import (
 // then, so the owner answers as soon as no linearizable read can miss it. A read at the owner waits for the journal
 // anyway. The readers that bypass the owner need the following:
 //
-//   - A scan lists the keys in the stores, and then reads each of them. It is harmless if a list has a key that the
-//     transaction has deleted or changed, but the list must not lack a key. The keys that the transaction creates, or
-//     keeps from expiring, therefore commit before the reply (mutant.ReplyBeforeCreated).
+//   - A scan lists the keys in the stores, and then reads each of them, unless the lists amount to a near read. It is
+//     harmless if a list has a key that the transaction has deleted or changed, but the list must not lack a key. The
+//     keys that the transaction creates, or keeps from expiring, therefore commit before the reply
+//     (mutant.ReplyBeforeCreated).
 //   - A replica does not vote in a near read while it has a journal of the key's tag. The reply waits until every
 //     replica has stored the journal's record, so every later vote comes after the keys have committed. A quorum would
 //     not be enough: a replica that lags could vote for the old value, and agree with one that votes after the

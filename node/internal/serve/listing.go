@@ -14,7 +14,8 @@ import (
 )
 
 // Scans, flushes and prefix watches get the names of keys from the replicas, and then read or delete each key at its
-// owner. A list may therefore contain keys that do not exist, but it must not lack a key that does.
+// owner. A list may therefore contain keys that do not exist, but it must not lack a key that does. A scan skips
+// the read only where the replicas have voted for a key (replica/listvotes.go), which they never do beside a journal.
 //
 // A transaction takes effect with its journal, so after a crash or a restore a key can exist in a journal alone. A
 // replica therefore lists the keys in its journals together with those in its store (mutant.JournalUnlisted). The

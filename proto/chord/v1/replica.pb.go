@@ -1327,6 +1327,7 @@ type ListRequest struct {
 	// request, the last entry may be any record. Servers of earlier releases ignore both fields.
 	Databases     uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
 	Prefix        []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Votes         bool   `protobuf:"varint,12,opt,name=votes,proto3" json:"votes,omitempty"` // asks for ListResponse.votes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1411,13 @@ func (x *ListRequest) GetPrefix() []byte {
 	return nil
 }
 
+func (x *ListRequest) GetVotes() bool {
+	if x != nil {
+		return x.Votes
+	}
+	return false
+}
+
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1470,9 +1478,12 @@ type ListResponse struct {
 	Deed  *Deed `protobuf:"bytes,2,opt,name=deed,proto3" json:"deed,omitempty"`
 	Owned bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
 	// For each entry, whether it is a tombstone. Servers of earlier releases leave this empty.
-	Tombstones    []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
-	Omitted       uint64 `protobuf:"fixed64,5,opt,name=omitted,proto3" json:"omitted,omitempty"` // for a sparse request, the sum of the hashes of the omitted tombstones
-	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse or filtered request: the range may continue, even if there are fewer entries than the limit
+	Tombstones []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
+	Omitted    uint64 `protobuf:"fixed64,5,opt,name=omitted,proto3" json:"omitted,omitempty"` // for a sparse request, the sum of the hashes of the omitted tombstones
+	More       bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse or filtered request: the range may continue, even if there are fewer entries than the limit
+	// For each entry, whether the replica votes for its version. If a read quorum does so under one ballot, the key exists
+	// with that version. The list is empty unless the request asks for it, and servers of earlier releases leave it empty.
+	Votes         []bool `protobuf:"varint,7,rep,packed,name=votes,proto3" json:"votes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1547,6 +1558,13 @@ func (x *ListResponse) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *ListResponse) GetVotes() []bool {
+	if x != nil {
+		return x.Votes
+	}
+	return nil
 }
 
 // ReplicaCall is one request to a replica. The request stores records, reads keys, or confirms that the caller still
@@ -1949,7 +1967,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xce\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xe4\x01\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
@@ -1959,10 +1977,11 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"shortPages\x12\x1c\n" +
 	"\tdatabases\x18\n" +
 	" \x01(\aR\tdatabases\x12\x16\n" +
-	"\x06prefix\x18\v \x01(\fR\x06prefix\"F\n" +
+	"\x06prefix\x18\v \x01(\fR\x06prefix\x12\x14\n" +
+	"\x05votes\x18\f \x01(\bR\x05votes\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
-	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xc1\x01\n" +
+	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xd7\x01\n" +
 	"\fListResponse\x12)\n" +
 	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\x12\"\n" +
 	"\x04deed\x18\x02 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12\x14\n" +
@@ -1971,7 +1990,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"tombstones\x18\x04 \x03(\bR\n" +
 	"tombstones\x12\x18\n" +
 	"\aomitted\x18\x05 \x01(\x06R\aomitted\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"\x99\x02\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\x12\x14\n" +
+	"\x05votes\x18\a \x03(\bR\x05votes\"\x99\x02\n" +
 	"\vReplicaCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12*\n" +
 	"\arecords\x18\x02 \x03(\v2\x10.chord.v1.RecordR\arecords\x12$\n" +

@@ -195,10 +195,10 @@ type keyPage struct {
 }
 
 // askList reads a page of the keys that a server stores in a key range, with the server's election state. If sparse is
-// true, the server may omit tombstones.
-func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse bool) (l keyPage, err error) {
+// true, the server may omit tombstones. If votes is true, it may set Entry.Vote.
+func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse, votes bool) (l keyPage, err error) {
 	err = c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
-		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
+		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse, Votes: votes}
 		filter := census.FilterOf(ctx)
 		request.Databases, request.Prefix = uint32(filter.Databases), filter.Prefix
 		var header metadata.MD
@@ -219,7 +219,13 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		if n := len(m.GetTombstones()); err == nil && n != 0 && n != len(l.Entries) {
 			err = wire.BadField("tombstones", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(l.Entries), n)
 		}
+		if n := len(m.GetVotes()); err == nil && n != 0 && n != len(l.Entries) {
+			err = wire.BadField("votes", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(l.Entries), n)
+		}
 		if err == nil {
+			for i, vote := range m.GetVotes() {
+				l.Entries[i].Vote = vote
+			}
 			for i, tombstone := range m.GetTombstones() {
 				l.Entries[i].Tombstone = tombstone
 			}

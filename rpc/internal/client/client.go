@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/chordkv/chord/internal/base/inflight"
 	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/node"
@@ -29,6 +31,9 @@ type Client struct {
 	budget  *retryBudget
 	clock   ringClock
 	writes  inflight.Window // of DoAll
+
+	scanReads   *semaphore.Weighted // see maxScanReads
+	laterRanges *semaphore.Weighted // see maxLaterRanges
 
 	refresher refresher
 
@@ -56,6 +61,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	c := &Client{
 		cfg: cfg, servers: servers, table: newArcTable(cfg.MaxArcs), budget: newRetryBudget(cfg, time.Now()),
+		scanReads: semaphore.NewWeighted(maxScanReads), laterRanges: semaphore.NewWeighted(maxLaterRanges),
 	}
 	c.refresher.wake, c.refresher.next = make(chan struct{}, 1), make(chan struct{})
 	c.ctx, c.cancel = context.WithCancel(context.Background())

@@ -11,7 +11,8 @@
 //     costs a retry but cannot cause a wrong result.
 //   - Every call names the client's ring, so a server of another ring rejects it. Only followReplacement changes the ring.
 //   - Scans and prefix watches learn of keys from enough replicas to see every write that a quorum has acknowledged.
-//     They then read each value with an ordinary get, because one replica's version may not be committed.
+//     They then read each value with an ordinary get, because one replica's version may not be committed. Only the
+//     votes of a read quorum in those lists can replace the quorum of that get.
 //
 // # Files
 //
@@ -26,7 +27,7 @@
 //   - many.go executes many operations at once, and largevalue.go labels the operations on parts of a large value.
 //   - lookup.go is Chord's iterative lookup. ring.go lists the virtual nodes, features.go asks all servers about a
 //     feature, and count.go counts records.
-//   - scan.go drives a scan, and scanlist.go lists keys on a quorum and merges the lists.
+//   - scan.go drives a scan, and scanlist.go lists keys on a quorum and merges the lists. scanread.go reads the keys.
 //   - watch.go watches a key, and prefix.go, prefixmembers.go and prefixmemory.go watch a prefix. watchconns.go holds
 //     their connections, and probe.go detects a server that hangs.
 //   - redis.go opens Redis connections. config.go has the settings, and random.go the random source.

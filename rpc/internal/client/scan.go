@@ -6,12 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
-	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -24,6 +21,7 @@ type ScanOptions struct {
 	Concurrency int                   // most values read concurrently and held in memory; default 64, or a page if Bare is set
 	Patience    time.Duration         // how long the scan may make no progress before it fails; default 30s
 	Bare        bool                  // omit the values
+	KeysOnly    bool                  // like Bare, but set only the key and its position in each record, which is much cheaper
 	Only        func(key []byte) bool // selects the keys to return; default all
 	Progress    func(done float64)    // called after each page with the completed fraction of the range, from 0 to 1
 
@@ -35,6 +33,7 @@ type ScanOptions struct {
 
 func (o ScanOptions) withDefaults() ScanOptions {
 	o.Page = min(cmp.Or(o.Page, 512), wire.MaxPage)
+	o.Bare = o.Bare || o.KeysOnly
 	if o.Bare { // there are no values to hold
 		o.Concurrency = cmp.Or(o.Concurrency, max(64, o.Page))
 	}
@@ -61,7 +60,8 @@ func (o ScanOptions) withDefaults() ScanOptions {
 // Scan lists the keys of each key range on a majority of the range's replicas, all under the same
 // ballot. Together, these lists contain every key whose write was acknowledged. Scan merges the lists and then reads
 // the values as Get does, except that the reads do not count as use in a bounded database. It does not read a key for
-// which all lists show the same tombstone.
+// which all lists show the same tombstone. If the lists prove which version of a key is current, one replica supplies the
+// value, and with KeysOnly the key is not read at all. All scans of a Client share a limit of 1,024 reads in flight.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {
@@ -78,7 +78,7 @@ func (c *Client) Scan(
 	if hello.Protocol < wire.BallotProtocol {
 		return s.failed(errlike.New(node.ErrInvalid, "%s runs an older version (%s); use a client of that version to list its keys", hello.Addr, hello.Version))
 	}
-	s.replicas = hello.Replicas
+	s.replicas, s.readQuorum = hello.Replicas, hello.ReadQuorum
 	if after.Key != nil {
 		id := s.placement.Of(after.Key)
 		if !arc.Contains(id) {
@@ -92,13 +92,14 @@ func (c *Client) Scan(
 
 // scan is the state of one Scan call.
 type scan struct {
-	c         *Client
-	arc       ring.Arc
-	opts      ScanOptions
-	fn        func(r node.Record) error
-	placement ring.Placement
-	replicas  int
-	start     time.Time
+	c          *Client
+	arc        ring.Arc
+	opts       ScanOptions
+	fn         func(r node.Record) error
+	placement  ring.Placement
+	replicas   int
+	readQuorum int
+	start      time.Time
 
 	sparse bool // the next request asks the replicas to omit tombstones
 	dense  int  // how many more requests must not be sparse
@@ -111,7 +112,7 @@ type scan struct {
 
 	first    ring.ID // pos at the start
 	seen     int     // keys listed so far
-	unwanted int     // keys of the last page that were neither deleted nor read
+	unwanted int     // keys of the last page that were neither deleted nor selected
 
 	listedAhead *rangeListing // the next page, if deliverPage has listed it
 }
@@ -236,89 +237,6 @@ func (s *scan) progress() float64 {
 		return 0
 	}
 	return ring.Arc{After: s.arc.After, Through: s.pos}.Share() / s.arc.Share()
-}
-
-// deliver reads the values of the keys concurrently, and passes them to the caller's function in order. It advances the
-// cursor after each key, so a retry repeats none.
-func (s *scan) deliver(ctx context.Context, keys []listed) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	defer cancel()
-	type answer struct {
-		node.Result
-		err     error
-		dropped bool // the value has exceeded maxHeld, and must be read again
-	}
-	var held atomic.Int64 // bytes that have been received but not delivered
-	get := func(key []byte) (node.Result, error) {
-		return s.c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: s.opts.Level, Bare: s.opts.Bare, Peek: true})
-	}
-	answers := make([]chan answer, len(keys)) // nil for a key that is not read
-	next, ahead := 0, 0                       // ahead counts the reads that have not been delivered
-	s.unwanted = 0
-	selected := false // Only has accepted the next key, and must not see it twice
-	// read starts on the next key, and reports false if the window is full.
-	read := func() bool {
-		i := next
-		if keys[i].deleted { // deleted keys must not use up the concurrency
-			next++
-			return true
-		}
-		selected = selected || s.opts.Only(keys[i].key) && !keyspace.KindOf(keys[i].key).Hidden()
-		if selected {
-			slot, ok := s.window.admit(ahead, s.opts.Bare)
-			if !ok {
-				return false
-			}
-			answers[i] = make(chan answer, 1)
-			tasks.Go(func() {
-				r, err := get(keys[i].key)
-				slot.Release(len(r.Value), err)
-				if held.Load() > maxHeld && err == nil {
-					answers[i] <- answer{dropped: true}
-					return
-				}
-				held.Add(int64(len(r.Value)))
-				answers[i] <- answer{Result: r, err: err}
-			})
-			ahead++
-		} else {
-			s.unwanted++
-		}
-		next, selected = next+1, false
-		return true
-	}
-	for i, k := range keys {
-		for room := true; room && ahead < s.opts.Concurrency && next < len(keys); {
-			room = read()
-		}
-		var a answer
-		if answers[i] != nil {
-			a = <-answers[i]
-			held.Add(-int64(len(a.Value)))
-			if a.dropped {
-				a.Result, a.err = get(k.key)
-			}
-			s.window.observe(len(a.Value), a.err)
-		}
-		if a.err != nil {
-			return a.err
-		}
-		if a.Found {
-			rec := node.Record{
-				Place: k.id, Key: k.key, Value: a.Value, Version: a.Version, Manifest: a.Manifest, Expires: a.Expires, Flags: a.Flags, Form: a.Form,
-			}
-			if err := s.fn(rec); err != nil {
-				return &scanStopped{err}
-			}
-		}
-		s.after, s.pos = k.key, k.id.Prev()
-		if answers[i] != nil {
-			ahead--
-		}
-	}
-	return nil
 }
 
 // permanent reports whether a retry would fail too.

@@ -33,7 +33,7 @@ func (s *scan) list(ctx context.Context, owner ring.View, piece ring.Arc, after 
 		}
 		asked = append(asked, addr)
 		tasks.Go(func() {
-			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: after}, s.page, s.sparse)
+			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: after}, s.page, s.sparse, s.usesVotes())
 			select {
 			case answers <- answer{l, err}:
 			case <-ctx.Done(): // the other replicas already form a quorum
@@ -100,9 +100,22 @@ type listed struct {
 	// deleted is true if a majority of the replicas has the same tombstone. A tombstone on fewer replicas proves nothing,
 	// because a failover can still discard it.
 	deleted bool
+	// current is true if a read quorum has voted for the same version under one ballot. The listings then amount to a
+	// linearizable read that has found the key; node/internal/replica/listvotes.go has the argument.
+	current bool
 
 	version    node.Version // in the first listing that has the key
 	tombstones int          // listings that have a tombstone with that version
+	votes      int          // listings that vote for that version
+}
+
+// usesVotes reports whether votes can make the scan's reads cheaper. The votes of a majority do not satisfy LevelAll.
+// A Bare scan keeps its quorum reads, so that the garbage collection of blocks acts on the latest metadata.
+func (s *scan) usesVotes() bool {
+	if s.opts.KeysOnly {
+		return s.opts.Level != node.LevelAll
+	}
+	return s.opts.Level == node.LevelQuorum && !s.opts.Bare
 }
 
 // merge returns the union of the listings, up to the point that all of them have reached. The result is complete if it
@@ -111,7 +124,8 @@ func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete 
 	through = pages[0].Deed.Arc.Through
 	union := make([]listed, 0, len(pages[0].Entries))
 	index := make(map[string]int, cap(union))
-	var horizon *listed // the earliest last key of a truncated page; beyond it, the union may lack keys
+	quorum := max(len(pages), min(s.readQuorum, len(pages[0].Deed.Group))) // a ring may require more than a majority
+	var horizon *listed                                                    // the earliest last key of a truncated page; beyond it, the union may lack keys
 	for _, page := range pages {
 		if end := page.Deed.Arc.Through; s.offset(end).Less(s.offset(through)) {
 			through = end
@@ -123,9 +137,14 @@ func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete 
 				index[string(e.Key)] = i
 				union = append(union, listed{id: s.placement.Of(e.Key), key: e.Key, version: e.Version})
 			}
-			if k := &union[i]; e.Tombstone && e.Version == k.version {
+			switch k := &union[i]; {
+			case e.Version != k.version:
+			case e.Tombstone:
 				k.tombstones++
 				k.deleted = k.tombstones == len(pages)
+			case e.Vote:
+				k.votes++
+				k.current = k.votes == quorum
 			}
 		}
 		if n := len(page.Entries); page.more {

@@ -15,6 +15,10 @@ import (
 // maxRangesAtOnce limits the key ranges in one page.
 const maxRangesAtOnce = 16
 
+// maxLaterRanges limits the key ranges that all scans of a Client are listing besides the first of their pages. Beyond
+// that, pages get shorter, so no scan waits for another.
+const maxLaterRanges = 64
+
 // rangeListing is the merged listing of a key range, or of the start of one.
 type rangeListing struct {
 	owner ring.View
@@ -54,10 +58,18 @@ func (s *scan) listRanges(ctx context.Context) (rangeListing, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ranges := s.planRanges()
-	later := make([]chan rangeListing, len(ranges)-1)
-	for i := range later {
-		later[i] = make(chan rangeListing, 1)
-		tasks.Go(func() { later[i] <- s.listRange(ctx, ranges[i+1], nil) })
+	var later []chan rangeListing
+	for _, next := range ranges[1:] {
+		admitted := s.c.laterRanges.TryAcquire(1)
+		if !admitted {
+			break
+		}
+		result := make(chan rangeListing, 1)
+		later = append(later, result)
+		tasks.Go(func() {
+			defer s.c.laterRanges.Release(1)
+			result <- s.listRange(ctx, next, nil)
+		})
 	}
 	page := s.listRange(ctx, ranges[0], s.after)
 	for _, result := range later {
