@@ -45,10 +45,11 @@ func (s *session) countAtOwners(ctx context.Context) (int64, error) {
 	if !contiguous || !s.visitor.Lists(s.db) { // the listing explains which permission is missing
 		return 0, census.ErrUncounted
 	}
-	if err := s.door.scans.enter(ctx); err != nil {
+	leave, err := s.door.scans.enter(ctx)
+	if err != nil {
 		return 0, err
 	}
-	defer s.door.scans.leave()
+	defer leave()
 	all, err := s.door.keys.Internal(contract.InModule{}).CountKeys(ctx, arcs, census.Database(s.db))
 	n := all[s.db].Keys
 	var probed []node.Op

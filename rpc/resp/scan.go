@@ -92,10 +92,11 @@ func (d *Door) walkAll(ctx context.Context, wanted func([]byte) bool, fn func(pa
 // eachPart calls fn for all parts of the ring concurrently, so that their round trips overlap. The first error cancels
 // the other calls.
 func (d *Door) eachPart(ctx context.Context, fn func(ctx context.Context, part int, arc ring.Arc) error) error {
-	if err := d.ringWalks.enter(ctx); err != nil {
+	leave, err := d.ringWalks.enter(ctx)
+	if err != nil {
 		return err
 	}
-	defer d.ringWalks.leave()
+	defer leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var walks sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -37,24 +38,29 @@ type scanQueue struct{ slots *semaphore.Weighted }
 func newScanQueue(slots int64) scanQueue { return scanQueue{semaphore.NewWeighted(slots)} }
 
 // enter waits for a slot. Unless it fails, the caller must call leave.
-func (q scanQueue) enter(ctx context.Context) error {
+//
+// The one client that has priority for memory needs no slot, because the scans in the slots may be waiting for it to
+// release that memory.
+func (q scanQueue) enter(ctx context.Context) (leave func(), err error) {
+	if quota.From(ctx).HasPriority() {
+		return func() {}, nil
+	}
 	waiting, cancel := context.WithTimeoutCause(ctx, maxScanWait, errScansBusy)
 	defer cancel()
 	if err := q.slots.Acquire(waiting, 1); err != nil {
-		return context.Cause(waiting)
+		return nil, context.Cause(waiting)
 	}
-	return nil
+	return func() { q.slots.Release(1) }, nil
 }
-
-func (q scanQueue) leave() { q.slots.Release(1) }
 
 // scan scans a key range when its turn has come. A callback can end the scan with errEnough.
 func (d *Door) scan(ctx context.Context, arc ring.Arc, opts rpc.ScanOptions, fn func(node.Record) error) error {
-	if err := d.scans.enter(ctx); err != nil {
+	leave, err := d.scans.enter(ctx)
+	if err != nil {
 		return err
 	}
-	defer d.scans.leave()
-	err := d.keys.Scan(ctx, arc, node.Cursor{}, opts, fn)
+	defer leave()
+	err = d.keys.Scan(ctx, arc, node.Cursor{}, opts, fn)
 	if errors.Is(err, errEnough) {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
@@ -63,7 +64,7 @@ func (r *crowdedRing) open(t *testing.T, db, keys, clients int) (crowd []talk) {
 	d := newDoor(t, r.Process, Config{Keys: door.NewKeys(struct{ door.Ring }{r}), AllowFlush: true})
 	records.Fill(t, db, keys)
 	for range clients {
-		c := d.talk(t)
+		c := d.direct(t) // admission would hide the limits of the scans
 		c.wantInReply(fmt.Sprint("select ", db), "+OK")
 		crowd = append(crowd, c)
 	}
@@ -136,5 +137,43 @@ func TestWalksWaitForHalfTheirTime(t *testing.T) {
 		}
 		clients.Wait()
 		crowd[1].wantInReply("keys *", "key:0")
+	})
+}
+
+// An earlier command of a pipeline or a transaction may hold the memory for which all running scans are waiting.
+func TestWalksDoNotDeadlockOverMemory(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := newDoor(t, doortest.New(t), Config{})
+		d.talk(t).wantInReply("set key v", "+OK")
+		pool := quota.NewPool(testBudget)
+		holding := func(bytes int) *quota.Account {
+			account := pool.NewAccount()
+			if err := quota.Acquire(account.Context(), bytes); err != nil {
+				t.Fatal(err)
+			}
+			return account
+		}
+		list := func(c talk, account *quota.Account) {
+			defer account.Settle(0)
+			var r door.Run
+			c.s.Serve(account.Context(), []byte("keys *\r\n"), &r)
+			if got, want := string(r.Out), "*1\r\n$3\r\nkey\r\n"; got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		first := holding(testBudget / 2)
+		quota.From(pool.NewAccount().Context()).Force(testBudget / 2)
+		var clients sync.WaitGroup
+		for range maxRingWalks {
+			c, account := d.direct(t), holding(quota.Allowance)
+			clients.Go(func() { list(c, account) })
+		}
+		time.Sleep(time.Second)
+		free := d.ringWalks.slots.TryAcquire(1)
+		if free {
+			t.Error("a slot is free, want all taken by scans that wait for memory")
+		}
+		list(d.direct(t), first)
+		clients.Wait()
 	})
 }

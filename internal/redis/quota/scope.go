@@ -57,6 +57,18 @@ func (s *Scope) Contended() bool {
 	return len(p.queue) > 0
 }
 
+// HasPriority reports whether the account has priority. It must then not wait for anything that another account may hold
+// while that account waits for memory.
+func (s *Scope) HasPriority() bool {
+	if s == nil || !s.account.engaged.Load() {
+		return false
+	}
+	p := s.account.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.priority == s.account
+}
+
 // ShouldSettle reports whether the account uses so much memory that it should be settled before its next command.
 // Otherwise the commands of a long pipeline, which each fit, could together exceed the limit of one account.
 func (s *Scope) ShouldSettle() bool {
