@@ -25,8 +25,8 @@ func TestLockedCommandsNeverOverlap(t *testing.T) {
 	t.Cleanup(running.Wait)
 	for range commands {
 		cmd := bashScript(t, dir, ring, `exec chord lock job --lease 5s -- sh -c '
-			steps=10; [ -e log ] || steps=10000
-			for i in $(seq $steps); do echo $CHORD_LOCK_FENCE >>log; sleep 0.05; done & wait'`)
+			echo $CHORD_LOCK_FENCE >>log; n=$(uniq log | wc -l)
+			until [ -e finish.$n ]; do echo $CHORD_LOCK_FENCE >>log; sleep 0.02; done & wait'`)
 		running.Go(func() {
 			out, err := cmd.CombinedOutput()
 			if err != nil && !strings.Contains(string(out), "the lease was lost") {
@@ -34,8 +34,17 @@ func TestLockedCommandsNeverOverlap(t *testing.T) {
 			}
 		})
 	}
+	finish := func(holder int) {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint("finish.", holder)), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The last of these holders keeps working, so that each fault hits a held lock.
 	waitForHolders := func(want int) {
 		t.Helper()
+		for holder := 2; holder < want; holder++ {
+			finish(holder)
+		}
 		eventually(t, time.Minute, "the next holders", func() error {
 			if got := countHolders(t, filepath.Join(dir, "log")); got < want {
 				return fmt.Errorf("%d of %d", got, want)
@@ -56,6 +65,8 @@ func TestLockedCommandsNeverOverlap(t *testing.T) {
 		waitForHolders(4 + 5*round)
 		ring[i].start()
 	}
+	waitForHolders(commands)
+	finish(commands)
 	running.Wait()
 	waitForHolders(commands)
 }
