@@ -22,8 +22,8 @@ var (
 	// the write changed nothing.
 	ErrUnknown = node.ErrUnknown
 	// ErrUnavailable means that the ring could not serve the operation in time: the key has lost its quorum, no server
-	// is reachable, or the deadline passed. A later attempt may succeed. Before you retry a write, check whether its
-	// error also matches [ErrUnknown].
+	// is reachable, a server is overloaded, or the deadline passed. A later attempt may succeed. Before you retry a
+	// write, check whether its error also matches [ErrUnknown].
 	ErrUnavailable = errors.New("unavailable")
 	// ErrWrongType means that the key holds a hash, list, set, sorted set or stream, which only a Redis client can
 	// read. When Increment or Append fails for this reason, the error also matches [ErrConflict].

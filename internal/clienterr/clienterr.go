@@ -15,7 +15,7 @@ import (
 // unavailable lists the causes of chord.ErrUnavailable.
 var unavailable = []error{
 	node.ErrConsistency, node.ErrKeysClosed, node.ErrMinority, node.ErrNoRoute, node.ErrNotOwner, node.ErrSuperseded,
-	node.ErrNotReady, node.ErrNoNode, node.ErrUnreachable, context.DeadlineExceeded,
+	node.ErrNotReady, node.ErrNoNode, node.ErrUnreachable, access.ErrCrowded, context.DeadlineExceeded,
 }
 
 // permanent lists the causes that no retry removes.
