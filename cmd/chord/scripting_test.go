@@ -49,6 +49,8 @@ func TestScriptingSession(t *testing.T) {
 		{`del -0 a\b`, "", cli.ExitUsage, "only argument"},
 		{"del -0 -", "a\\b\n", cli.ExitUsage, "newline"},
 		{"del -0 -", strings.Repeat("a", 100_000), cli.ExitUsage, "too long"},
+		{"del -0 -", `a\b`, cli.ExitUsage, "truncated"},
+		{"mget -0 -", `a\b`, 0, "@x"},
 		{"del -", `a\b`, cli.ExitNotFound, `"-": not found`},
 		{"keys -0 --long", "", cli.ExitUsage, "cannot be used"},
 
