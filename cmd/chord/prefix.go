@@ -137,6 +137,9 @@ func (a *app) delPrefix(ctx context.Context, prefix []byte, dryRun bool) error {
 
 func incompleteDelete(err error, deleted int64) error {
 	f := explain(err)
+	if deleted == 0 && f.Exit == cli.ExitPermission { // repeating the command would not help
+		return f
+	}
 	if deleted > 0 && f.Exit == cli.ExitUnavailable { // that code promises that nothing was changed
 		f.Exit, f.Code = cli.ExitOther, "INCOMPLETE"
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // A prefix selects whole values of one database: their blocks and pages are exported and freed with them.
@@ -82,6 +83,15 @@ func TestDeletePrefixAfterFailure(t *testing.T) {
 	wantContains(t, w.exits(t, cli.ExitOther, "", "del", "--prefix", "k"), fmt.Sprint(deletePage-1, " keys deleted"), "not atomic")
 	w.ring.fail = nil
 	wantContains(t, w.must(t, "del", "--prefix", "k"), fmt.Sprint(deletePage+1, " keys deleted"))
+}
+
+func TestDeniedDeleteAdvisesNoRetry(t *testing.T) {
+	w := newWorld()
+	w.must(t, "put", "k", "v")
+	w.ring.fail = func(node.Op, int) error { return access.ErrDenied }
+	if got := w.exits(t, cli.ExitPermission, "", "del", "--prefix", "k"); strings.Contains(got, "Repeat") {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestResumeNeedsTheSamePrefix(t *testing.T) {
