@@ -14,6 +14,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // skippingClient implements "chord export --skip-unavailable". It skips only what the ring's owner of a key reports as
@@ -140,9 +141,9 @@ func describeUnavailable(arcs []ring.Arc) string {
 	return text
 }
 
-// suggestSkipping follows the error of an export.
+// suggestSkipping follows the error of an export. A scan that the replicas deny also lacks a quorum.
 func (a *app) suggestSkipping(err error, f exportFlags) {
-	if errors.Is(err, node.ErrConsistency) && !f.skipUnavailable {
+	if errors.Is(err, node.ErrConsistency) && !errors.Is(err, access.ErrDenied) && !f.skipUnavailable {
 		a.Note("To export only the keys that have a quorum, add --skip-unavailable.")
 	}
 }

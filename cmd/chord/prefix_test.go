@@ -85,10 +85,13 @@ func TestDeletePrefixAfterFailure(t *testing.T) {
 	wantContains(t, w.must(t, "del", "--prefix", "k"), fmt.Sprint(deletePage+1, " keys deleted"))
 }
 
-func TestDeniedDeleteAdvisesNoRetry(t *testing.T) {
+func TestDeniedScanAdvisesNoRetry(t *testing.T) {
 	w := newWorld()
 	w.must(t, "put", "k", "v")
-	w.ring.fail = func(node.Op, int) error { return access.ErrDenied }
+	w.ring.fail = func(node.Op, int) error { return fmt.Errorf("%w: %w", node.ErrConsistency, access.ErrDenied) }
+	if got := w.exits(t, cli.ExitPermission, "", "export", "--prefix", "k"); strings.Contains(got, "--skip-unavailable") {
+		t.Errorf("got %q", got)
+	}
 	if got := w.exits(t, cli.ExitPermission, "", "del", "--prefix", "k"); strings.Contains(got, "Repeat") {
 		t.Errorf("got %q", got)
 	}
