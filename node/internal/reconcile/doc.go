@@ -21,6 +21,7 @@
 //
 //	reconcile.go  finding the keys that differ, by comparing hashes
 //	explain.go    finding them among recent writes, without reading records
+//	dense.go      skipping the levels of the tree above a large hash tag
 //	inflight.go   telling writes in flight from missed writes
 //	transfer.go   comparing full lists, copying records, and pausing for clients
 //	gaps.go       finding the parts of a range in which one server lacks most records

@@ -11,7 +11,7 @@ import (
 // separately, so the two servers may be ahead in different ranges.
 
 // unexplained compares the peer's hashes of some key ranges with the local ones. It queues the differences that the
-// recent local writes explain, and returns the other ranges that differ.
+// recent local writes explain, and returns the ranges that are left to compare.
 func (r *Comparison) unexplained(arcs []ring.Arc, theirs []uint64) (open []ring.Arc, err error) {
 	ours, err := r.Replica.Store.Digest(arcs)
 	if err != nil {
@@ -19,7 +19,11 @@ func (r *Comparison) unexplained(arcs []ring.Arc, theirs []uint64) (open []ring.
 	}
 	for i, e := range r.Replica.Explain(arcs, ours, theirs) {
 		if !e.Found {
-			open = append(open, arcs[i])
+			parts, err := r.isolateDense(arcs[i], ours[i].Count)
+			if err != nil {
+				return nil, err
+			}
+			open = append(open, parts...)
 		}
 		for _, c := range e.Changes {
 			if err := r.addChange(arcs[i], c.Key, c.New, c.Old); err != nil {
