@@ -82,7 +82,7 @@ func (e *Election) relocateVoters(ctx context.Context) (found bool) {
 // promise first. It then still receives their last writes, which the merge would need several round trips to copy.
 func (e *Election) gatherPromises(ctx context.Context, handedOver bool) error {
 	if handedOver {
-		e.askOwners(ctx)
+		e.askOwners(ctx, e.handoverTimeout())
 	}
 	own := e.Voters[0]
 	granted, err := e.Node.owner.replica.Grant(ctx, own.Member, e.Ballot, e.arcs)
@@ -94,7 +94,7 @@ func (e *Election) gatherPromises(ctx context.Context, handedOver bool) error {
 	own.err = nil
 	e.computeSpans()
 	if !handedOver {
-		e.askOwners(ctx)
+		e.askOwners(ctx, e.Node.owner.ownerTimeout())
 	}
 	for range e.Node.owner.Config.MaxAttempts {
 		var open []*Voter
@@ -113,8 +113,8 @@ func (e *Election) gatherPromises(ctx context.Context, handedOver bool) error {
 
 // askOwners asks the current owners of the spans for their promises before any other replica is asked. An owner
 // finishes its writes in flight before it promises (see Owner.FinishWrites), which works only while the other replicas
-// still accept them. An owner that does not respond quickly is asked again with the other replicas.
-func (e *Election) askOwners(ctx context.Context) {
+// still accept them. An owner that does not respond in time is asked again with the other replicas.
+func (e *Election) askOwners(ctx context.Context, timeout time.Duration) {
 	o := e.Node.owner
 	var owners []*Voter
 	for _, v := range e.Voters[1:] {
@@ -126,7 +126,7 @@ func (e *Election) askOwners(ctx context.Context) {
 	if len(owners) == 0 {
 		return
 	}
-	soon, cancel := o.Runtime.WithTimeout(ctx, o.ownerTimeout())
+	soon, cancel := o.Runtime.WithTimeout(ctx, timeout)
 	defer cancel()
 	e.poll(soon, owners, e.Ballot, e.missingPromises, func(*Span) bool { return false })
 	for _, v := range owners {
@@ -140,7 +140,17 @@ func (e *Election) askOwners(ctx context.Context) {
 }
 
 // ownerTimeout is how long an election waits for an owner that may be down.
-func (o *Owner) ownerTimeout() time.Duration { return finishTime + o.Config.RingTimeout/4 }
+func (o *Owner) ownerTimeout() time.Duration { return minFinishTime + o.Config.RingTimeout/4 }
+
+// handoverTimeout is how long an election waits for the owners that have just agreed to a handover.
+func (e *Election) handoverTimeout() time.Duration {
+	o := e.Node.owner
+	var finish time.Duration
+	for _, span := range e.Spans {
+		finish = max(finish, o.finishTime(span.newest.Group))
+	}
+	return finish + o.Config.RingTimeout/4
+}
 
 // missingPromises returns the key ranges in which a voter's promise is needed and still missing. It returns nil if a
 // request for the voter's promise has already failed.

@@ -322,6 +322,7 @@ func (t *turn) keysWritten(out *outbox, err error) {
 		return
 	}
 	t.queue.finished = t.written
+	t.leaveAfterJournal()
 	t.server.noteLogs(t.records)
 	t.reply(out, nil)
 }

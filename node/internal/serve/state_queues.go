@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -53,6 +54,7 @@ type queue struct {
 	unwritten *turn      // a turn whose journal has committed, and whose keys the next turn must write
 	stalled   bool       // the next turn must write those keys before any program runs
 	finished  kv.Version // of the tag's journal, if all of its keys have been written and it must still be deleted
+	entered   *env.Latch // makes an election wait for that deletion; see turn.leaveAfterJournal
 }
 
 // add appends a job to its queue. If the queue is new, add returns it, and the caller must pass it to the loop. ok is

@@ -208,6 +208,15 @@ func (t *turn) leave() {
 	}
 }
 
+// leaveAfterJournal postpones leave until a later turn has deleted or replaced the turn's journal. Otherwise a waiting
+// election would resume just as the deletion is sent. Only some replicas might then accept the deletion, and clients
+// would wait while the election searches for that difference.
+func (t *turn) leaveAfterJournal() {
+	if q := t.queue; t.entered && q.entered == nil {
+		t.entered, q.entered = false, t.keyRange.Writes
+	}
+}
+
 // yield must be called before a turn waits for other servers, so that the rest of its round does not wait too.
 func (t *turn) yield() {
 	t.out.flush()
@@ -236,6 +245,10 @@ func (t *turn) partDone(out *outbox) {
 	}
 	if t.queue.unwritten != t {
 		t.leave()
+	}
+	if q := t.queue; q.entered != nil && q.finished.IsZero() {
+		q.entered.Leave()
+		q.entered = nil
 	}
 	released := t.queue.release()
 	if !released {
