@@ -35,7 +35,7 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if err := d.makeBackupDir(to); err != nil {
 		return err
 	}
-	err := records.copyTo(filepath.Join(to, recordsName))
+	err := records.copyVerified(filepath.Join(to, recordsName))
 	if err == nil {
 		err = markCopied(filepath.Join(to, recordsName))
 	}
@@ -70,6 +70,25 @@ func (p *Pebble) copyTo(dir string) error {
 	p.fence.turn.Lock()
 	defer p.fence.turn.Unlock()
 	return p.db.Checkpoint(dir, pebble.WithFlushedWAL())
+}
+
+// copyVerified is like copyTo, and gives the copy a sync mark. It fails if the copy lacks synced data, which happens if
+// a log or the manifest has become corrupt while the store was open.
+func (p *Pebble) copyVerified(dir string) error {
+	synced := p.marks.current()
+	if err := p.copyTo(dir); err != nil {
+		return err
+	}
+	files, err := listStore(p.fs, dir)
+	if err != nil {
+		return err
+	}
+	files.mark = synced
+	intact, err := files.verify()
+	if err != nil {
+		return fmt.Errorf("verify the copy: %w", err)
+	}
+	return errors.Join(createFile(p.fs, files.path(markName), intact.encode(new([markBytes]byte))), syncFS(p.fs, dir))
 }
 
 // makeBackupDir creates the backup's directory and any missing parents. A sandboxed service may write to only a few

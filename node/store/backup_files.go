@@ -8,10 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/node/kv"
 )
 
 // filesName is the file that lists all files of a backup with their sizes. The list reveals an incomplete copy of a
-// backup. The database itself cannot, because a missing or truncated log looks like a log with fewer writes.
+// backup. The sync mark alone cannot, because it may be among the missing files.
 const filesName = "files.json"
 
 // file is one entry of the list.
@@ -59,12 +62,12 @@ func checkFileList(dir string) (missing []string, listed bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
-	var all []file
-	if err == nil {
-		err = json.Unmarshal(raw, &all)
-	}
 	if err != nil {
 		return nil, false, fmt.Errorf("read %s: %w", filesName, err)
+	}
+	var all []file
+	if err := json.Unmarshal(raw, &all); err != nil {
+		return nil, false, errlike.New(kv.ErrCorrupt, "%s is corrupt: %w", filesName, err)
 	}
 	for _, f := range all {
 		info, err := os.Stat(filepath.Join(dir, filepath.FromSlash(f.Name)))
@@ -91,7 +94,7 @@ func incompleteError(missing []string) error {
 	if n > most {
 		text += fmt.Sprintf(", and %d more", n-most)
 	}
-	return fmt.Errorf("the backup is incomplete (%s); copy it again, or use another backup", text)
+	return errlike.New(kv.ErrCorrupt, "the backup is incomplete (%s), or its %s is corrupt; copy it again, or use another backup", text, filesName)
 }
 
 // noIdentity returns the error for a directory without chord.json. It suggests the likely cause.
@@ -100,7 +103,7 @@ func noIdentity(dir string) error {
 		return fmt.Errorf("it is not a data directory itself, but contains data directories: specify one of them, such as %s", filepath.Dir(inside[0]))
 	}
 	if _, err := os.Stat(filepath.Join(dir, recordsName)); err == nil {
-		return fmt.Errorf("the backup is incomplete because %s is missing; take or copy the backup again", identityName)
+		return fmt.Errorf("the backup is incomplete because %s is missing; take or copy the backup again; %s", identityName, keepRecordsAdvice)
 	}
 	return fmt.Errorf("it contains no %s, so it is not a data directory", identityName)
 }

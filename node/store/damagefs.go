@@ -3,7 +3,6 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -96,6 +95,5 @@ func (t *table) ReadAt(b []byte, offset int64) (n int, err error) {
 // format.
 func validBlock(b []byte) bool {
 	end := len(b) - 4
-	c := crc32.Checksum(b[:end], castagnoli)
-	return (c>>15|c<<17)+0xa282ead8 == binary.LittleEndian.Uint32(b[end:])
+	return maskedChecksum(b[:end]) == binary.LittleEndian.Uint32(b[end:])
 }

@@ -28,6 +28,7 @@ import (
 //	founders.json      the servers that bootstrapped the ring together; see SetFounders
 //	files.json         in a backup, the list of its files; see writeFileList
 //	records-stale-...  the store of a ring that was re-created without this server; see SetAside
+//	...-corrupt-...    the original files of a salvaged store; see Salvage
 const (
 	identityName = "chord.json"
 	clockName    = "clock"
@@ -147,9 +148,13 @@ func checkContents(path string) error {
 			return nil
 		}
 	}
+	advice := ""
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == recordsName }) {
+		advice = "; " + keepRecordsAdvice
+	}
 	for _, e := range entries {
 		if !isHarmless(e.Name()) {
-			return fmt.Errorf("it contains %q but no %s, so it is not a data directory; use an empty or new directory, or, if %s was deleted, restore that file", e.Name(), identityName, identityName)
+			return fmt.Errorf("it contains %q but no %s, so it is not a data directory; use an empty or new directory, or, if %s was deleted, restore that file%s", e.Name(), identityName, identityName, advice)
 		}
 	}
 	return nil

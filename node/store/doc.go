@@ -92,6 +92,9 @@
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //
 //   - pebble.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
+//   - pebble_close.go: the flush before a store closes.
+//   - mark.go, markfs.go: recording how much of the logs and the manifest is synced.
+//   - verify.go, verify_*.go, chunks.go: checking the files before Pebble opens them.
 //   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go: writes, syncs and reads.
 //   - pebble_large.go: the memory for large records.
 //   - pebble_ingest.go, pebble_bottom.go, pebble_droprange.go, pebble_fence.go: writing and dropping whole key ranges.
@@ -108,11 +111,12 @@
 //   - disksize.go: small disks.
 //   - pebble_sweep.go, pebble_shrink.go, discard_*.go: returning disk space and memory while the store is quiet.
 //   - pebble_health.go, runclock.go: detecting a slow disk.
-//   - pebble_compact.go, pacefs.go, logfs.go, diskfs_*.go: scheduling compactions and disk I/O.
+//   - pebble_compact.go, pebble_stats.go, pacefs.go, logfs.go, diskfs_*.go: scheduling compactions and disk I/O.
 //
 // The data directory:
 //
 //   - dir.go, identity.go, serverid.go, founders.go, clock.go: the directory and its small files.
 //   - backup.go, backup_files.go, restore.go, inspect.go, readonly.go: backups, restores and offline checks.
+//   - rebuild.go, rebuild_rescue.go: replacing a corrupt store with its readable records.
 //   - format.go, downgrade.go: raising and lowering the data format.
 package store

@@ -92,7 +92,7 @@ func convert(ctx context.Context, dir string, id *identity, read *atomic.Int64) 
 	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
 	o := p.pebbleOptions()
 	o.FS, o.ErrorIfNotExists = vfs.Default, true
-	if p.db, err = pebble.Open(dir, o); err != nil {
+	if p.db, err = openVerified(dir, o); err != nil {
 		return storeError("open "+dir, err)
 	}
 	defer func() { err = errors.Join(err, p.db.Close()) }()

@@ -47,7 +47,7 @@ func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 		err = json.Unmarshal(raw, &noted)
 	}
 	if err != nil {
-		return nil, old, fmt.Errorf("read %s: %w", name, err)
+		return nil, old, fmt.Errorf("read %s: %w; if the file is corrupt, you can delete it, unless the ring has yet to finish its bootstrap", name, err)
 	}
 	for _, f := range noted.List {
 		id := kv.Identity{Process: f.Process, VNodes: f.VNodes, Incarnation: f.Incarnation, Zone: ring.Zone(f.Zone)}

@@ -111,9 +111,13 @@ func decodeIdentity(raw []byte) (identity, error) {
 	return id, nil
 }
 
+// keepRecordsAdvice is the remedy for a directory that has lost its identity, and has the only copy of its keys.
+const keepRecordsAdvice = `to keep records that exist nowhere else, put the ` + identityName + ` of a new lone server into the directory, ` +
+	`and copy the directory with "chordd restore"`
+
 func damaged(err error) error {
-	return fmt.Errorf("%s is corrupt (%w): restore it from a backup, or start with an empty directory, which gives the server a new identity",
-		identityName, err)
+	return fmt.Errorf("%s is corrupt (%w): restore it from a backup, or start with an empty directory, which gives the server a new identity; %s",
+		identityName, err, keepRecordsAdvice)
 }
 
 func (id identity) node() kv.Identity {

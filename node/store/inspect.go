@@ -109,7 +109,7 @@ func (r *Inspection) readRecords(ctx context.Context, dir string, read *atomic.I
 	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
 	o := p.pebbleOptions()
 	o.FS, o.ReadOnly, o.ErrorIfNotExists = readFS{vfs.Default}, true, true
-	db, err := pebble.Open(dir, o)
+	db, err := openVerified(dir, o)
 	if err != nil {
 		return storeError("open "+dir, err)
 	}

@@ -60,6 +60,8 @@ type PebbleOptions struct {
 
 	// manual turns off automatic compactions and the store's own goroutines, for tests that run that work themselves.
 	manual bool
+	// manifestBytes replaces the size at which Pebble starts a new manifest, for tests.
+	manifestBytes int64
 }
 
 // MaxCacheBytes is the largest allowed value of PebbleOptions.CacheBytes.
@@ -137,7 +139,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 		L0StopWritesThreshold:       stallSublevels,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  p.compactionConcurrency,
-		MaxManifestFileSize:         2 << 20, // by default, two manifests grow to 128 MiB each, however small the store is
+		MaxManifestFileSize:         cmp.Or(p.opts.manifestBytes, 2<<20), // by default, two manifests grow to 128 MiB each, however small the store is
 		WALBytesPerSync:             512 << 10,
 		FormatMajorVersion:          pebbleFormat,
 		Logger:                      logger,
@@ -205,10 +207,14 @@ func (p *Pebble) listener() *pebble.EventListener {
 			}
 			p.damage.failures.note(err)
 			p.corruptLog.Error().Err(err).Msg("flush or compaction failed") // Pebble retries some of its work without a pause
+			pauseTableStats()
 		},
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
 			if info.Err == nil {
 				p.manifest.Store(&info.Path)
+			}
+			if p.marks != nil { // offline tools leave the mark as it is
+				p.marks.manifestCreated(info)
 			}
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {

@@ -23,6 +23,7 @@ type Pebble struct {
 	fs     *spaceFS
 	damage damageFS // the file system that fs wraps
 	wal    logFS    // the file system that damage wraps
+	marks  *markFS  // the file system that wal wraps
 	db     *pebble.DB
 	cache  cache
 	ahead  aheadState
@@ -94,7 +95,8 @@ var _ kv.Store = (*Pebble)(nil)
 const slowDisk = 5 * time.Second
 
 // OpenPebble opens or creates a store in the directory dir, which must contain no other files. If the disk is too full
-// to open the store, the error wraps kv.ErrStoreFull. Other errors wrap kv.ErrStore.
+// to open the store, the error wraps kv.ErrStoreFull. If a file has lost data that was synced, the error names that
+// file and wraps kv.ErrCorrupt, and the store is unchanged; see [Salvage]. Other errors wrap kv.ErrStore.
 //
 // A store in an older data format may lack the hash tree, which speeds up digests, or the index of tombstones and
 // expiring records. OpenPebble builds any missing structure before it returns, which takes about one second for every
@@ -113,7 +115,8 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 		inner = newDiskFS(vfs.Default, max(1, runtime.GOMAXPROCS(0)/2), p.ahead.noteDiskRead)
 	}
 	p.space = newSpace(inner, dir, opts)
-	p.wal.FS, p.damage.FS = inner, &p.wal
+	p.marks = newMarkFS(inner, dir, opts.Log)
+	p.wal.FS, p.damage.FS = p.marks, &p.wal
 	p.fs = &spaceFS{FS: &p.damage, space: p.space}
 	if err := p.fs.MkdirAll(dir, 0o755); err != nil {
 		return nil, storeError("open "+dir, err)
@@ -126,6 +129,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 		return nil, storeError(fmt.Sprintf("allocate a cache of %d bytes", opts.CacheBytes), err)
 	}
 	if err := p.open(); err != nil {
+		p.marks.close()
 		return nil, storeError(fmt.Sprintf("open %s", dir), errors.Join(err, p.cache.close()))
 	}
 	return p, nil
@@ -143,6 +147,12 @@ func (p *Pebble) open() error {
 	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {
 		return errors.Join(err, db.Close())
 	}
+	// Without a log to replay, Pebble starts no manifest until its first flush, and would back up an empty one.
+	if !p.marks.hasNewManifest() {
+		if err := db.Flush(); err != nil {
+			return errors.Join(err, db.Close())
+		}
+	}
 	p.loadVersions()
 	p.churn.replaced.Store(p.db.Metrics().Total().TablesSize) // the previous run may have deleted everything
 	ctx, stop := context.WithCancel(context.Background())
@@ -150,6 +160,7 @@ func (p *Pebble) open() error {
 	if p.opts.manual {
 		return nil
 	}
+	p.helpers.Go(func() { p.marks.syncAlways(ctx) })
 	p.helpers.Go(func() { p.maintainTree(ctx) })
 	p.helpers.Go(func() { p.maintainCensus(ctx) })
 	p.helpers.Go(func() { p.probeDisk(ctx) })
@@ -171,11 +182,16 @@ func (p *Pebble) open() error {
 // first log before it raises the database to the newest format, and in that log's older format, corruption cannot be
 // distinguished from the end of the log.
 func (p *Pebble) openDB() (*pebble.DB, error) {
-	found, err := pebble.Peek(p.dir, p.fs)
+	files, err := listStore(p.fs, p.dir)
 	if err != nil {
 		return nil, err
 	}
-	if !found.Exists {
+	if _, err := files.verify(); err != nil {
+		return nil, err
+	}
+	if files.found.Exists {
+		p.marks.mark = files.mark // it applies until the old logs have been flushed
+	} else {
 		db, err := pebble.Open(p.dir, p.pebbleOptions())
 		if err != nil {
 			return nil, err
@@ -187,7 +203,7 @@ func (p *Pebble) openDB() (*pebble.DB, error) {
 	o := p.pebbleOptions()
 	p.compactions = new(compactions)
 	o.Experimental.CompactionScheduler = p.compactions
-	return pebble.Open(p.dir, o)
+	return files.open(o)
 }
 
 // syncEvery syncs the log at the end of every interval in which there was a commit.
@@ -328,7 +344,7 @@ func (p *Pebble) Deletable() error {
 	return p.space.admitDrop()
 }
 
-// Close syncs pending writes and releases all resources. It is safe to call twice.
+// Close flushes all writes to tables and releases all resources. It is safe to call twice.
 func (p *Pebble) Close() error {
 	p.closedMu.Lock()
 	defer p.closedMu.Unlock()
@@ -344,6 +360,8 @@ func (p *Pebble) Close() error {
 		err = p.checkpoint()
 	}
 	p.space.close()
+	p.flushForClose()
+	defer p.marks.close()
 	if err = errors.Join(err, p.cache.close(), p.db.Close()); err != nil {
 		return storeError("close "+p.dir, err)
 	}

@@ -70,7 +70,10 @@ func (p *Pebble) eachTable(ctx context.Context, want func(*pebble.SSTableInfo) b
 }
 
 func (p *Pebble) visitTable(info *pebble.SSTableInfo, visit func(*tableFile) error) error {
-	t := &tableFile{name: fileOf(info), bounds: boundsOf(info)}
+	return p.visitFile(&tableFile{name: fileOf(info), bounds: boundsOf(info)}, visit)
+}
+
+func (p *Pebble) visitFile(t *tableFile, visit func(*tableFile) error) error {
 	file, err := p.fs.Open(p.fs.PathJoin(p.dir, t.name))
 	if err != nil {
 		return err

@@ -1,0 +1,43 @@
+package store
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// SyncedBytes returns the lengths in a store's sync mark, by file name.
+func SyncedBytes(disk vfs.FS, dir string) map[string]int {
+	m := readMark(disk, dir)
+	lengths := map[string]int{manifestFiles.name(m.manifest.number): int(m.manifest.bytes)}
+	for _, log := range m.logs {
+		lengths[logFiles.name(log.number)] = int(log.bytes)
+	}
+	return lengths
+}
+
+// CopyTo writes the store of a backup.
+func (p *Pebble) CopyTo(dir string) error { return p.copyVerified(dir) }
+
+// Rebuild is the part of Salvage that works on any file system.
+func Rebuild(disk vfs.FS, from, to string) error {
+	_, err := rebuild(context.Background(), disk, from, to, new(atomic.Int64))
+	return err
+}
+
+// WithSmallManifests returns options for a store that starts a new manifest after a few flushes.
+func WithSmallManifests(opts PebbleOptions) PebbleOptions {
+	opts.manifestBytes = 1
+	return opts
+}
+
+// UseWithoutMark opens and closes a store like a release that does not know the sync mark.
+func UseWithoutMark(disk vfs.FS, dir string) error {
+	db, err := pebble.Open(dir, (&storeFiles{disk: disk, dir: dir}).options())
+	if err != nil {
+		return err
+	}
+	return db.Close()
+}

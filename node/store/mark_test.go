@@ -1,0 +1,92 @@
+package store_test
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/node/store"
+)
+
+// A write does not wait for a sync of the mark. The mark is durable a second later, and at once after a flush.
+func TestMarkSurvivesPowerCut(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		disk, opts := newCutDisk(), smallOptions()
+		opts.FS = disk
+		s := openPebble(t, "records", opts)
+		wantDurable := func(when string, want bool) {
+			t.Helper()
+			durable, current := store.SyncedBytes(disk.CrashClone(vfs.CrashCloneCfg{}), "records"), store.SyncedBytes(disk, "records")
+			if maps.Equal(durable, current) != want {
+				t.Errorf("%s: the mark is %v, and %v after a power cut", when, current, durable)
+			}
+		}
+		apply(t, s, put("key", "value", 1))
+		wantDurable("after a write", false)
+		time.Sleep(time.Second + time.Millisecond)
+		wantDurable("after a second", true)
+		noError(t, s.Flush())
+		wantDurable("after a flush", true)
+	})
+}
+
+func withoutLogs(files image) image {
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return strings.HasSuffix(name, ".log") })
+	return files
+}
+
+// A closed store needs no log, not even for its next backup.
+func TestClosedStoreNeedsNoLog(t *testing.T) {
+	opts := inMemory(manualOptions())
+	s := openPebble(t, "records", opts)
+	apply(t, s, put("key", "value", 1))
+	noError(t, s.Close())
+	opts.FS = withoutLogs(imageOf(t, opts.FS, "records")).disk(t)
+	noError(t, openPebble(t, "records", opts).CopyTo("backup"))
+	if _, ok := get(t, openPebble(t, "backup", opts), "key"); !ok {
+		t.Error("the key is gone")
+	}
+}
+
+// The mark of an earlier or a later run does not keep a store from opening.
+func TestMarkOfAnotherRun(t *testing.T) {
+	opts := inMemory(manualOptions())
+	var runs [2]image
+	for i := range runs {
+		s := openPebble(t, "records", opts)
+		apply(t, s, put("key", "value", i+1))
+		noError(t, s.Abandon())
+		runs[i] = imageOf(t, opts.FS, "records")
+	}
+	runs[0]["synced"], runs[1]["synced"] = runs[1]["synced"], runs[0]["synced"]
+	for i, files := range runs {
+		opts.FS = files.disk(t)
+		if r, _ := get(t, openPebble(t, "records", opts), "key"); r.Version != version(i+1) {
+			t.Errorf("run %d: got version %v", i, r.Version)
+		}
+	}
+}
+
+// A running store never reads its log, but a backup copies it.
+func TestBackupOfCorruptLogFails(t *testing.T) {
+	opts := inMemory(manualOptions())
+	s := openPebble(t, "records", opts)
+	apply(t, s, put("key", "value", 1))
+	for name, synced := range store.SyncedBytes(opts.FS, "records") {
+		if strings.HasSuffix(name, ".log") {
+			log, err := opts.FS.OpenReadWrite("records/"+name, vfs.WriteCategoryUnspecified)
+			noError(t, err)
+			_, err = log.WriteAt([]byte("corrupt"), int64(synced-10))
+			noError(t, err, log.Close())
+		}
+	}
+	if err := s.CopyTo("backup"); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("got %v, want kv.ErrCorrupt", err)
+	}
+}

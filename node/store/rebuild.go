@@ -1,0 +1,163 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// incompleteName is a file in the directory of a rebuilt store. The server removes it once it has reported the loss, or
+// has found its ring running.
+const incompleteName = "incomplete"
+
+// Salvaged is the result of [Salvage].
+type Salvaged struct {
+	Records  int64  // in the new store, including tombstones
+	Original string // the directory that now holds the unchanged files of the corrupt store
+}
+
+// Salvage replaces a corrupt store with one that has its readable records. The store must be a subdirectory of a data
+// directory that is not in use, such as [Dir.RecordsPath]. Salvage rejects an intact store. To report progress, it
+// increases the given counter by the number of records read.
+//
+// Keys can be missing or have older values afterward, and deleted keys can reappear. The new store has no election
+// state, so its server joins the ring as a new replica, which cannot overwrite an intact one.
+func Salvage(ctx context.Context, dir string, read *atomic.Int64) (Salvaged, error) {
+	s, err := replaceCorrupt(ctx, dir, read)
+	if err != nil {
+		return Salvaged{}, fmt.Errorf("salvage %s: %w", dir, err)
+	}
+	return s, nil
+}
+
+func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64) (s Salvaged, err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return s, err
+	}
+	data := filepath.Dir(dir)
+	info, err := os.Stat(filepath.Join(data, identityName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, errNoStore
+	}
+	if err != nil {
+		return s, err
+	}
+	if err := checkOwner(info); err != nil {
+		return s, err
+	}
+	lock, err := lockDir(data)
+	if err != nil {
+		return s, err
+	}
+	defer lock.Close()
+	if err := requireCorrupt(ctx, dir); err != nil {
+		return s, err
+	}
+	rebuilt := dir + tempSuffix
+	if err := os.RemoveAll(rebuilt); err != nil { // of an interrupted attempt
+		return s, err
+	}
+	if s.Records, err = rebuild(ctx, vfs.Default, dir, rebuilt, read); err != nil {
+		return s, errors.Join(err, os.RemoveAll(rebuilt))
+	}
+	s.Original = dir + "-corrupt-" + time.Now().UTC().Format("20060102T150405.000Z")
+	if err := platform.Rename(dir, s.Original); err != nil {
+		return s, err
+	}
+	if err := platform.Rename(rebuilt, dir); err != nil {
+		return s, errors.Join(err, platform.Rename(s.Original, dir))
+	}
+	// A backup's list describes the original files.
+	if err := platform.Rename(filepath.Join(data, filesName), filepath.Join(s.Original, filesName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return s, err
+	}
+	return s, platform.SyncDir(data)
+}
+
+var errNoStore = fmt.Errorf("it is not a store in a data directory; specify a path such as %s", filepath.Join("DATA", recordsName))
+
+// requireCorrupt returns nil only if a store is corrupt, or belongs to an incomplete backup.
+func requireCorrupt(ctx context.Context, dir string) error {
+	var r Inspection
+	r.Arcs = make([]NodeRecords, 1)
+	err := r.readRecords(ctx, dir, new(atomic.Int64))
+	if err == nil && filepath.Base(dir) == recordsName {
+		missing, _, failed := checkFileList(filepath.Dir(dir))
+		err = cmp.Or(failed, incompleteError(missing))
+	}
+	switch {
+	case errors.Is(err, pebble.ErrDBDoesNotExist):
+		return errNoStore
+	case isCorrupt(err), platform.IsIOError(err), err == nil && r.Corrupt > 0:
+		return nil
+	}
+	return cmp.Or(err, errors.New("all its records are readable, so nothing was changed"))
+}
+
+// rebuild creates a store with the readable records of another, and returns their number.
+func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int64) (int64, error) {
+	files, err := listStore(disk, from)
+	if err != nil {
+		return 0, err
+	}
+	if err := files.checkSpaceForCopy(); err != nil {
+		return 0, err
+	}
+	db, err := pebble.Open(to, files.options())
+	if err != nil {
+		return 0, err
+	}
+	r := rescue{files: files, to: db, read: read}
+	if err := errors.Join(r.run(ctx), db.Close()); err != nil {
+		return 0, err
+	}
+	// Opening the store builds its hash tree and its time index.
+	opts := DefaultPebbleOptions()
+	opts.FS, opts.CacheBytes, opts.BallastBytes, opts.manual = disk, 1<<20, 0, true
+	p, err := OpenPebble(to, opts)
+	if err != nil {
+		return 0, err
+	}
+	records := p.Stats().Records
+	err = errors.Join(p.Close(), createFile(disk, disk.PathJoin(to, incompleteName), nil))
+	if err == nil && slices.Contains(files.names, copiedName) {
+		err = createFile(disk, disk.PathJoin(to, copiedName), nil)
+	}
+	return records, errors.Join(err, syncFS(disk, to))
+}
+
+// checkSpaceForCopy rejects a disk on which a copy of the store would run out of space, which Pebble does not survive.
+func (f *storeFiles) checkSpaceForCopy() error {
+	usage, err := f.disk.GetDiskUsage(f.dir)
+	if errors.Is(err, vfs.ErrUnsupported) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	need := uint64(maxLogs * DefaultPebbleOptions().MemTableBytes)
+	for _, name := range f.names {
+		if info, err := f.disk.Stat(f.path(name)); err == nil && name != ballastName {
+			need += 2 * uint64(info.Size()) // compactions keep their inputs until they end
+		}
+	}
+	if usage.AvailBytes < need {
+		return errlike.New(kv.ErrStoreFull, "the new store needs up to %d MiB, but %d MiB are free; free up space, or move the data directory to a larger disk",
+			need>>20, usage.AvailBytes>>20)
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// open opens a verified store. Pebble rejects a missing or truncated table before it changes anything, but does not
+// report that as corruption.
+func (f *storeFiles) open(o *pebble.Options) (*pebble.DB, error) {
+	db, err := pebble.Open(f.dir, o)
+	if err != nil && !isNoSpace(err) {
+		return nil, cmp.Or(f.findBrokenTable(), err)
+	}
+	return db, err
+}
+
+// findBrokenTable returns the error for the first table of the manifest that cannot be opened, or nil if it finds none.
+func (f *storeFiles) findBrokenTable() error {
+	db, err := f.openTables()
+	if err != nil {
+		return nil // the caller has a better error
+	}
+	defer db.Close()
+	for _, level := range db.DebugCurrentVersion().Levels { // DB.SSTables would fail at a missing table
+		for table := range level.All() {
+			name := tableFiles.name(uint64(table.TableBacking.DiskFileNum))
+			if err := f.checkTable(name, func(*sstable.Reader) error { return nil }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// options returns Pebble's options for an offline use of the store.
+func (f *storeFiles) options() *pebble.Options {
+	o := f.tableReader().pebbleOptions()
+	o.FS = f.disk
+	o.EnsureDefaults()
+	return o
+}
+
+// openTables opens the database read-only and without its logs, even if tables are missing.
+func (f *storeFiles) openTables() (*pebble.DB, error) {
+	o := f.options()
+	o.FS, o.ReadOnly, o.DisableConsistencyCheck = tablesFS{readFS{f.disk}}, true, true
+	return pebble.Open(f.dir, o)
+}
+
+// tablesFS is a file system that hides the files that Pebble does not need to read its tables.
+type tablesFS struct{ vfs.FS }
+
+// List implements vfs.FS.
+func (f tablesFS) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return logFiles.number(name) != 0 || optionsFiles.number(name) != 0 }), err
+}
+
+// checkTable opens a table, and passes it to check.
+func (f *storeFiles) checkTable(name string, check func(*sstable.Reader) error) error {
+	file, err := f.disk.Open(f.path(name))
+	if err != nil {
+		return f.unreadable(name, err)
+	}
+	readable, err := sstable.NewSimpleReadable(file)
+	if err != nil {
+		return f.unreadable(name, errors.Join(err, file.Close()))
+	}
+	reader, err := sstable.NewReader(context.Background(), readable, f.options().MakeReaderOptions())
+	if err != nil {
+		_ = readable.Close() // it was only read
+		return f.unreadable(name, err)
+	}
+	defer reader.Close()
+	if err := check(reader); err != nil {
+		return f.unreadable(name, err)
+	}
+	return nil
+}
+
+// tableReader returns a store without a database, which can only read the files of tables.
+func (f *storeFiles) tableReader() *Pebble {
+	p := &Pebble{opts: DefaultPebbleOptions(), dir: f.dir}
+	p.damage.FS = f.disk
+	p.fs = &spaceFS{FS: &p.damage}
+	return p
+}
