@@ -1,5 +1,5 @@
 # `make ci` runs the gate, and `make release` all other tests. `.ci/run --help` describes their stages.
-stages = release lint quick mutants race rings models full repeat race-rest e2e tools packages platforms failover recovery overload turnover distance kubernetes
+stages = release lint quick mutants race rings models full damage repeat race-rest e2e tools packages platforms failover recovery overload turnover distance kubernetes
 .PHONY: ci $(stages)
 ci:
 	.ci/run

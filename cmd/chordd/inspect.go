@@ -64,7 +64,8 @@ func inspectDir(ctx context.Context, dir string, stderr io.Writer) (store.Inspec
 	var read atomic.Int64
 	bar := startBar(stderr, "read", "records", &read)
 	defer bar.Stop()
-	return store.Inspect(ctx, dir, &read)
+	r, err := store.Inspect(ctx, dir, &read)
+	return r, explainCorrupt(err, dir)
 }
 
 // startBar shows a number that grows, if stderr is a terminal.

@@ -133,7 +133,7 @@ the YAML file given by --config. Flags override the environment, which overrides
 	root.Flags().SortFlags = false
 	root.Flags().AddFlagSet(s.flags)
 	env.registerCompletions(root, s.flags)
-	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newDowngradeCommand(env), newTokenCommand(env), newSecretCommand(env), newAuthorityCommand(env), newVersionCommand(env))
+	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newSalvageCommand(env), newDowngradeCommand(env), newTokenCommand(env), newSecretCommand(env), newAuthorityCommand(env), newVersionCommand(env))
 	root.AddCommand(newPreStopCommand(env), newCreateSecretCommand(env))
 	return root
 }

@@ -70,6 +70,9 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 		}
 		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved to a separate directory, which can be deleted")
 	}
+	if err := d.noteMissingStore(); err != nil {
+		return node.Identity{}, fmt.Errorf("check whether the store is missing: %w", err)
+	}
 	opts := store.DefaultPebbleOptions()
 	opts.ScrubInterval, opts.CacheBytes = e.cfg.ScrubEvery, int64(e.cfg.CacheBytes)
 	opts.MemTableBytes, opts.OpenTables = int64(e.budget.memTable), e.budget.tables
@@ -83,7 +86,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	}
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {
-		err = fmt.Errorf("%w; move the directory %s elsewhere and restart this server, so that the other servers can refill its store; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
+		err = withRemedy(err, d.dir.RecordsPath())
 	}
 	if err != nil {
 		return node.Identity{}, err

@@ -65,6 +65,11 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 				return fmt.Errorf("cannot save the peer addresses: %w", err)
 			}
 		}
+		if stillRunning := m.legacy != nil && m.legacy.Cluster == id; stillRunning {
+			if err := clearIncomplete(m.data.dir.RecordsPath()); err != nil {
+				return fmt.Errorf("cannot note that the ring will refill the store: %w", err)
+			}
+		}
 		var err error
 		if _, belongs := m.local.Cluster(); m.legacy != nil && !m.legacy.Cluster.IsZero() && !belongs {
 			err = m.data.dir.Refound(id)
@@ -76,6 +81,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 		}
 	}
 	m.local.SetCluster(id)
+	m.reportIncomplete(m.data)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -21,6 +22,8 @@ type Medium interface {
 	Open() (node.Store, error)
 	// Remove deletes the store, which is closed.
 	Remove() error
+	// Explain adds the location of the store, and a remedy, to an error that reports corruption.
+	Explain(corrupt error) error
 }
 
 // InMemory is a Medium that calls the function to create a store.
@@ -34,6 +37,9 @@ func (create InMemory) Open() (node.Store, error) { return create(), nil }
 
 // Remove implements Medium.
 func (InMemory) Remove() error { return nil }
+
+// Explain implements Medium.
+func (InMemory) Explain(corrupt error) error { return corrupt }
 
 // lazyStore is a store that exists only while it has records.
 type lazyStore struct {
@@ -86,7 +92,8 @@ func (s *lazyStore) use(create bool, f func(node.Store) error) error {
 		s.records = records
 	}
 	err := f(s.records)
-	s.count.Store(s.records.Stats().Records)
+	// A store that has lost all its records to corruption must not look empty.
+	s.count.Store(max(s.records.Stats().Records, int64(min(len(s.records.Lost()), 1))))
 	return err
 }
 
@@ -133,6 +140,9 @@ func (s *lazyStore) drop(entries ...entry) error {
 func (s *lazyStore) page(arc ring.Arc, after *entry) (entries []entry, err error) {
 	err = s.use(false, func(store node.Store) error {
 		records, err := contract.StoreOf(store).ReadBatch(arc, node.Cursor{Place: after.Place, Key: s.keyOf(after)}, batch)
+		if arcset.Overlaps(store.Lost(), arc) { // the store omits corrupt records, and no replica restores these
+			return s.medium.Explain(node.ErrCorrupt)
+		}
 		for _, r := range records {
 			e := entry{Record: r}
 			if n := len(r.Key); s.versioned {

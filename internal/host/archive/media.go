@@ -2,11 +2,13 @@ package archive
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -23,11 +25,13 @@ func InMemory(capacity *store.Capacity) setaside.Media {
 
 // OnDisk returns the stores in a data directory.
 func OnDisk(data string) setaside.Media {
-	return setaside.Media{
-		Unmerged:  directory(filepath.Join(data, "set-aside")),
-		Pending:   directory(filepath.Join(data, pendingName)),
-		Conflicts: directory(filepath.Join(data, "set-aside-conflicts")),
-	}
+	dirs := Directories(data)
+	return setaside.Media{Unmerged: directory(dirs[0]), Pending: directory(dirs[1]), Conflicts: directory(dirs[2])}
+}
+
+// Directories returns the paths of those stores, which need not exist.
+func Directories(data string) []string {
+	return []string{filepath.Join(data, "set-aside"), filepath.Join(data, pendingName), filepath.Join(data, "set-aside-conflicts")}
 }
 
 // MovePending moves the pending records of a server that starts over, so that they are not replayed into another ring.
@@ -51,7 +55,16 @@ func (d directory) Open() (node.Store, error) {
 	opts.CacheBytes, opts.MemTableBytes, opts.OpenTables = 1<<20, 4<<20, 64
 	opts.BallastBytes, opts.ScrubInterval = 0, 0
 	opts.Fatal = func(error) {} // All later calls fail, and the server can do without this store.
-	return store.OpenPebble(string(d), opts)
+	records, err := store.OpenPebble(string(d), opts)
+	if errors.Is(err, node.ErrCorrupt) {
+		err = d.Explain(err)
+	}
+	return records, err
+}
+
+func (d directory) Explain(corrupt error) error {
+	return fmt.Errorf(`%w; to keep the readable records that were set aside in %s, stop the server and run "chordd salvage %s"`,
+		corrupt, string(d), shell.Quote(string(d)))
 }
 
 // Remove renames the directory first, because a crash must not leave half a store, which could not be opened.

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/input/shell"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+)
+
+// newSalvageCommand returns "chordd salvage".
+func newSalvageCommand(env environment) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "salvage STORE",
+		Short: "Keep the readable records of a stopped server's corrupt store",
+		Long: `Replace a corrupt store with one that has its readable records. STORE is the subdirectory "records" of a data
+directory or backup, or a subdirectory with records that were set aside. Run the command as the user who owns it. The
+original files are moved to a directory beside STORE. The command refuses an intact store.
+
+Keys can be missing or have older values afterward, deleted keys can reappear, and a transaction can be partly applied.
+If the ring continues with these records, "chord doctor" reports the loss.
+
+If the ring is still running, the server joins it as a new replica, and the other servers refill it. If keys stay
+unavailable, as with --replicas 1, run "chord recover". The server then sets its records of the lost key ranges aside.
+Bring them back with "chord export --set-aside" and "chord import".`,
+		Example: `  sudo -u chord chordd salvage /var/lib/chord/records`,
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var read atomic.Int64
+			bar := startBar(env.stderr, "read", "records", &read)
+			s, err := store.Salvage(cmd.Context(), args[0], &read)
+			bar.Stop()
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(env.stdout, "Records kept: %s. Keys may be missing or outdated, and deleted keys may have reappeared.\n"+
+				"The original files are in %s, which you can delete when you no longer need them.\n", cli.GroupDigits(s.Records), s.Original)
+			return err
+		},
+	}
+	env.registerCompletions(cmd, cmd.Flags())
+	return cmd
+}
+
+// explainCorrupt adds the remedy to the error for a data directory or backup whose store cannot be opened.
+func explainCorrupt(err error, dir string) error {
+	if !errors.Is(err, node.ErrCorrupt) {
+		return err
+	}
+	return &cli.Failure{
+		Exit: cli.ExitOther, Message: err.Error(), Err: err,
+		Hint: "If no other server or backup has the keys, keep the readable records with: chordd salvage " + shell.Quote(filepath.Join(dir, "records")),
+	}
+}

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chordkv/chord/internal/cli"
+)
+
+func TestSalvage(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "data")
+	records := filepath.Join(data, "records")
+	want := func(code int, text string, args ...string) {
+		t.Helper()
+		var out bytes.Buffer
+		got := run(t.Context(), environment{args: args, stdout: &out, stderr: &out})
+		if got != code || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), text) {
+			t.Fatalf("%v: got exit code %d and %q, want %d and %q", args, got, &out, code, text)
+		}
+	}
+	d := startChild(t, alone(t, "--data", data)...)
+	put(t, d.ready(t)["advertise"], "hello", "world")
+	want(cli.ExitOther, "in use", "salvage", records)
+	d.stop(t)
+	want(cli.ExitOther, "not a store", "salvage", data)
+	want(cli.ExitOther, "nothing was changed", "salvage", records)
+	markers, _ := filepath.Glob(filepath.Join(records, "marker.manifest.*"))
+	if err := os.Remove(markers[0]); err != nil {
+		t.Fatal(err)
+	}
+	want(cli.ExitOther, "chordd salvage", "inspect", data)
+	want(cli.ExitOK, "Records kept: 1.", "salvage", records)
+	want(cli.ExitOK, "matches the records", "inspect", data)
+}
