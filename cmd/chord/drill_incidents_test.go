@@ -38,7 +38,7 @@ func (d *drill) strike(first bool) {
 		incidents = append(incidents, d.interruptRestore, d.interruptRestore)
 	}
 	if d.allFaults {
-		incidents = append(incidents, d.breakSector, d.breakSector, d.deleteLogs)
+		incidents = append(incidents, d.breakSector, d.breakSector, d.deleteLogs, d.spoilLogOrManifest, d.spoilLogOrManifest)
 	}
 	if d.allFaults && first { // these need a healthy ring
 		incidents = append(incidents, d.deleteDirectory, d.clone)

@@ -4,10 +4,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/spoil"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 )
 
 // spoilTables stops a process, changes bytes in its tables, and starts it again: what it cannot read it gets from the
@@ -31,16 +35,35 @@ func spoilTables(e *engagement) {
 	})
 }
 
-// spoilLog kills a process and changes bytes in its log. It refuses to start: what else was acknowledged is unknown.
-// Without its records it gets them from the others.
-func spoilLog(e *engagement) {
+// spoilNewest stops a server, and damages the newest of its files that match a pattern. Unless that has hit only unused
+// bytes, the server refuses to start. Without its store, it gets its records from the other servers.
+func spoilNewest(e *engagement, pattern string, stop func(*chordd)) {
 	e.work.fill(e.T, 3000)
 	d := e.any()
-	d.kill()
-	spoilFiles(e, d, "*.log")
+	e.withoutClients(func() { // the damage could otherwise hit a write that is not synced yet
+		waitSettled(e.T, e.ring...)
+		stop(d)
+	})
+	had, err := store.Inspect(e.Context(), d.data, new(atomic.Int64))
+	if err != nil {
+		e.Fatal(err)
+	}
+	file := slices.Max(e.filesOf(d, pattern))
+	damage, err := spoil.Any(file, e.rng)
+	if err != nil {
+		e.Fatal(err)
+	}
+	e.Logf("%s has a %v", file, damage)
+	if has, err := store.Inspect(e.Context(), d.data, new(atomic.Int64)); err == nil {
+		if has.Records < had.Records {
+			e.Errorf("the store opens with %d of %d records", has.Records, had.Records)
+		}
+		e.back(d)
+		return
+	}
 	d.start(e.join(d)...)
-	if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(2<<10), node.ErrCorrupt.Error()) {
-		e.Errorf("exit code %d with a damaged log:\n%s", code, d.tail(2<<10))
+	if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(2<<10), filepath.Base(file)) {
+		e.Errorf("exit code %d with a damaged file:\n%s", code, d.tail(2<<10))
 	}
 	if err := os.Rename(filepath.Join(d.data, "records"), filepath.Join(d.data, "records-damaged")); err != nil {
 		e.Fatal(err)
