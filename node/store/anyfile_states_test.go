@@ -140,6 +140,12 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 		w.write(t, s, 35, 100)
 	}
 	noError(t, s.SetBirth(7))
+	// The synced offset in a record can be behind by one sync. In a log's first block, two later
+	// writes therefore prove a sync. Elsewhere it takes five; see laterSyncs.
+	w.write(t, s, 3, 100)
+	tails := store.SyncedBytes(disk, "records")
+	w.write(t, s, 2, 100)
+	add("killed early without a mark", "records", tails)
 	write()
 	add("killed before any flush", "records", nil)
 	noError(t, s.Compact())
@@ -147,9 +153,9 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 	beforeLastFlush := store.SyncedBytes(disk, "records")
 	noError(t, s.Flush())
 	write() // to a reused log
-	tails := store.SyncedBytes(disk, "records")
+	tails = store.SyncedBytes(disk, "records")
 	maps.Copy(tails, beforeLastFlush)
-	w.write(t, s, 3, 100)
+	w.write(t, s, 5, 100)
 	add("killed", "records", nil)
 	add("killed without a mark", "records", tails)
 	noError(t, s.CopyTo("backup"))
@@ -162,6 +168,7 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 	noError(t, s.Abandon())
 	s = openPebble(t, "records", opts)
 	add("restarted without a mark", "records", map[string]int{})
+	withoutLogs(states[len(states)-1].files) // the new log is empty, and Pebble is about to delete the others
 	if large {
 		write()
 		opens := make(chan struct{})

@@ -15,7 +15,7 @@ import (
 
 // Pebble takes an invalid record in its manifest, and in much of its newest log, for a write that a crash has
 // interrupted. It drops the rest of the file, and it does not miss a log at all. The store therefore keeps a sync mark,
-// which says how much of those files was synced. See docs/decisions/0064-the-sync-mark.md.
+// which says how much of those files was synced. See docs/decisions/0065-the-sync-mark.md.
 //
 // The mark is only a lower bound. It may be missing, torn or outdated, and a release that does not know it may use the
 // store in between. Synced bytes never change and file numbers never repeat, so an old mark stays true for every file

@@ -15,6 +15,9 @@ import (
 // report that as corruption.
 func (f *storeFiles) open(o *pebble.Options) (*pebble.DB, error) {
 	db, err := pebble.Open(f.dir, o)
+	if errors.Is(err, pebble.ErrDBNotPristine) { // only a log has records, and no mark says so
+		return nil, f.corrupt("marker.format-version.*", "is missing")
+	}
 	if err != nil && !isNoSpace(err) {
 		return nil, cmp.Or(f.findBrokenTable(), err)
 	}
