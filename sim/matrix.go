@@ -19,6 +19,8 @@ type Matrix struct {
 	n      int             // how many there are
 	oneWay []time.Duration // from site i to site j at i*n+j
 	gaps   int             // values outside the diagonal that the file lacks
+
+	ambiguous bool // the first site may be a header of numeric names
 }
 
 // ReadMatrix reads a square matrix of round-trip times in milliseconds from the named file, with one row per sender.

@@ -14,6 +14,45 @@ func isGap(cell string) bool {
 	return slices.Contains([]string{"", "-", "na", "n/a"}, strings.ToLower(cell))
 }
 
+// isTabbedSquareWithGaps reports whether tabs divide the lines into a square with empty cells. Splitting at any white
+// space would drop those cells.
+func isTabbedSquareWithGaps(lines []string) bool {
+	lines = slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return line == "" })
+	gaps := false
+	for _, line := range lines {
+		cells := strings.Split(line, "\t")
+		if len(cells) != len(lines) || strings.Contains(line, " ") {
+			return false
+		}
+		gaps = gaps || len(cells) > 2 && slices.Contains(cells, "")
+	}
+	return gaps
+}
+
+// mayBeHeader reports whether the first row and column, which were taken for values, could be numeric site names.
+func (t *table) mayBeHeader() bool {
+	first := t.rows[0].cells
+	for i := 1; i < len(first); i++ {
+		if first[i] != t.rows[i].cells[0] || slices.Contains(first[:i], first[i]) {
+			return false
+		}
+	}
+	return first[0] == ""
+}
+
+// mayLackDiagonal reports whether the matrix is a triangle that has lost an empty diagonal. Such a triangle has an empty
+// row and column, which readTable drops, so that round trips between different sites move onto the diagonal.
+func (m *Matrix) mayLackDiagonal() bool {
+	var above, below, diagonal bool
+	for k, d := range m.oneWay {
+		i, j := k/m.n, k%m.n
+		above = above || i < j && d != unmeasured
+		below = below || i > j && d != unmeasured
+		diagonal = diagonal || i == j && d > 0
+	}
+	return len(m.Sites) == 0 && diagonal && above != below
+}
+
 // startsWithValues reports whether the first row has values, although it has gaps. A header of numbered sites also
 // starts with an empty cell, but its numbers count up, or its diagonal has values.
 func (t *table) startsWithValues() bool {
@@ -38,6 +77,10 @@ func (t *table) fillGaps(m *Matrix) error {
 	if !slices.Contains(m.oneWay, unmeasured) {
 		return nil
 	}
+	if m.mayLackDiagonal() {
+		return t.errorf(t.rows[0], "the number of sites in this triangular matrix is ambiguous; write 0 on the diagonal, or name the rows and columns")
+	}
+	m.ambiguous = len(m.Sites) == 0 && t.mayBeHeader()
 	for k, d := range m.oneWay {
 		switch i, j := k/m.n, k%m.n; {
 		case d != unmeasured:

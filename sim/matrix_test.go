@@ -78,6 +78,8 @@ func TestMatrixErrors(t *testing.T) {
 		{"0 1 2\n1 0 2\n", ":2: the matrix must be square, but has only 2 rows of 3 values"},
 		{"0 1\n1 0\n2 2\n", ":3: the matrix must be square, but has more than 2 rows"},
 		{"from,a,b\na,0,\nb,,0\n", ":2: value 2 is missing in both directions"},
+		{",10,20\n,,30\n,,\n", ":1: the number of sites in this triangular matrix is ambiguous"},
+		{",,\n10,,\n20,30,\n", ":2: the number of sites in this triangular matrix is ambiguous"},
 		{"from,a,b\na,0,1\nc,1,0\n", `:3: the row is named "c", but the header has "b"`},
 		{"from,a,b\na,0,1\n", ":2: the matrix must be square, but has only 1 rows"},
 		{"from,a,b\na 0 1\n", ":2: the row has 0 values, but the first row has 2; values must be separated by commas"},
@@ -143,6 +145,10 @@ func TestMatrixGaps(t *testing.T) {
 		",10,40\n10,,20\n50,20,\n":                   45,
 		",1,2,3\n1,,10,40\n2,10,,20\n3,50,20,\n":     45,
 		"0,10,\n10,0,20\n50,20,0\n":                  50,
+		"\t10\t40\n10\t\t20\n50\t20\t\n":             45,
+		"0\t\t10\t40\n10\t0\t20\n50\t20\t0\n":        45,
+		"0,,\n10,0,\n50,20,0\n":                      50,
+		",a,b,c\na,,10,40\nb,,,20\nc,,,\n":           40,
 		"- 10 N/A\n10 - 20\nN/A 20 -\n":              30,
 	} {
 		m, err := sim.ReadMatrix(writeFile(t, text))
@@ -150,6 +156,21 @@ func TestMatrixGaps(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		} else if m.Len() != 3 || m.RTT(1, 1) != 0 || m.RTT(0, 2) != want*time.Millisecond {
 			t.Errorf("%q: got %+v, want three sites and %d ms", text, m, want)
+		}
+	}
+}
+
+func TestMatrixWarnsOfNumericNames(t *testing.T) {
+	for corner, want := range map[string]struct{ sites, warnings int }{"": {4, 1}, "0": {4, 0}, "site": {3, 0}} {
+		file := writeFile(t, corner+",701,3356,174\n701,,10,40\n3356,10,,20\n174,50,20,\n")
+		m, err := sim.ReadMatrix(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := sim.DefaultScenario()
+		s.Network.Latency = sim.LatencySpec{Model: sim.LatencyMatrix, File: file}
+		if got := s.Warnings(); m.Len() != want.sites || len(got) != want.warnings {
+			t.Errorf("first cell %q: got %d sites and the warnings %q, want %+v", corner, m.Len(), got, want)
 		}
 	}
 }

@@ -99,6 +99,9 @@ func (v *validator) matrixWarnings(l LatencySpec) {
 	if err != nil {
 		return // Run reports it
 	}
+	if m.ambiguous {
+		v.bad("network.latency.file", "the first row was read as the values of one of %d sites; write 0 in its first cell to confirm that, or a word if the row has site names", m.n)
+	}
 	if m.gaps > 0 {
 		v.bad("network.latency.file", "%d of the values were missing, and were taken from the opposite direction or from a path through another site", m.gaps)
 	}

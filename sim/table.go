@@ -62,6 +62,9 @@ func readTable(name string) (*table, error) {
 // separatorOf returns the separator that most lines have. Where all are rows of numbers with white space between them,
 // it is that, and commas in them are decimal signs.
 func separatorOf(lines []string) rune {
+	if isTabbedSquareWithGaps(lines) {
+		return '\t'
+	}
 	best, most := ' ', 0
 	for _, s := range separators[:len(separators)-1] {
 		n := 0
