@@ -2,6 +2,7 @@ package setaside
 
 import (
 	"encoding/binary"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -136,12 +137,13 @@ func (s *lazyStore) drop(entries ...entry) error {
 	})
 }
 
-// page returns the next entries of a key range. The zero entry precedes the first page.
+// page returns the next entries of a key range. The zero entry precedes the first page. If the range has lost
+// records, page returns the readable entries together with an error that wraps node.ErrCorrupt.
 func (s *lazyStore) page(arc ring.Arc, after *entry) (entries []entry, err error) {
 	err = s.use(false, func(store node.Store) error {
 		records, err := contract.StoreOf(store).ReadBatch(arc, node.Cursor{Place: after.Place, Key: s.keyOf(after)}, batch)
 		if arcset.Overlaps(store.Lost(), arc) { // the store omits corrupt records, and no replica restores these
-			return s.medium.Explain(node.ErrCorrupt)
+			err = s.medium.Explain(node.ErrCorrupt)
 		}
 		for _, r := range records {
 			e := entry{Record: r}
@@ -155,12 +157,13 @@ func (s *lazyStore) page(arc ring.Arc, after *entry) (entries []entry, err error
 	return entries, err
 }
 
-// scan passes all pages of a key range to visit, which may change the store.
+// scan passes all pages of a key range to visit, which may change the store. It reports lost records only at the end,
+// so that one corrupt block does not keep an unattended peer from replaying all its other records.
 func (s *lazyStore) scan(arc ring.Arc, visit func([]entry) error) error {
 	// Bound: each page advances the cursor.
 	for after := (entry{}); ; {
 		entries, err := s.page(arc, &after)
-		if err != nil || len(entries) == 0 {
+		if len(entries) == 0 || err != nil && !errors.Is(err, node.ErrCorrupt) {
 			return err
 		}
 		after = entries[len(entries)-1]
