@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/chordkv/chord/internal/contract"
@@ -154,6 +155,23 @@ func TestMismatchHasTheWholeStoreChecked(t *testing.T) {
 		}
 		wantRepaired(t, s, records)
 	})
+}
+
+func TestFullStoreRemembersMismatch(t *testing.T) {
+	disk, opts, vanished := &adjustableDisk{FS: vfs.NewMem()}, manualOptions(), put("key", "value", 1)
+	opts.FS, opts.ReserveBytes = disk, 1<<20
+	disk.free.Store(1 << 30)
+	s := openPebble(t, "records", opts)
+	apply(t, s, vanished)
+	noError(t, s.DeleteRaw(store.DiskKey(vanished.Key)), s.Close())
+
+	disk.free.Store(1 << 19)
+	s = openPebble(t, "records", opts)
+	_, err := s.Scrub(t.Context())
+	noError(t, err, s.Checkpoint(), s.Close())
+	if _, _, err := openPebble(t, "records", opts).GetAt(vanished.Place, vanished.Key); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("after a restart, got %v, want kv.ErrCorrupt", err)
+	}
 }
 
 func TestLostLogsAreReplaced(t *testing.T) {

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // The hash tree is written together with the records, so a leaf that does not match them shows that records have
@@ -16,11 +18,20 @@ func (l *lost) overlaps(s span) bool {
 }
 
 // recordMismatch marks a leaf as damaged, and requests a check of the whole store.
+//
+// Unlike a corrupt block, a mismatch cannot be found again once the leaf is corrected. Its span must therefore be
+// durable even in a full store, which admits it like a delete.
 func (p *Pebble) recordMismatch(leaf recounted) error {
+	if err := p.Deletable(); err != nil {
+		return err
+	}
 	p.corrupt.Add(1)
 	p.corruptLog.Error().Int64("records", leaf.off.count).Stringer("from", leaf.span.first).Stringer("to", leaf.span.last).
 		Msg("the records of a key range do not match the hash tree; checking the whole store")
 	err := p.recordLost(leaf.span)
+	if err == nil {
+		err = p.db.Set(appendLostKey(nil, leaf.span), nil, pebble.Sync)
+	}
 	p.cache.clear()
 	wake(p.tree.mismatched)
 	return err
