@@ -76,7 +76,7 @@ func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64) (s Salv
 	}
 	s.Original = dir + "-corrupt-" + time.Now().UTC().Format("20060102T150405.000Z")
 	if err := platform.Rename(dir, s.Original); err != nil {
-		return s, err
+		return s, errors.Join(err, os.RemoveAll(rebuilt))
 	}
 	if err := platform.Rename(rebuilt, dir); err != nil {
 		return s, errors.Join(err, platform.Rename(s.Original, dir))
@@ -114,7 +114,7 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 	if err != nil {
 		return 0, err
 	}
-	if err := files.checkSpaceForCopy(); err != nil {
+	if err := files.checkSpaceForCopy(disk.PathDir(to)); err != nil {
 		return 0, err
 	}
 	db, err := pebble.Open(to, files.options())
@@ -141,8 +141,9 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 }
 
 // checkSpaceForCopy rejects a disk on which a copy of the store would run out of space, which Pebble does not survive.
-func (f *storeFiles) checkSpaceForCopy() error {
-	usage, err := f.disk.GetDiskUsage(f.dir)
+// The store itself may be a link to another disk than that of the copy's parent directory.
+func (f *storeFiles) checkSpaceForCopy(parent string) error {
+	usage, err := f.disk.GetDiskUsage(parent)
 	if errors.Is(err, vfs.ErrUnsupported) {
 		return nil
 	}
