@@ -237,21 +237,24 @@ func (c dirCase) followRemedy(t *testing.T, dir string, refusal error) string {
 
 // A missing store is a loss only if no other server has kept the ring running.
 func TestMissingStore(t *testing.T) {
-	for _, servers := range []int{1, 3} {
-		memnet.Run(t, fmt.Sprint(servers), func(t *testing.T) {
+	for _, c := range []struct {
+		servers, losses int
+		left            string // a directory that remains
+	}{{1, 1, ""}, {1, 1, "records/lost+found"}, {3, 0, ""}} {
+		memnet.Run(t, fmt.Sprint(c.servers, c.left), func(t *testing.T) {
 			cfg := onDisk(t)
 			first := mustStart(t, cfg)
-			for range servers - 1 {
+			for range c.servers - 1 {
 				other := inMemory()
 				other.Join = []string{cfg.Listen}
 				mustStart(t, other)
 			}
 			time.Sleep(5 * time.Second) // until all are replicas
-			mustSucceed(t, first.end(), os.RemoveAll(filepath.Join(cfg.Data, "records")))
+			mustSucceed(t, first.end(), os.RemoveAll(filepath.Join(cfg.Data, "records")), os.MkdirAll(filepath.Join(cfg.Data, c.left), 0o700))
 			mustSucceed(t, mustStart(t, cfg).end())
 			p, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false)
 			mustSucceed(t, err)
-			if got, want := len(p.openLosses()), map[int]int{1: 1, 3: 0}[servers]; got != want {
+			if got, want := len(p.openLosses()), c.losses; got != want {
 				t.Errorf("after another restart, got %d losses, want %d", got, want)
 			}
 			ended, cancel := context.WithCancel(t.Context())

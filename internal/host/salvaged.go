@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/base/platform"
@@ -34,13 +36,20 @@ func (d *data) noteMissingStore() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if _, member := d.dir.Cluster(); !member || len(files) > 0 {
+	if _, member := d.dir.Cluster(); !member || slices.ContainsFunc(files, provesStore) {
 		return nil
 	}
 	if err := os.MkdirAll(records, 0o755); err != nil {
 		return err
 	}
 	return d.keep(filepath.Join(filepath.Base(records), incompleteName), nil)
+}
+
+// provesStore reports whether a file makes the store either open with its data, or refuse to open. Beside other files,
+// such as the lost+found of a new disk, an empty store is created.
+func provesStore(file fs.DirEntry) bool {
+	name := file.Name()
+	return strings.HasPrefix(name, "marker.manifest.") || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log") || name == "synced"
 }
 
 func clearIncomplete(store string) error {
