@@ -112,6 +112,10 @@ const (
 	FetchedFromAll
 	// GateOpen: a replica grants a promise before it has stored the writes that it admitted from the previous owner.
 	GateOpen
+	// BulkUnawaited: a replica grants a promise while it still copies or drops those records for an older ballot.
+	BulkUnawaited
+	// BulkOutlastsSettle: a replica reports that it is in sync while an earlier copy can still overwrite its records.
+	BulkOutlastsSettle
 	// ReadAlone: an owner answers reads from its own store without contacting other replicas.
 	ReadAlone
 	// OwnStoreForgotten: a write that only the owner has stored is reported as not applied.

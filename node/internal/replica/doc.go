@@ -25,8 +25,8 @@
 //  1. Promise.Promised never decreases, and the server rejects reads and writes with an older ballot (PromiseIgnored,
 //     ConfirmSuperseded, FirstBallotForAll).
 //  2. An owner's reads and writes are accepted only if Promise.Filled is that owner's ballot (UnfilledCount).
-//  3. Grant responds only after the promise is on disk, and after every write that passed the ballot check earlier has
-//     been stored (GateOpen).
+//  3. Grant responds only after the promise is on disk, and after every write that the promise forbids, but that
+//     passed the ballot check earlier, has been stored (GateOpen, BulkUnawaited).
 //  4. Only the candidate whose ballot is currently promised can replace the records of a range (FillUnpromised).
 //  5. A server that may have lost promises is a different replica from then on (SameAfterLoss). A key range in which it
 //     has lost records proves nothing until it has been refilled; see damage.go.
@@ -51,6 +51,7 @@
 //	nearread.go        votes in reads that bypass the owner, and listvotes.go those in listings
 //	state_promises.go  the table of promises
 //	state_inflight.go  the barrier between store accesses and new promises
+//	state_bulk.go      the same for copies and drops, which delay only the promises for their own keys
 //
 // The store:
 //

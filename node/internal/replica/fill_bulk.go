@@ -26,7 +26,7 @@ func (r *Replica) isBulk(records []kv.Record, replaces []kv.Version) bool {
 // returns the versions, whereas Fill would read each key again. Fill handles a wrong ballot and a store that is
 // nearly full.
 func (r *Replica) fillBulk(by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
-	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
+	defer r.Promises.bulk.leave(r.enterBulk(records))
 	if !r.promisedAll(by, records) || !r.hasRoomForBulk() {
 		return r.fillInParts(by, records, replaces)
 	}

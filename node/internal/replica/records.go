@@ -10,7 +10,8 @@ import (
 )
 
 // Each function in this file accesses the store on behalf of a ballot. It stays in Promises.Inflight from the ballot
-// check to the end of the access, so that no promise can be granted in between.
+// check to the end of the access, so that no promise can be granted in between. Copies and drops use bulkAccesses
+// instead.
 
 // ApplyBy stores an owner's records if this server accepts the owner's ballot. For each key, the newer version wins.
 // ApplyBy returns the versions that are stored afterward.
@@ -47,7 +48,11 @@ func (r *Replica) ReplaceBy(by kv.Ballot, records []kv.Record, stored []kv.Versi
 // DropBy removes entries from the store, and returns how many it has removed. It fails if this server has promised a
 // newer ballot for any of them, because that candidate may rely on the records.
 func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
-	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
+	places := make([]ring.ID, len(entries))
+	for i := range entries {
+		places[i] = entries[i].Place
+	}
+	defer r.Promises.bulk.leave(r.Promises.bulk.enter(places, &r.Promises.Table))
 	for _, e := range entries {
 		if promise := r.Promises.At(e.Place); promise.Promised.Newer(by) {
 			return 0, kv.Superseded(promise.Promised)
@@ -71,7 +76,7 @@ func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 // If the replica is already in sync under the ballot, it may have accepted writes that are newer than the sender's
 // records. Fill then keeps the newer version of each key, and deletes only tombstones that are due to be purged.
 func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
-	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
+	defer r.Promises.bulk.leave(r.enterBulk(records))
 	if len(replaces) != len(records) {
 		return nil, fmt.Errorf("%w: the request lists %d versions to replace, but has %d records", kv.ErrInvalid, len(replaces), len(records))
 	}
@@ -124,6 +129,15 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		}
 	}
 	return versions, nil
+}
+
+// enterBulk registers a copy of records in bulkAccesses.
+func (r *Replica) enterBulk(records []kv.Record) *bulkAccess {
+	places := make([]ring.ID, len(records))
+	for i := range records {
+		places[i] = records[i].Place
+	}
+	return r.Promises.bulk.enter(places, &r.Promises.Table)
 }
 
 // replaceOrAdvance is like Replace, but a record that is newer than its expected version also replaces any other older

@@ -24,6 +24,7 @@ type Promises struct {
 	// zero promises where the server has made none. A published table is immutable.
 	Table    atomic.Pointer[[]kv.Promise]
 	Inflight inflight
+	bulk     bulkAccesses
 
 	mu      sync.Mutex
 	next    []kv.Promise // the pending table: Table plus the unsaved changes
@@ -70,8 +71,9 @@ func (d *Promises) Outdated(arc ring.Arc) bool {
 }
 
 // At returns the promise that covers a ring position, or the zero promise. The caller must not modify the result.
-func (d *Promises) At(id ring.ID) *kv.Promise {
-	table := d.Table.Load()
+func (d *Promises) At(id ring.ID) *kv.Promise { return promiseAt(d.Table.Load(), id) }
+
+func promiseAt(table *[]kv.Promise, id ring.ID) *kv.Promise {
 	if table == nil || len(*table) == 0 {
 		return &kv.NoPromise
 	}
