@@ -17,7 +17,8 @@ const copyTime = time.Millisecond
 // slowCopies is a store whose next write takes copyTime.
 type slowCopies struct {
 	*store.Memory
-	armed atomic.Bool
+	armed      atomic.Bool
+	beforeDrop atomic.Pointer[func(first ring.ID)] // called once
 }
 
 func (s *slowCopies) delay() {
@@ -36,6 +37,13 @@ func (s *slowCopies) Replace(records []node.Record, stored []node.Version) ([]bo
 	return s.Memory.Replace(records, stored)
 }
 
+func (s *slowCopies) Drop(entries []node.Entry) (int, error) {
+	if hook := s.beforeDrop.Swap(nil); hook != nil {
+		(*hook)(entries[0].Place)
+	}
+	return s.Memory.Drop(entries)
+}
+
 // copyInFlight is a replica that has promised a ballot, and is storing a copy under it.
 type copyInFlight struct {
 	c             *cluster
@@ -50,10 +58,7 @@ func startCopy(c *cluster, count int) copyInFlight {
 	p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.1.1:7400", s)
 	c.assemble([]*process{p, c.start(1), c.start(1)})
 	c.converge(time.Minute)
-	records := make([]node.Record, count)
-	for i := range records {
-		records[i] = node.Record{Key: fmt.Append(nil, "k", i), Version: node.Version{Time: 1, Origin: 7}}
-	}
+	records := oldRecords(count)
 	at := p.Placement().Of(records[count-1].Key)
 	f := copyInFlight{c: c, p: p, ballot: later(1), newer: later(2)}
 	f.copied, f.other = ring.Arc{After: at.Prev(), Through: at}, ring.Arc{After: at, Through: at.Next()}
@@ -121,4 +126,43 @@ func TestPromiseWaitsOnlyForOutdatedCopies(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A candidate is not told of a record that the sweep is about to drop. Promises for other keys do not wait.
+func TestPromiseWaitsOnlyForDropsOfItsKeys(t *testing.T) {
+	inCluster(t, 360, node.DefaultConfig(), func(c *cluster) {
+		s := &slowCopies{Memory: store.NewMemory()}
+		p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.1.1:7400", s)
+		c.assemble([]*process{p, c.start(1), c.start(1), c.start(1), c.start(1), c.start(1)})
+		c.converge(time.Minute)
+		dropping := make(chan ring.ID, 1)
+		s.beforeDrop.Store(new(func(first ring.ID) {
+			dropping <- first
+			time.Sleep(copyTime)
+		}))
+		if _, err := p.disk().Apply(oldRecords(100)); err != nil {
+			c.t.Fatal(err)
+		}
+		select {
+		case at := <-dropping:
+			f, dropped := copyInFlight{c: c, p: p}, ring.Arc{After: at.Prev(), Through: at}
+			f.grant(later(1), ring.Arc{After: at, Through: at.Next()})
+			_, before := c.holdings(p, dropped)
+			f.grant(later(1), dropped)
+			_, after := c.holdings(p, dropped)
+			if before[0].Summary.Count != 1 || after[0].Summary.Count != 0 {
+				c.t.Errorf("got %d and then %d records, want 1 and 0", before[0].Summary.Count, after[0].Summary.Count)
+			}
+		case <-time.After(3 * c.cfg.SweepInterval):
+			c.t.Fatal("the sweep has dropped nothing")
+		}
+	})
+}
+
+func oldRecords(count int) []node.Record {
+	records := make([]node.Record, count)
+	for i := range records {
+		records[i] = node.Record{Key: fmt.Append(nil, "k", i), Version: node.Version{Time: 1 << 16, Origin: 7}}
+	}
+	return records
 }

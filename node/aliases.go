@@ -136,6 +136,8 @@ type (
 	Lineage = kv.Lineage
 	// Side is a server's verdict on whether it is cut off from its ring.
 	Side = kv.Side
+	// CPU describes the processor time that a server has recently received.
+	CPU = kv.CPU
 	// Headroom describes the space in a server's store.
 	Headroom = kv.Headroom
 	// Effort says how much an Outline RPC costs the server that answers it.

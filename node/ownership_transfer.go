@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A server steps aside when it is about to stop, or when its store is full or slow. The ring routes around its virtual
+// A server steps aside when it is about to stop, or when it is full or too slow. The ring routes around its virtual
 // nodes, as it does when a server leaves, so their successors are elected as owners while the server still responds.
 // The server stays in all its replica sets, keeps its data, and forwards client requests. It reports itself as joining
 // (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.

@@ -30,6 +30,7 @@ import (
 // routedServer is a server that handles partial network faults.
 type routedServer struct {
 	ring.Ref
+	local *rpc.Local
 	table *reach.Table
 	peers *rpc.Peers
 	lost  atomic.Int32
@@ -49,7 +50,7 @@ func routedServers(t *testing.T, count byte, secured bool) (servers []*routedSer
 		lis := listen(t, "127.0.0.1:0")
 		local := newLocal(n, lis.Addr().String())
 		local.Config = node.DefaultConfig()
-		s := &routedServer{Ref: ring.Ref{ID: local.Identity.Node(0), Addr: local.Addr}}
+		s := &routedServer{Ref: ring.Ref{ID: local.Identity.Node(0), Addr: local.Addr}, local: local}
 		s.table = reach.New(reach.Ring{
 			Member:  func(addr string) bool { return slices.Contains(addrs, addr) },
 			Bridges: func(peer string) reach.Candidates { return reach.Around(s.Addr, peer, nil, addrs) },

@@ -97,6 +97,9 @@ func (t *routes) back(peer string) {
 // Now implements reach.Network.
 func (t *routes) Now() time.Duration { return t.h.w.now }
 
+// Grace implements reach.Network. A simulated server is never short of CPU.
+func (t *routes) Grace(string) time.Duration { return 0 }
+
 // After implements reach.Network.
 func (t *routes) After(d time.Duration, f func()) {
 	t.pending++

@@ -12,4 +12,6 @@
 // Work is admitted once, at the server to which the client sends it, and keeps its room while it is forwarded and
 // retried. A slow owner therefore lowers the limits of the servers that forward to it. Requests between servers never
 // wait, because two servers could otherwise wait for each other. See docs/decisions/0064-admission.md.
+//
+// A [Lateness] measures how late the process runs, so that failure detectors can tell a busy server from a dead one.
 package load

@@ -40,7 +40,7 @@ func (t *Table) usable(candidates Candidates, p *peer) []string {
 		return nil
 	}
 	limit := maxBridges
-	if t.congested() {
+	if t.overloaded(p) {
 		limit = fewBridges
 	}
 	var found []string

@@ -61,17 +61,8 @@ func (t *Table) wasAlive(p *peer, silence time.Duration) {
 	if !recurs && !t.congested() {
 		c.longest, c.of = c.second, p // the silence replaces the longest one, and so does not lengthen the steps
 	}
-	t.noteSilence(p, silence)
-}
-
-// noteSilence adds a silence of p to the recent ones.
-func (t *Table) noteSilence(p *peer, silence time.Duration) {
-	if silence < minCongestedSilence {
-		return
-	}
-	c := &t.congestion
-	c.decay(t.net.Now())
-	c.ended = t.net.Now()
+	c.decay(now)
+	c.ended = now
 	switch {
 	case p == c.of:
 		c.longest = max(c.longest, silence)
@@ -79,16 +70,6 @@ func (t *Table) noteSilence(p *peer, silence time.Duration) {
 		c.longest, c.second, c.of = silence, c.longest, p
 	default:
 		c.second = max(c.second, silence)
-	}
-}
-
-// ranLate records that a timer for p was late. An RPC waits in the scheduler's queue several times, so the delay counts
-// as a silence several times as long. A delay of maxLateness or more is ignored, because it indicates a pause of this
-// server rather than load.
-func (t *Table) ranLate(p *peer, late time.Duration) {
-	const passes, maxLateness = 4, time.Second
-	if late < maxLateness {
-		t.noteSilence(p, passes*late)
 	}
 }
 
@@ -103,3 +84,9 @@ func (t *Table) congestedStep() time.Duration {
 
 // congested reports whether congestion has made the steps longer than maxStep.
 func (t *Table) congested() bool { return t.congestedStep() > maxStep }
+
+// graceStep returns what each step adds because this server or p runs late, so that a verdict adds the whole grace.
+func (t *Table) graceStep(p *peer) time.Duration { return t.net.Grace(p.addr) / verdictAfter }
+
+// overloaded reports whether even a healthy p may fail to accept a connection in time.
+func (t *Table) overloaded(p *peer) bool { return t.congested() || t.graceStep(p) > maxStep }

@@ -9,6 +9,8 @@ type Network interface {
 	Now() time.Duration
 	// After runs f after d, unless the server has stopped.
 	After(d time.Duration, f func())
+	// Grace is lateness.Signal.Grace.
+	Grace(peer string) time.Duration
 	// Traffic returns a number that changes whenever the peer sends something on the connections that calls use, and
 	// whether any call is waiting.
 	Traffic(peer string) (received int64, waiting bool)

@@ -16,6 +16,7 @@ type network struct {
 	now       time.Duration
 	timers    []timer
 	roundTrip time.Duration
+	grace     time.Duration
 	bridges   []string
 	arbitrary bool
 
@@ -60,6 +61,8 @@ func newNetwork(t *testing.T, roundTrip time.Duration) *network {
 }
 
 func (n *network) Now() time.Duration { return n.now }
+
+func (n *network) Grace(string) time.Duration { return n.grace }
 
 func (n *network) After(d time.Duration, f func()) {
 	n.timers = append(n.timers, timer{n.now + d, f})

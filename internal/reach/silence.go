@@ -1,6 +1,10 @@
 package reach
 
-import "time"
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
+)
 
 // The numbers of silent steps after which a server escalates.
 const (
@@ -21,9 +25,6 @@ const (
 	slowSearchAfter = 6
 	slowFor         = 10 * time.Second
 )
-
-// pausedAfter is the number of steps by which a timer must be late to show that this server was paused.
-const pausedAfter = 4
 
 // silence counts the steps since a peer last sent anything. The count starts with a call, and ends when the peer has
 // sent something and no call is waiting. It continues after callers have given up, so that calls with short timeouts
@@ -46,21 +47,20 @@ func (t *Table) listen(p *peer) {
 
 // nextStep sets the timer for the end of the next step of p's silence.
 func (t *Table) nextStep(p *peer) {
-	step := t.step(p)
+	step, grace := t.step(p), t.net.Grace(p.addr)
 	due := t.net.Now() + step
 	t.after(p, step, func() {
 		late := t.net.Now() - due
-		t.ranLate(p, late)
-		t.countStep(p, int(late/step))
+		t.countStep(p, late >= max(step, grace), lateness.Paused(late, grace))
 	})
 }
 
-// countStep ends a step of p's silence, and escalates if the peer is still silent. lateSteps is the number of whole
-// steps by which the timer was late.
+// countStep ends a step of p's silence, and escalates if the peer is still silent. The timer is late if its delay
+// exceeds both the step and the grace.
 //
-// A late timer means that this server was paused or overloaded, so the step does not count. Otherwise a server would
-// declare its healthy peers down after its own pause (mutant late-steps-count).
-func (t *Table) countStep(p *peer, lateSteps int) {
+// A late timer means that this server was paused or has just become overloaded, so the step does not count. Otherwise a
+// server would declare its healthy peers down after its own pause (mutant late-steps-count).
+func (t *Table) countStep(p *peer, late, paused bool) {
 	s := p.silence
 	received, waiting := t.net.Traffic(p.addr)
 	probeAnswered := s.search != nil && s.search.alive
@@ -69,16 +69,16 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 		p.slowUntil = t.net.Now() + slowFor
 	}
 	if lateStepsCount.on() {
-		lateSteps = 0
+		late, paused = false, false
 	}
 	switch {
 	case heard && !waiting:
 		p.silence = nil
 		return
-	case heard, lateSteps >= pausedAfter:
+	case heard, paused:
 		// The count also restarts after a pause of this server, because its probes have timed out in the meantime.
 		*s = silence{received: received, since: t.net.Now()}
-	case lateSteps > 0:
+	case late:
 		// This server was too busy to run its timer, and may not have read a response either.
 	default:
 		s.steps++
@@ -117,12 +117,12 @@ func (t *Table) searchStep(p *peer) int {
 // peer has stopped, or a firewall blocks the connection, so the search for another route starts at once. The search
 // continues even if the peer sends data, because a stateful firewall lets established connections pass.
 //
-// Under congestion, Failed does nothing, because connection attempts then also fail for healthy peers.
+// Under overload, Failed does nothing, because connection attempts then also fail for healthy peers.
 func (t *Table) Failed(addr, via string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peer(addr)
-	if p.route == routeVia(via) && t.member(p) && !t.congested() {
+	if p.route == routeVia(via) && t.member(p) && !t.overloaded(p) {
 		t.failed(p)
 	}
 }

@@ -51,7 +51,9 @@ func (t *Table) LongestRoundTrip() (longest time.Duration) {
 }
 
 // step returns the unit of all waits for p.
-func (t *Table) step(p *peer) time.Duration { return max(t.usualStep(p), t.congestedStep()) }
+func (t *Table) step(p *peer) time.Duration {
+	return max(t.usualStep(p)+t.graceStep(p), t.congestedStep())
+}
 
 // usualStep returns the step that the round trips to p suggest.
 func (t *Table) usualStep(p *peer) time.Duration {

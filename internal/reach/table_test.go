@@ -141,6 +141,7 @@ func TestOverloadedServerDoesNotSearch(t *testing.T) {
 		n.call(peer)
 	}
 	n.now += 300 * ms
+	n.grace = 5 * time.Second
 	n.run(0)
 	n.hang("a", true)
 	n.Failed("a", "")
@@ -150,6 +151,24 @@ func TestOverloadedServerDoesNotSearch(t *testing.T) {
 		t.Errorf("%d pings or probes were sent, and %v lost, want none", n.sent, n.lost)
 	}
 	n.until("a", down)
+}
+
+// A verdict takes longer by the grace. It comes even if every timer is later than a whole step.
+func TestGraceDelaysVerdicts(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.grace = 2 * time.Second
+	if got, want := lose(n), 400*ms+n.grace; got != want {
+		t.Errorf("the verdict took %v, want %v", got, want)
+	}
+	n.hang("b", true)
+	n.call("b")
+	for range 8 {
+		n.now += time.Second
+		n.run(0)
+	}
+	if got := n.Route("b"); got != down {
+		t.Errorf("after eight late steps, the route is %v, want %v", got, down)
+	}
 }
 
 func TestWrongVerdictDoublesTheWaitForAMinute(t *testing.T) {

@@ -43,8 +43,8 @@ type Events struct {
 	// Opened is called when a virtual node has been elected owner of its whole key range, so that the range is available.
 	// The duration argument is the time since the node's first election attempt.
 	Opened func(n ring.Ref, arc ring.Arc, took time.Duration)
-	// Relieved is called when the server's store is full or slow, and the server has therefore handed its key ranges to
-	// other servers. The error describes the store's problem. When the store has recovered, the server takes the ranges
+	// Relieved is called when the server has handed its key ranges to other servers, because its store is full or slow,
+	// or because it is short of CPU. The error describes the problem. When the server has recovered, it takes the ranges
 	// back and calls Relieved with a nil error.
 	Relieved func(why error)
 	// Held is called when a replica is down and the server has decided to wait for it instead of replacing it. The

@@ -7,6 +7,7 @@ import (
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/host/faults"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"
@@ -34,6 +35,7 @@ type Server struct {
 	Core     *node.Process
 	Channels *channels.Bus
 	RPC      *rpc.Server
+	Lateness *load.Lateness // measures until the Runtime of Parts.Clock is closed
 }
 
 // New assembles a server. The caller stops its components.
@@ -53,6 +55,9 @@ func New(p Parts) (s Server, err error) {
 	s.Core.SetDataFormat(func() int { return p.Upgrade.Step().Format() })
 	s.Core.Internal(in).EnforceLimits(p.Upgrade)
 	s.Core.Internal(in).Restore().SetFence(p.Fence)
+	s.Lateness = load.WatchLateness(p.Clock, p.Local.Internal(in).WarnLate)
+	s.Core.Internal(in).SetLateness(s.Lateness)
+	p.Local.Internal(in).SetLateness(s.Lateness)
 	options, err := p.Prepare(s.Core)
 	if err != nil {
 		s.Core.Stop()

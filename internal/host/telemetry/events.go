@@ -51,7 +51,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 				log.Info().Msg("this server is taking back ownership of its key ranges")
 				return
 			}
-			log.Warn().Err(why).Msg("this server's store is unhealthy, so other servers are taking over ownership of its key ranges until the store recovers; this server remains a replica of the ranges that it has copied completely")
+			log.Warn().Err(why).Msg("this server is unhealthy, so other servers are taking over ownership of its key ranges until it recovers; this server remains a replica of the ranges that it has copied completely")
 		},
 		Held: func(n ring.Ref, arc ring.Arc, left time.Duration) {
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("delaying re-replication of a key range")

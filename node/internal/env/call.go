@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/contract/progress"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -62,7 +63,7 @@ func (e *Env) FirstTimeout(to ring.Ref) time.Duration {
 // timeout that is shorter than Config.RingTimeout does not make the peer suspected.
 func (e *Env) Timed(ctx context.Context, to ring.Ref, timeout time.Duration, f func(ctx context.Context) error) error {
 	began := e.Steady()
-	err := e.within(ctx, timeout, f)
+	err := e.within(ctx, to, timeout, f)
 	if err != nil && ctx.Err() != nil {
 		return err // the caller has given up, which says nothing about the peer
 	}
@@ -75,20 +76,19 @@ func (e *Env) Timed(ctx context.Context, to ring.Ref, timeout time.Duration, f f
 	return e.judge(to, err)
 }
 
-// within runs f with a timeout. If f times out and returns long after its deadline, this server must have been paused.
-// Such a timeout says nothing about the peer, so within runs f again.
-func (e *Env) within(ctx context.Context, timeout time.Duration, f func(ctx context.Context) error) error {
-	// Bound: ctx has a deadline. The loop repeats only if this server was paused during the attempt.
+// within runs f with a timeout, to which it adds the peer's grace. After a timeout that says nothing about the peer, it
+// runs f again.
+func (e *Env) within(ctx context.Context, to ring.Ref, timeout time.Duration, f func(ctx context.Context) error) error {
+	// Bound: the loop repeats only if this server was paused during the attempt, or if the limited grace has doubled.
 	for {
-		began := e.Steady()
-		callCtx, cancel := e.Runtime.WithTimeout(ctx, timeout)
+		began, wait := e.Steady(), lateness.Begin(e.Lateness, to.Addr, timeout)
+		callCtx, cancel := e.Runtime.WithTimeout(ctx, wait.Timeout)
 		err := f(callCtx)
 		cancel()
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return err
 		}
-		paused := e.Steady().Sub(began) >= timeout+e.Config.RingTimeout/4
-		if !paused {
+		if wait.Conclusive(e.Steady().Sub(began)) {
 			return err
 		}
 	}
@@ -211,14 +211,14 @@ func (e *Env) CallSoon(ctx context.Context, to ring.Ref, f func(ctx context.Cont
 	return err
 }
 
-// Ask is like Call, but for an RPC that returns a result. The timeout is Config.ReplicaTimeout.
+// Ask is like Call, but for an RPC that returns a result. The timeout is Config.ReplicaTimeout plus the peer's grace.
 func Ask[T any](ctx context.Context, e *Env, to ring.Ref, f func(ctx context.Context) (T, error)) (answer T, err error) {
 	return AskLonger(ctx, e, to, 0, f)
 }
 
 // AskLonger is like Ask, but adds to the timeout.
 func AskLonger[T any](ctx context.Context, e *Env, to ring.Ref, extra time.Duration, f func(ctx context.Context) (T, error)) (answer T, err error) {
-	err = e.Call(ctx, to, e.Config.ReplicaTimeout+extra, func(ctx context.Context) error {
+	err = e.Call(ctx, to, e.Config.ReplicaTimeout+e.Lateness.Grace(to.Addr)+extra, func(ctx context.Context) error {
 		answer, err = f(ctx)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/ring/peertable"
@@ -23,6 +24,7 @@ type Env struct {
 	Address         string
 	Peers           contract.Peers
 	Runtime         kv.Runtime
+	Lateness        lateness.Signal
 	RoundTrips      peertable.RoundTrips
 	Context         context.Context // for background work; ends when the server stops
 	Stop            context.CancelFunc
@@ -63,6 +65,7 @@ func (e *Env) Init(cfg *kv.Config, id kv.Identity, addr string, peers kv.Peers, 
 	e.Address = addr
 	e.Peers = contract.PeersOf(peers, rt)
 	e.Runtime = rt
+	e.Lateness = lateness.Unmeasured{}
 	e.Events = events
 	e.RecordDeadlines.Timeout = cfg.ReplicaTimeout
 	e.Began = e.Steady()

@@ -140,7 +140,9 @@ func (e *Election) askOwners(ctx context.Context, timeout time.Duration) {
 }
 
 // ownerTimeout is how long an election waits for an owner that may be down.
-func (o *Owner) ownerTimeout() time.Duration { return minFinishTime + o.Config.RingTimeout/4 }
+func (o *Owner) ownerTimeout() time.Duration {
+	return minFinishTime + o.finishGrace() + o.Config.RingTimeout/4
+}
 
 // handoverTimeout is how long an election waits for the owners that have just agreed to a handover.
 func (e *Election) handoverTimeout() time.Duration {

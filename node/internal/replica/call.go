@@ -59,7 +59,7 @@ func (r *Replica) CallSettle(ctx context.Context, to kv.Member, promises []kv.Pr
 	if to.Addr == r.Address {
 		return r.Settle(ctx, to, promises)
 	}
-	return r.Call(ctx, kv.RefOf(to), r.Config.ReplicaTimeout, func(ctx context.Context) error {
+	return r.Call(ctx, kv.RefOf(to), r.Config.ReplicaTimeout+r.Lateness.Grace(to.Addr), func(ctx context.Context) error {
 		return r.Peers.Settle(ctx, to, promises)
 	})
 }

@@ -456,7 +456,12 @@ type GrantResponse struct {
 	Side         uint32 `protobuf:"varint,15,opt,name=side,proto3" json:"side,omitempty"`                                     // 1: it reaches most of the neighbors that it knew. 2: it does not. 0: unknown.
 	// Addresses of the peers that have recently announced that they stop with their data. Set only if the request has no
 	// key ranges, and never by older versions.
-	Awaited       []string `protobuf:"bytes,16,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	Awaited []string `protobuf:"bytes,16,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	// The next three fields describe the last few seconds. They are set only if the request has no key ranges, and never
+	// by older versions.
+	CpuMeasured   bool    `protobuf:"varint,17,opt,name=cpu_measured,json=cpuMeasured,proto3" json:"cpu_measured,omitempty"` // the next two fields are valid
+	CpuStarved    float64 `protobuf:"fixed64,18,opt,name=cpu_starved,json=cpuStarved,proto3" json:"cpu_starved,omitempty"`   // the share of the time in which its process was kept from running
+	CpuUsed       float64 `protobuf:"fixed64,19,opt,name=cpu_used,json=cpuUsed,proto3" json:"cpu_used,omitempty"`            // the number of processors that its process kept busy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -587,6 +592,27 @@ func (x *GrantResponse) GetAwaited() []string {
 		return x.Awaited
 	}
 	return nil
+}
+
+func (x *GrantResponse) GetCpuMeasured() bool {
+	if x != nil {
+		return x.CpuMeasured
+	}
+	return false
+}
+
+func (x *GrantResponse) GetCpuStarved() float64 {
+	if x != nil {
+		return x.CpuStarved
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetCpuUsed() float64 {
+	if x != nil {
+		return x.CpuUsed
+	}
+	return 0
 }
 
 type SettleRequest struct {
@@ -1897,7 +1923,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\adamaged\x18\x03 \x01(\bR\adamaged\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\xc6\x03\n" +
+	"unreadable\"\xa5\x04\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1915,7 +1941,11 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"free_bytes\x18\r \x01(\x03R\tfreeBytes\x12#\n" +
 	"\rclaimed_bytes\x18\x0e \x01(\x03R\fclaimedBytes\x12\x12\n" +
 	"\x04side\x18\x0f \x01(\rR\x04side\x12\x18\n" +
-	"\aawaited\x18\x10 \x03(\tR\aawaited\"W\n" +
+	"\aawaited\x18\x10 \x03(\tR\aawaited\x12!\n" +
+	"\fcpu_measured\x18\x11 \x01(\bR\vcpuMeasured\x12\x1f\n" +
+	"\vcpu_starved\x18\x12 \x01(\x01R\n" +
+	"cpuStarved\x12\x19\n" +
+	"\bcpu_used\x18\x13 \x01(\x01R\acpuUsed\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -86,7 +87,7 @@ type batching struct {
 
 func newBatching() *batching {
 	g := &batching{streams: make(chan *fakeStream, 10)}
-	g.KVBatcher = newBatcher("peer", new(liveness), func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
+	g.KVBatcher = newBatcher("peer", &liveness{lateness: lateness.Unmeasured{}}, func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
 		s := &fakeStream{ctx: ctx, out: make(chan []uint64), in: make(chan []*wire.OpReply), end: make(chan error)}
 		g.streams <- s
 		return s, nil

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -36,7 +37,8 @@ type Link struct {
 // ask is nil. A server that sends nothing within the given time is considered stalled. If frames is nil, all traffic
 // uses the gRPC connection that opts configure.
 func Dial(addr string, within time.Duration, ask func(ctx context.Context) error, frames *Frames, opts ...grpc.DialOption) (*Link, error) {
-	l := &Link{addr: addr, name: network.NameOf(addr), liveness: &liveness{within: within, ask: ask}, frames: frames}
+	l := &Link{addr: addr, name: network.NameOf(addr), frames: frames}
+	l.liveness = &liveness{addr: addr, lateness: lateness.Unmeasured{}, within: within, ask: ask}
 	l.programs, l.replies = make(transfers, maxTransfers), make(transfers, maxTransfers)
 	l.onSlowTransfer = func() {}
 	var err error
@@ -55,6 +57,9 @@ func Dial(addr string, within time.Duration, ask func(ctx context.Context) error
 // OnSlowTransfer makes the link call f repeatedly during a slow transfer. Call it before the first call. f must not
 // block.
 func (l *Link) OnSlowTransfer(f func()) { l.onSlowTransfer = f }
+
+// SetLateness makes the link wait longer for a silent server while either side runs late. Call it before the first call.
+func (l *Link) SetLateness(s lateness.Signal) { l.liveness.lateness = s }
 
 // TakesParts reports whether the server accepted wire.ReplicaCall.Parts when a stream was last opened. If it has been
 // replaced by an older release since then, it rejects such a call.

@@ -7,10 +7,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
+
+// lateFrom is the signal of a process that runs late from some time on.
+type lateFrom struct {
+	lateness.Unmeasured
+	at    time.Time
+	grace time.Duration
+}
+
+func (l lateFrom) Grace(string) time.Duration {
+	if time.Now().Before(l.at) {
+		return 0
+	}
+	return l.grace
+}
 
 // The connection to a peer is closed if and only if the peer sends nothing while a call waits.
 func TestLiveness(t *testing.T) {
@@ -22,11 +37,13 @@ func TestLiveness(t *testing.T) {
 		every   time.Duration // interval at which the peer sends data; 0 disables it
 		answers bool          // the peer responds to the probe
 		stands  time.Duration // how long this process is paused during the probe
+		grace   time.Duration // from half of the first probe on
 		want    time.Duration // time until the connection is closed; 0 if it stays open
 	}{
 		{name: "says nothing", want: stallInterval + within},
 		{name: "takes nothing", blocked: true, want: stallInterval + within},
 		{name: "is sent much", sent: 1 << 20, want: stallInterval + 2*within},
+		{name: "hangs under load", grace: 3 * time.Second, want: 2*(stallInterval+within) + 3*time.Second},
 		{name: "answers", answers: true},
 		{name: "sends a large reply", every: within},
 		{name: "we stood still", stands: 5 * time.Second},
@@ -40,6 +57,7 @@ func TestLiveness(t *testing.T) {
 				counted := p.count(here)
 				p.sent.Store(c.sent)
 				p.within = within
+				p.lateness = lateFrom{at: time.Now().Add(stallInterval + within/2), grace: c.grace}
 				p.ask = func(ctx context.Context) error {
 					time.Sleep(c.stands)
 					if c.answers {

@@ -48,6 +48,7 @@ func (p *Peers) newRemote(addr, via string) (*remote, error) {
 	if err != nil {
 		return nil, err
 	}
+	conn.SetLateness(self.LatenessOf(p.local))
 	if p.routes != nil {
 		conn.DialWith(p.routes.reportingDialer(via))
 		conn.OnSlowTransfer(p.routes.Busy)

@@ -26,7 +26,8 @@ type routes struct {
 	table *reach.Table
 	began time.Time
 
-	nextWarning atomic.Int64 // the value of Now from which Busy acts again
+	nextWarning  atomic.Int64  // the value of Now from which Busy acts again
+	lateWarnings atomic.Uint64 // how many warnings Late has sent
 
 	life  context.Context // ends when the Peers is closed
 	end   context.CancelFunc

@@ -3,6 +3,7 @@ package self
 import (
 	"context"
 	"net"
+	"time"
 )
 
 // Links is what a server's incoming side needs from its outgoing side to handle partial network faults; see package
@@ -23,6 +24,10 @@ type Links interface {
 	Busy()
 	// PeerBusy is like Busy for the server at addr.
 	PeerBusy(addr string)
+	// Late asks the peers to wait longer for this server, whose process runs late. It never blocks.
+	Late(grace time.Duration)
+	// PeerLate handles such a warning from the server at addr.
+	PeerLate(addr string, grace time.Duration)
 }
 
 // Metadata keys of RPCs between servers. All are optional, and clients send none.
@@ -30,6 +35,7 @@ const (
 	FromKey  = "chord-from"  // the caller's advertised address
 	ProbeKey = "chord-probe" // present if the call is a probe
 	BusyKey  = "chord-busy"  // present if the call is a warning from Links.Busy
+	LateKey  = "chord-late"  // the grace in a warning from Links.Late, such as "1.5s"
 )
 
 // SetLinks connects the server's outgoing side. Call it before creating the Server.

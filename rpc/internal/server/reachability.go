@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -37,7 +38,7 @@ func (s *Server) admit(ctx context.Context, from string) error {
 	return s.links.Admit(ctx, from)
 }
 
-// admitUnary is like admit for a unary RPC, which may be a probe or a warning of a full link.
+// admitUnary is like admit for a unary RPC, which may be a probe or a warning of a full link or a late process.
 func (s *Server) admitUnary(ctx context.Context) error {
 	from := s.callerAddr(ctx)
 	if from != "" && len(metadata.ValueFromIncomingContext(ctx, self.ProbeKey)) > 0 {
@@ -45,6 +46,13 @@ func (s *Server) admitUnary(ctx context.Context) error {
 	}
 	if from != "" && len(metadata.ValueFromIncomingContext(ctx, self.BusyKey)) > 0 {
 		s.links.PeerBusy(from)
+	}
+	if late := metadata.ValueFromIncomingContext(ctx, self.LateKey); from != "" && len(late) > 0 {
+		grace, err := time.ParseDuration(late[0])
+		if err != nil {
+			return wire.BadField(self.LateKey, "not a duration")
+		}
+		s.links.PeerLate(from, grace)
 	}
 	return s.admit(ctx, from)
 }

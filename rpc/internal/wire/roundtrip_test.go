@@ -134,6 +134,7 @@ func TestWireOfReplicas(t *testing.T) {
 		c.value("settle request", []any{gotTo, gotPromises}, []any{to, promises})
 
 		granted := node.Granted{Member: to, Last: g.Uint64(), Leaving: true, TombstoneGrace: node.KeptForever, Holdings: []node.Holding{{Deed: g.promise(), Summary: node.Summary{Count: 5, Hash: 6}}}}
+		granted.CPU = node.CPU{Measured: true, Starved: 0.25, Used: 1.5}
 		gotGranted, size, err := w.GrantResponse(to.Addr, granted)
 		c.message("grant response", size, err, GrantedToProto(granted))
 		c.value("grant response", gotGranted, granted)

@@ -1,0 +1,63 @@
+package lateness
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// MaxGrace limits Signal.Grace, so that a server that hangs under overload is still replaced.
+const MaxGrace = 8 * time.Second
+
+// minPause is the shortest delay of a timer that indicates a pause of an otherwise punctual process.
+const minPause = 250 * time.Millisecond
+
+// Signal says how late a server and its peers run. Its methods are safe for concurrent use, and never block.
+type Signal interface {
+	// Grace returns how much longer than usual a healthy peer may take to respond, because this server or the peer runs
+	// late. If the address is empty, only this server counts.
+	Grace(peer string) time.Duration
+	// Hear records the grace for which a peer has asked.
+	Hear(peer string, grace time.Duration)
+	// CPU describes this server's recent access to its processors.
+	CPU() kv.CPU
+}
+
+// Unmeasured is the Signal of clients, of simulated servers, and of servers that an application assembles itself.
+type Unmeasured struct{}
+
+// Grace implements Signal.
+func (Unmeasured) Grace(string) time.Duration { return 0 }
+
+// Hear implements Signal.
+func (Unmeasured) Hear(string, time.Duration) {}
+
+// CPU implements Signal.
+func (Unmeasured) CPU() kv.CPU { return kv.CPU{} }
+
+// Paused reports whether a timer was later than the known load explains. grace is the value from when the timer was
+// set. A fixed threshold would keep an overloaded server from ever detecting a failure.
+func Paused(late, grace time.Duration) bool { return late >= minPause+grace }
+
+// Wait is one wait for a peer's response.
+type Wait struct {
+	// Timeout includes the grace.
+	Timeout time.Duration
+
+	signal Signal
+	peer   string
+	grace  time.Duration
+}
+
+// Begin starts a wait that has the given timeout on idle machines.
+func Begin(s Signal, peer string, timeout time.Duration) Wait {
+	grace := s.Grace(peer)
+	return Wait{Timeout: timeout + grace, signal: s, peer: peer, grace: grace}
+}
+
+// Conclusive reports whether a wait that has timed out after the given time counts against the peer. It does not if
+// this process was paused, or if the load has risen sharply in the meantime. The caller should then wait again.
+func (w Wait) Conclusive(took time.Duration) bool {
+	surged := w.signal.Grace(w.peer) > 2*w.grace+minPause
+	return !surged && !Paused(took-w.Timeout, w.grace)
+}

@@ -1,0 +1,108 @@
+package load
+
+import (
+	"maps"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/contract/lateness"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// A server that runs late asks its peers for grace, because their own machines may be idle.
+const (
+	warnEvery  = time.Second
+	warningFor = 3 * warnEvery
+	minWarning = 250 * time.Millisecond // a shorter grace is not worth the messages
+)
+
+// Timers is the part of a kv.Runtime that Lateness uses.
+type Timers interface {
+	Steady() time.Time
+	AfterFunc(d time.Duration, f func()) (stop func())
+}
+
+// Lateness measures how late this process runs, by setting timers. It is the only such measurement that failure
+// detectors use.
+type Lateness struct {
+	timers Timers
+	warn   func(grace time.Duration)
+
+	// Only the timer's function uses these two fields.
+	history lateHistory
+	warned  time.Time
+
+	mu       sync.Mutex
+	grace    time.Duration // of this server
+	cpu      kv.CPU
+	warnings map[string]lateWarning // by the peer's address
+}
+
+var _ lateness.Signal = (*Lateness)(nil)
+
+// lateWarning is a peer's request for grace.
+type lateWarning struct {
+	grace time.Duration
+	until time.Time
+}
+
+// WatchLateness starts a measurement, which continues for as long as the timers fire. While the process runs late, it
+// calls warn once a second. That function must pass the grace on to the peers, and must not block.
+func WatchLateness(timers Timers, warn func(grace time.Duration)) *Lateness {
+	l := &Lateness{timers: timers, warn: warn, warnings: make(map[string]lateWarning)}
+	l.sampleAfter(idleInterval)
+	return l
+}
+
+// sampleAfter sets the timer for the next sample.
+func (l *Lateness) sampleAfter(interval time.Duration) {
+	due := l.timers.Steady().Add(interval)
+	l.timers.AfterFunc(interval, func() {
+		// Go runs a timer's goroutine ahead of those that the network has woken, so the first delay is mostly the
+		// operating system's. Gosched adds the wait behind the process's own work.
+		fired := l.timers.Steady()
+		runtime.Gosched()
+		now := l.timers.Steady()
+		user, system := platform.CPUTime()
+		l.history.add(lateSample{at: now, interval: interval, fired: fired.Sub(due), late: now.Sub(due), cpuTime: user + system})
+		l.publish(now)
+		l.sampleAfter(l.history.nextInterval())
+	})
+}
+
+// publish makes the conclusions from the history visible, and expires the peers' warnings.
+func (l *Lateness) publish(now time.Time) {
+	grace, cpu := l.history.grace(), l.history.cpu()
+	l.mu.Lock()
+	l.grace, l.cpu = grace, cpu
+	maps.DeleteFunc(l.warnings, func(_ string, w lateWarning) bool { return now.After(w.until) })
+	l.mu.Unlock()
+	if grace >= minWarning && now.Sub(l.warned) >= warnEvery {
+		l.warned = now
+		l.warn(grace)
+	}
+}
+
+// Grace implements lateness.Signal.
+func (l *Lateness) Grace(peer string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(l.grace, l.warnings[peer].grace)
+}
+
+// Hear implements lateness.Signal.
+func (l *Lateness) Hear(peer string, grace time.Duration) {
+	until := l.timers.Steady().Add(warningFor)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.warnings[peer] = lateWarning{min(grace, lateness.MaxGrace), until}
+}
+
+// CPU implements lateness.Signal.
+func (l *Lateness) CPU() kv.CPU {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.cpu
+}

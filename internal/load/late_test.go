@@ -1,0 +1,115 @@
+package load
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
+)
+
+// lateMachine runs a Lateness in virtual time.
+type lateMachine struct {
+	*Lateness
+	now, due time.Time
+	fire     func()
+	samples  int
+	warnings int
+}
+
+func newLateMachine() *lateMachine {
+	m := &lateMachine{now: time.Unix(1e9, 0)}
+	m.Lateness = WatchLateness(m, func(time.Duration) { m.warnings++ })
+	m.run(5*time.Second, 1, 1)
+	return m
+}
+
+func (m *lateMachine) Steady() time.Time { return m.now }
+
+func (m *lateMachine) AfterFunc(d time.Duration, f func()) func() {
+	m.due, m.fire = m.now.Add(d), f
+	return func() {}
+}
+
+// run lets the time d pass. The process runs only during the first part of each period.
+func (m *lateMachine) run(d, part, period time.Duration) {
+	for end := m.now.Add(d); m.now.Before(end); m.samples++ {
+		m.now = m.due
+		if phase := time.Duration(m.now.UnixNano()) % period; phase >= part {
+			m.now = m.now.Add(period - phase)
+		}
+		m.fire()
+	}
+}
+
+func TestLatenessFollowsAShortage(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		part, period, grace time.Duration
+		starved             float64
+	}{
+		"coarse timers": {1, 16 * ms, 0, 0},
+		"loose quota":   {70 * ms, 100 * ms, 0, 0.3},
+		"tight quota":   {5 * ms, 100 * ms, time.Second, 0.9},
+		"long delays":   {ms, 4 * time.Second, lateness.MaxGrace, 0.98},
+	} {
+		m := newLateMachine()
+		m.run(time.Minute, test.part, test.period)
+		if got := m.Grace("peer"); got != test.grace {
+			t.Errorf("%s: got the grace %v, want %v", name, got, test.grace)
+		}
+		if got := m.CPU().Starved; got < test.starved-0.02 || got > test.starved+0.02 {
+			t.Errorf("%s: got the starved share %.2f, want %.2f", name, got, test.starved)
+		}
+		if (m.warnings > 0) != (test.grace > 0) || m.warnings > 60 {
+			t.Errorf("%s: %d warnings in a minute", name, m.warnings)
+		}
+		m.run(graceWindow+idleInterval, 1, 1)
+		if m.Grace("peer") != 0 || m.CPU().Starved != 0 {
+			t.Errorf("%s: afterward, got the grace %v and %+v", name, m.Grace("peer"), m.CPU())
+		}
+		m.samples = 0
+		m.run(time.Second, 1, 1)
+		if m.samples > 5 {
+			t.Errorf("%s: afterward, got %d samples in a second, want at most 5", name, m.samples)
+		}
+	}
+}
+
+func TestOnePauseIsNotLateness(t *testing.T) {
+	m := newLateMachine()
+	m.due = m.due.Add(time.Minute)
+	for range 400 {
+		m.run(1, 1, 1)
+		if cpu := m.CPU(); m.Grace("") != 0 || !cpu.Measured || cpu.Starved > 0.25 {
+			t.Fatalf("got the grace %v and %+v", m.Grace(""), cpu)
+		}
+	}
+}
+
+// A process with a long queue of goroutines needs grace, but is starved only if it hardly runs.
+func TestOwnWorkIsNotStarvation(t *testing.T) {
+	for used, starved := range map[float64]float64{2: 0, 0.125: 0.9} {
+		var h lateHistory
+		for d := time.Duration(0); d < time.Minute; d += 100 * time.Millisecond {
+			cpuTime := time.Duration(used * float64(d))
+			h.add(lateSample{at: time.Unix(0, int64(d)), interval: lateInterval, late: 90 * time.Millisecond, cpuTime: cpuTime})
+		}
+		if cpu := h.cpu(); h.grace() != time.Second || cpu.Starved != starved || cpu.Used != used || len(h.samples) > 31 {
+			t.Errorf("with %v processors: got the grace %v and %+v from %d samples", used, h.grace(), cpu, len(h.samples))
+		}
+	}
+}
+
+// A warning applies only to its sender, and ends if the sender hangs.
+func TestWarningOfAPeerExpires(t *testing.T) {
+	m := newLateMachine()
+	m.Hear("a", time.Hour)
+	m.run(warningFor-idleInterval, 1, 1)
+	if m.Grace("a") != lateness.MaxGrace || m.Grace("b") != 0 || m.warnings > 0 {
+		t.Errorf("got the graces %v and %v, and passed on %d warnings", m.Grace("a"), m.Grace("b"), m.warnings)
+	}
+	m.run(2*idleInterval, 1, 1)
+	if got := m.Grace("a"); got != 0 {
+		t.Errorf("later, got the grace %v, want 0", got)
+	}
+}

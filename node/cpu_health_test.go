@@ -1,0 +1,111 @@
+package node_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/lateness"
+	"github.com/chordkv/chord/node"
+)
+
+// setLateness is a lateness.Signal that a test controls.
+type setLateness struct {
+	lateness.Unmeasured
+	grace time.Duration
+	cpu   atomic.Pointer[node.CPU]
+}
+
+func (s *setLateness) Grace(string) time.Duration { return s.grace }
+func (s *setLateness) CPU() node.CPU              { return *s.cpu.Load() }
+
+func measured(starved, used float64) *node.CPU {
+	return &node.CPU{Measured: true, Starved: starved, Used: used}
+}
+
+// withLateness returns a ring of three servers that have enough CPU time.
+func (c *cluster) withLateness(grace time.Duration) (procs []*process, signals []*setLateness) {
+	for range 3 {
+		p, s := c.start(1), &setLateness{grace: grace}
+		s.cpu.Store(measured(0, 0.2))
+		p.Internal(contract.InModule{}).SetLateness(s)
+		procs, signals = append(procs, p), append(signals, s)
+	}
+	c.assemble(procs)
+	c.converge(time.Minute)
+	return procs, signals
+}
+
+func takeovers(procs []*process) (n int64) {
+	for _, p := range procs {
+		n += p.taken.Load()
+	}
+	return n
+}
+
+// A server steps aside only if it is much slower than the others, and not because it has more work.
+func TestStarvedServerStepsAside(t *testing.T) {
+	starved, punctual := measured(0.9, 0.1), measured(0, 0.2)
+	for name, test := range map[string]struct {
+		cpu   [3]*node.CPU
+		aside bool
+	}{
+		"one is starved":      {[3]*node.CPU{starved, punctual, punctual}, true},
+		"two are starved":     {[3]*node.CPU{starved, starved, punctual}, false},
+		"all are slow":        {[3]*node.CPU{starved, measured(0.4, 0.2), measured(0.4, 0.2)}, false},
+		"slightly slower":     {[3]*node.CPU{measured(0.5, 0.1), punctual, punctual}, false},
+		"hot keys":            {[3]*node.CPU{measured(0.75, 0.5), punctual, punctual}, false},
+		"peers do not report": {[3]*node.CPU{measured(0.9, 0.01), {}, {}}, false},
+	} {
+		inCluster(t, 610, node.DefaultConfig(), func(c *cluster) {
+			procs, signals := c.withLateness(0)
+			keys, before := c.putMany(10), takeovers(procs)
+			for i, s := range signals {
+				s.cpu.Store(test.cpu[i])
+			}
+			time.Sleep(5 * time.Second)
+			if aside, moved := c.isAside(procs[0]), takeovers(procs) > before; aside != test.aside || moved != test.aside {
+				c.t.Errorf("%s: stands aside: %v, keys have moved: %v, want %v", name, aside, moved, test.aside)
+			}
+			c.wantAll(keys)
+		})
+	}
+}
+
+// A server stays aside while it is short of CPU. If the shortage recurs with its keys, it waits much longer.
+func TestStarvedServerDoesNotFlap(t *testing.T) {
+	inCluster(t, 611, node.DefaultConfig(), func(c *cluster) {
+		procs, signals := c.withLateness(0)
+		for _, wait := range []time.Duration{30 * time.Second, 2 * time.Minute} {
+			signals[0].cpu.Store(measured(0.9, 0.1))
+			c.awaitAside(procs[0], true, 2*time.Second)
+			signals[0].cpu.Store(measured(0.5, 0.1))
+			time.Sleep(time.Minute)
+			signals[0].cpu.Store(measured(0, 0.1))
+			time.Sleep(wait - time.Second) // checks are less than a second apart
+			if !c.isAside(procs[0]) {
+				c.t.Fatalf("the server has returned before it was punctual for %v", wait)
+			}
+			c.awaitAside(procs[0], false, 2*time.Second)
+			c.converge(time.Minute)
+		}
+	})
+}
+
+// Responses that are late by less than the grace cause no takeover, but a server that hangs is still replaced.
+func TestBusyServerIsNotReplaced(t *testing.T) {
+	inCluster(t, 612, node.DefaultConfig(), func(c *cluster) {
+		procs, _ := c.withLateness(2 * time.Second)
+		before := takeovers(procs)
+		c.setFar(procs[0].addr, c.cfg.RingTimeout+100*time.Millisecond)
+		time.Sleep(time.Minute) // longer than the longest interval of stabilization
+		if n := takeovers(procs) - before; n > 0 {
+			c.t.Fatalf("got %d takeovers, want 0", n)
+		}
+		c.kill(procs[0])
+		c.setFault(procs[0].addr, errSilent)
+		c.ideal(2 * time.Minute)
+		c.wantAll(c.putMany(10))
+	})
+}
