@@ -46,11 +46,12 @@ func (p *Process) checkCPU(ctx context.Context, now time.Time) {
 	if !replaceable || p.env.Lateness.CPU().Starved < starvedShare || !p.holdsPositions() {
 		return
 	}
-	if health.starved && now.Sub(health.returned) < backoffWindow {
+	if health.starved.Load() && now.Sub(health.returned) < backoffWindow {
 		health.wait = min(punctualBackoff*health.wait, maxPunctualFor)
 	} else {
 		health.wait = punctualFor
 	}
-	health.starved, health.full = true, false
+	health.full = false
+	health.starved.Store(true)
 	p.stepAsideFor(ctx, fmt.Errorf("short of CPU: the process was kept from running for %.0f%% of the time", 100*own.Starved))
 }

@@ -65,7 +65,7 @@ func TestStarvedServerStepsAside(t *testing.T) {
 				s.cpu.Store(test.cpu[i])
 			}
 			time.Sleep(5 * time.Second)
-			if aside, moved := c.isAside(procs[0]), takeovers(procs) > before; aside != test.aside || moved != test.aside {
+			if aside, moved := procs[0].Status().ShortOfCPU, takeovers(procs) > before; aside != test.aside || moved != test.aside {
 				c.t.Errorf("%s: stands aside: %v, keys have moved: %v, want %v", name, aside, moved, test.aside)
 			}
 			c.wantAll(keys)

@@ -23,6 +23,7 @@ type Status struct {
 	Store      StoreStats
 	StoreError error // why the store rejects writes, or nil
 	Strain     error // why the store counts as full or slow, or nil
+	ShortOfCPU bool  // the server has handed its key ranges to other servers for that reason
 	ClockError error // why the clock prevents writes, or nil
 	// ClockOff is how far the system clock is off. It is the system time minus the corrected time that the server's
 	// Timekeeper reports, so it is 0 if the system clock is correct.
@@ -70,6 +71,7 @@ func (p *Process) Status() Status {
 	}
 	st.Watches, st.ClockError = p.replica.Watched.Load().Count(), p.replica.Clock.Trusted(p.replica.Clock.Read())
 	st.Store, st.StoreError, st.Strain = p.replica.Store.Stats(), p.replica.Store.Writable(), p.replica.Strained()
+	st.ShortOfCPU = p.health.active.Load() && p.health.starved.Load()
 	st.TombstoneGrace = p.owner.TombstoneGrace()
 	for i, n := range p.owner.Nodes {
 		settled, _ := n.Settled()

@@ -54,6 +54,7 @@ var remedies = []struct {
 	}},
 	{`^if the other servers have new addresses, restart (\S+) with`, (*drill).updateJoin},
 	{`^(continue with the best surviving copy|then acknowledge the loss|then discard them|run a repair now)`, (*drill).runCommand},
+	{`^raise the server's CPU limit`, func(*drill, advice) bool { return false }}, // the drill limits no CPU
 	{`^export the records if you need them`, (*drill).exportSetAside},
 	{`^free up space on the data disk, so that (\S+)`, func(d *drill, a advice) bool { return d.named(a.match[1])[0].full.Swap(false) }},
 	{`^free up space on the data disk`, func(d *drill, a advice) bool { return d.named(a.Addr)[0].full.Swap(false) }},

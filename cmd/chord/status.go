@@ -85,6 +85,9 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 	if s.GetStoreError() != "" {
 		why = append(why, "rejecting writes: "+s.GetStoreError())
 	}
+	if s.GetShortOfCpu() {
+		why = append(why, "its keys are handed off to other servers: it is short of CPU")
+	}
 	if s.GetSlowStore() != "" {
 		why = append(why, "its keys are handed off to other servers: "+s.GetSlowStore())
 	}
@@ -326,6 +329,7 @@ type statusJSON struct {
 	Store       string           `json:"store"`
 	StoreError  string           `json:"store_error,omitempty"`
 	SlowStore   string           `json:"slow_store,omitempty"`
+	ShortOfCPU  bool             `json:"short_of_cpu,omitempty"`
 	ClockError  string           `json:"clock_error,omitempty"`
 	ClockOffMS  int64            `json:"clock_off_ms,omitempty"` // how far the clock of its machine is ahead of the time that it goes by
 	Evict       string           `json:"evict,omitempty"`
@@ -403,7 +407,8 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		Process: hex.EncodeToString(s.GetProcess()), Cluster: hex.EncodeToString(s.GetCluster()), Addr: s.GetAddr(),
 		Version: s.GetVersion(), Incarnation: s.GetIncarnation(), Started: time.UnixMilli(s.GetStartedMs()).UTC().Format(time.RFC3339),
 		Ready: s.GetReady(), Draining: s.GetDraining(), Problems: append([]string{}, unhealthy(s)...), Nodes: []statusNodeJSON{},
-		Store: s.GetStore(), StoreError: s.GetStoreError(), SlowStore: s.GetSlowStore(), ClockError: s.GetClockError(), ClockOffMS: s.GetClockOffMs(), Records: s.GetRecords(), DiskBytes: s.GetDiskBytes(), FreeBytes: s.GetFreeBytes(),
+		Store: s.GetStore(), StoreError: s.GetStoreError(), SlowStore: s.GetSlowStore(), ShortOfCPU: s.GetShortOfCpu(),
+		ClockError: s.GetClockError(), ClockOffMS: s.GetClockOffMs(), Records: s.GetRecords(), DiskBytes: s.GetDiskBytes(), FreeBytes: s.GetFreeBytes(),
 		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(), Evict: s.GetEvict(),
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),

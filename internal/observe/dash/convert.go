@@ -58,6 +58,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Replicas, p.WriteQuorum, p.ReadQuorum = int(s.GetReplicas()), int(s.GetWriteQuorum()), int(s.GetReadQuorum())
 	p.MaxKeyBytes, p.MaxValueBytes = int(m.GetMaxKeyBytes()), int(m.GetMaxValueBytes())
 	p.Store, p.StoreError, p.SlowStore = s.GetStore(), s.GetStoreError(), s.GetSlowStore()
+	p.ShortOfCPU = s.GetShortOfCpu()
 	p.ClockError, p.ClockOffMS = s.GetClockError(), s.GetClockOffMs()
 	p.Records, p.DiskBytes, p.FreeBytes, p.FreeBytesHourAgo = s.GetRecords(), s.GetDiskBytes(), s.GetFreeBytes(), m.GetFreeBytesHourAgo()
 	p.MemoryBytes, p.MemoryLimit = s.GetMemoryBytes(), s.GetMemoryLimit()

@@ -144,6 +144,7 @@ func TestExamine(t *testing.T) {
 		{"overloaded", func(v *View) {
 			v.Processes[1].Load = Load{Overloaded: true, Waiting: 70}
 		}, "10.0.0.2:7400 is overloaded.", "overloaded soon id2: ; ", "waiting now: 70"},
+		{"short of CPU", func(v *View) { v.Processes[1].ShortOfCPU, v.Processes[0].Group = true, 2 }, "10.0.0.2:7400 is short of CPU.", "short-of-cpu soon id2: ", "other servers own its keys"},
 		{"slow disk", func(v *View) { v.Processes[1].SlowStore = "of late a sync takes 1s" }, "10.0.0.2:7400 has a slow disk.", "slow-disk soon id2: ", "a sync takes 1s; other servers handle its writes"},
 		{"clock", func(v *View) {
 			v.Processes[1].ClockError, v.Processes[1].Run = "clocks too far apart", Run{Command: "sudo systemctl restart chordd.service"}

@@ -162,7 +162,7 @@ func fewCopies(x *exam) []Finding {
 		return nil
 	}
 	least := slices.MinFunc(x.members, func(a, b *Process) int { return a.group() - b.group() })
-	few := least.group()
+	few := min(least.group()+x.asideServers(), max(least.group(), len(x.members)))
 	if len(x.away) > 0 || x.splitNetwork() { // other rules explain the missing replicas
 		return nil
 	}

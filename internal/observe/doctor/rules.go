@@ -167,6 +167,12 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "short-of-cpu", Severity: Soon, find: shortOfCPU,
+			Means:   "A server gets so little CPU time that other servers own its keys.",
+			Do:      "Raise the server's CPU limit, or move other work off its machine.",
+			Section: "sizing.md#cpu",
+		},
+		{
 			ID: "clock", Severity: Now, find: clock,
 			Means:   "A server rejects writes because clocks disagree or were set back.",
 			Do:      "Synchronize the clocks with NTP. If they are correct now, wait, or stop the server and delete the file named `clock` in its data directory.",

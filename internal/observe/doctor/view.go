@@ -78,6 +78,7 @@ type Process struct {
 	Store            string `json:"store"`        // pebble or memory
 	StoreError       string `json:"store_error"`  // why writes are refused, if they are
 	SlowStore        string `json:"slow_store"`   // how slow the disk is, if others are to own the keys because of that
+	ShortOfCPU       bool   `json:"short_of_cpu"` // other servers own its keys for that reason
 	ClockError       string `json:"clock_error"`  // why writes are refused because of the clock, if they are
 	ClockOffMS       int64  `json:"clock_off_ms"` // how far the clock of its machine is ahead of the time that it goes by; 0 if it is right
 	Records          int64  `json:"records,string"`

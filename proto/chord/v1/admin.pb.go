@@ -263,6 +263,7 @@ type StatusResponse struct {
 	Closed      []*ClosedArc           `protobuf:"bytes,24,rep,name=closed,proto3" json:"closed,omitempty"`                               // unavailable parts of its key ranges
 	Outside     string                 `protobuf:"bytes,25,opt,name=outside,proto3" json:"outside,omitempty"`                             // why the server is not a member of the ring, if known
 	SlowStore   string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // describes a disk so slow that other servers should take over ownership
+	ShortOfCpu  bool                   `protobuf:"varint,35,opt,name=short_of_cpu,json=shortOfCpu,proto3" json:"short_of_cpu,omitempty"`  // it has handed its key ranges to other servers for that reason
 	Check       *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
 	ClockOffMs  int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
 	Tombstones  *TombstoneStatus       `protobuf:"bytes,29,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                       // unset for older versions
@@ -486,6 +487,13 @@ func (x *StatusResponse) GetSlowStore() string {
 		return x.SlowStore
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetShortOfCpu() bool {
+	if x != nil {
+		return x.ShortOfCpu
+	}
+	return false
 }
 
 func (x *StatusResponse) GetCheck() *CheckStatus {
@@ -2085,7 +2093,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x05share\x18\b \x01(\x01R\x05share\x12\x18\n" +
 	"\aunowned\x18\t \x01(\bR\aunowned\x12\x1a\n" +
 	"\bdegraded\x18\n" +
-	" \x01(\bR\bdegraded\"\xde\b\n" +
+	" \x01(\bR\bdegraded\"\x80\t\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -2120,7 +2128,9 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x06closed\x18\x18 \x03(\v2\x13.chord.v1.ClosedArcR\x06closed\x12\x18\n" +
 	"\aoutside\x18\x19 \x01(\tR\aoutside\x12\x1d\n" +
 	"\n" +
-	"slow_store\x18\x1b \x01(\tR\tslowStore\x12+\n" +
+	"slow_store\x18\x1b \x01(\tR\tslowStore\x12 \n" +
+	"\fshort_of_cpu\x18# \x01(\bR\n" +
+	"shortOfCpu\x12+\n" +
 	"\x05check\x18\x1c \x01(\v2\x15.chord.v1.CheckStatusR\x05check\x12 \n" +
 	"\fclock_off_ms\x18\x1a \x01(\x03R\n" +
 	"clockOffMs\x129\n" +
