@@ -6,8 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 const redisTolerance = 200 * time.Millisecond
@@ -89,7 +90,7 @@ func TestLimitFollowsCapacity(t *testing.T) {
 		"long link": {perCommand: 50 * time.Microsecond, delay: 400 * time.Millisecond}, // needs four times maxResting
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			raced.Bubble(t, func(t *testing.T) {
 				var a Admission
 				a.SetDistance(func() time.Duration { return at.delay / 2 })
 				heavy := &crowd{conns: 100, depth: 1000, at: at}
@@ -120,7 +121,7 @@ func TestLimitFollowsCapacity(t *testing.T) {
 // A slow disk is no reason to hold back an ordinary application.
 func TestLatencyAloneDelaysNobody(t *testing.T) {
 	for _, delay := range []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, 1500 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		raced.Bubble(t, func(t *testing.T) {
 			pool := &crowd{conns: 100, depth: 1, at: &bottleneck{delay: delay}}
 			offer(new(Admission), pool)
 			if pool.done == 0 || pool.longestWait > 0 {
@@ -131,7 +132,7 @@ func TestLatencyAloneDelaysNobody(t *testing.T) {
 }
 
 func TestSlowCommandsStayWithinTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		scripts := &crowd{conns: 200, depth: 1, at: &bottleneck{perCommand: 20 * time.Millisecond}}
 		offer(new(Admission), scripts)
 		if scripts.done == 0 || scripts.longestRun > 2*critical {
@@ -146,7 +147,7 @@ func TestSlowWorkDelaysNoOtherClients(t *testing.T) {
 		"unavailable keys": {delay: 4500 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			raced.Bubble(t, func(t *testing.T) {
 				slow := &crowd{conns: 300, depth: 1, at: at}
 				others := &crowd{conns: 5, depth: 20, at: &bottleneck{delay: 20 * time.Millisecond}}
 				offer(new(Admission), slow, others)
@@ -171,7 +172,7 @@ func fill(a *Admission) (tickets []Ticket) {
 }
 
 func TestWaitsEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		var a Admission
 		stuck, c, began := fill(&a), a.NewClient(redisTolerance), time.Now()
 		if _, err := c.Acquire(t.Context(), Program, Program, began.Add(lease/4)); !errors.Is(err, ErrOverloaded) {
@@ -197,7 +198,7 @@ func TestWaitsEnd(t *testing.T) {
 
 // A client gains nothing by sending its requests from many goroutines.
 func TestClientsShareEqually(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		var a Admission
 		var done [2]atomic.Int64
 		var all sync.WaitGroup
