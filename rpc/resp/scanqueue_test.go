@@ -154,7 +154,7 @@ func TestWalksDoNotDeadlockOverMemory(t *testing.T) {
 			return account
 		}
 		list := func(c talk, account *quota.Account) {
-			defer account.Settle(0)
+			defer func() { account.Settle(0) }()
 			var r door.Run
 			c.s.Serve(account.Context(), []byte("keys *\r\n"), &r)
 			if got, want := string(r.Out), "*1\r\n$3\r\nkey\r\n"; got != want {
