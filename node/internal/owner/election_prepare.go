@@ -82,6 +82,10 @@ func (e *Election) relocateVoters(ctx context.Context) (found bool) {
 // promise first. It then still receives their last writes, which the merge would need several round trips to copy.
 func (e *Election) gatherPromises(ctx context.Context, handedOver bool) error {
 	if handedOver {
+		// The owners stop serving when they promise, so this server's own promise must not have to wait after that.
+		if err := e.Node.owner.replica.AwaitCopies(ctx, e.arcs); err != nil {
+			return err
+		}
 		e.askOwners(ctx, e.handoverTimeout())
 	}
 	own := e.Voters[0]

@@ -1,10 +1,14 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"slices"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/contract/bulk"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // isBulk reports whether the arguments of Fill are a large batch of records that the sender believes to be missing.
@@ -38,6 +42,28 @@ func (r *Replica) fillBulk(by kv.Ballot, records []kv.Record, replaces []kv.Vers
 		r.Remember(records)
 	}
 	return versions, err
+}
+
+// maxAwaitedCopies keeps a long stream of batches from postponing an election indefinitely.
+const maxAwaitedCopies = 16
+
+// AwaitCopies waits until no records are being copied to some key ranges, or dropped from them. A promise would have to
+// wait for that too; see bulkAccesses. Safety does not depend on this wait.
+func (r *Replica) AwaitCopies(ctx context.Context, arcs []ring.Arc) error {
+	within := func(a *bulkAccess) bool {
+		return slices.ContainsFunc(a.places, func(at ring.ID) bool { return arcset.Contains(arcs, at) })
+	}
+	for range maxAwaitedCopies {
+		running := r.Promises.bulk.list()
+		i := slices.IndexFunc(running, within)
+		if i < 0 {
+			return nil
+		}
+		if err := r.Runtime.Await(ctx, func(wake func()) { r.Promises.bulk.await(running[i], wake) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hasRoomForBulk reports whether the largest batch fits. A store checks its space only before a write, so such a batch
