@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord"
+	"github.com/chordkv/chord/internal/testutil/ballast"
 	"github.com/chordkv/chord/internal/testutil/freeport"
 )
 
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) {
 	if text := os.Getenv(beMember); text != "" {
 		embed(text)
 	}
-	os.Exit(m.Run())
+	os.Exit(ballast.Run(m))
 }
 
 // embed is such a program. It ends when it is killed.

@@ -3,6 +3,7 @@ package rpc_test
 import (
 	"bytes"
 	"context"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -141,7 +142,10 @@ func TestClientsThatNeverRead(t *testing.T) {
 					t.Errorf("%d KiB of answers were made, want at most %d", n>>10, (limit+clients*size)>>10)
 				}
 			})
-			eventually(t, "nothing is held any more", func() bool { return metric(t, metrics, "chord_rpc_unread_bytes") == 0 })
+			eventually(t, "nothing is held any more", func() bool {
+				runtime.GC()
+				return metric(t, metrics, "chord_rpc_unread_bytes") == 0
+			})
 		})
 	}
 }

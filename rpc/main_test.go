@@ -1,0 +1,9 @@
+package rpc_test
+
+import (
+	"testing"
+
+	"github.com/chordkv/chord/internal/testutil/ballast"
+)
+
+func TestMain(m *testing.M) { ballast.Run(m) }
