@@ -9,7 +9,7 @@ import (
 )
 
 func TestDatabaseFlag(t *testing.T) {
-	w := currentWorld()
+	w := currentWorld(t)
 	w.must(t, "put", "k", "zero")
 	w.must(t, "put", "k", "three", "--db", "3")
 	w.must(t, "mput", "k=1", "--db", "31")
@@ -64,7 +64,7 @@ func TestDatabaseFlag(t *testing.T) {
 
 // A user who has written a key through the --resp-single port is told where it is.
 func TestHintAtSingleShardDatabase(t *testing.T) {
-	w := currentWorld()
+	w := currentWorld(t)
 	w.must(t, "put", "hello", "world", "--db", "16")
 	w.must(t, "put", "other", "world", "--db", "18")
 	for command, want := range map[string]string{

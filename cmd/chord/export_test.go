@@ -49,16 +49,16 @@ func wantSameRecords(t *testing.T, got, want *fakeRing) {
 // TestExportImportRoundTrip: any bytes survive, through files and through pipes.
 func TestExportImportRoundTrip(t *testing.T) {
 	for _, format := range []string{"json", "tsv"} {
-		from := newWorld()
+		from := newBulkWorld(t)
 		fillAwkward(t, from.ring)
 		path := filepath.Join(t.TempDir(), "dump")
 		from.must(t, "export", path, "--format", format)
 		wantNoFile(t, path+".checkpoint")
-		to := newWorld()
+		to := newBulkWorld(t)
 		to.must(t, "import", path)
 		wantSameRecords(t, to.ring, from.ring)
 
-		piped := newWorld()
+		piped := newBulkWorld(t)
 		piped.stdin = strings.NewReader(from.must(t, "export", "--format", format))
 		piped.must(t, "import", "-")
 		wantSameRecords(t, piped.ring, from.ring)
@@ -68,7 +68,7 @@ func TestExportImportRoundTrip(t *testing.T) {
 // TestExportFormat: the name of the file says the format, unless the flag does.
 func TestExportFormat(t *testing.T) {
 	const asJSON, asTSV = `{"key":"k","value":"v"}` + "\n", "k\tv\n"
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.must(t, "put", "k", "v")
 	for _, c := range []struct{ name, format, want string }{
 		{"dump.tsv", "", asTSV}, {"dump.TSV", "", asTSV}, {"dump.jsonl", "", asJSON}, {"dump", "", asJSON}, {"json.tsv", "json", asJSON}, {"tsv.json", "tsv", asTSV},
@@ -178,7 +178,7 @@ func TestExportToPipe(t *testing.T) {
 // brokenWorld returns a ring of 500 keys, and what an export of it gives.
 func brokenWorld(t *testing.T) (w *world, whole string) {
 	t.Helper()
-	w = newWorld()
+	w = newBulkWorld(t)
 	for i := range 500 {
 		if _, err := w.ring.Do(t.Context(), node.Op{Kind: node.OpPut, Key: fmt.Appendf(nil, "key-%d", i), Value: []byte("v")}); err != nil {
 			t.Fatal(err)
@@ -231,7 +231,7 @@ func readText(t *testing.T, path string) string {
 }
 
 func TestExportDoesNotOverwrite(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := filepath.Join(t.TempDir(), "dump")
 	w.must(t, "export", path)
 	if got, want := w.chord(t, "export", path), cli.ExitUsage; got != want {
@@ -241,7 +241,7 @@ func TestExportDoesNotOverwrite(t *testing.T) {
 }
 
 func TestExportMakesNoFileWithoutRing(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.ring.down = goldenFailures["refused"]
 	path := filepath.Join(t.TempDir(), "dump")
 	if got, want := w.chord(t, "export", path), cli.ExitUnavailable; got != want {
@@ -254,7 +254,7 @@ func TestExportMakesNoFileWithoutRing(t *testing.T) {
 // TestLargeValuesTravel: an export has large values, and an import puts them into another ring, or in their own place,
 // whole.
 func TestLargeValuesTravel(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	dir := t.TempDir()
 	file, dump := filepath.Join(dir, "file"), filepath.Join(dir, "dump")
 	content := strings.Repeat("0123456789abcdef", 50_000)
@@ -287,7 +287,7 @@ func TestLargeValuesTravel(t *testing.T) {
 // TestCollectionsTravel: hashes, lists, sets and sorted sets come back byte for byte, with their order, scores and
 // times.
 func TestCollectionsTravel(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	for _, line := range []string{
 		`HSET hash name Anna "" "" a\xff "\x00"`, `HSET text name Anna age 42`, `RPUSH list b a b ""`, `SADD set b a "ü\n"`, `SADD binary "\xff" a`,
 		`ZADD ranks 1.5 b 1.5 a -inf low inf high 9007199254740993 big 5e-324 tiny 0.1 "\xff"`, `ZADD board 3 c 1 a 2 b`,
@@ -310,11 +310,11 @@ func TestCollectionsTravel(t *testing.T) {
 			t.Errorf("no %s in the dump:\n%s", want, text)
 		}
 	}
-	to := newWorld()
+	to := newBulkWorld(t)
 	to.must(t, "import", dump)
 	wantSameRecords(t, to.ring, w.ring)
 	some := w.must(t, "mget", "-o", "json", "ranks", "hash")
-	to = newWorld()
+	to = newBulkWorld(t)
 	to.stdin = strings.NewReader(some)
 	to.must(t, "mput", "-")
 	for _, key := range []string{"ranks", "hash"} {
@@ -326,7 +326,7 @@ func TestCollectionsTravel(t *testing.T) {
 
 // Of a large collection the record of its key has no elements, and is shown to nobody.
 func TestGetLarge(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	if _, err := w.ring.Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte("k"), Value: []byte("\x02head"), Form: node.Hash}); err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +340,7 @@ func TestGetLarge(t *testing.T) {
 // TestFlagsAndFormTravel: what clients of other systems keep beside a value is shown, exported and imported, and a
 // collection is no text in a format that cannot say what it is.
 func TestFlagsAndFormTravel(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	for key, op := range map[string]node.Op{"pickled": {Flags: 1<<63 | 1}, "hash": {Form: node.Hash}, "ranks": {Flags: 2, Form: node.SortedSet}} {
 		op.Kind, op.Key, op.Value = node.OpPut, []byte(key), []byte("v\x00\xff")
 		if _, err := w.ring.Do(t.Context(), op); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestExportFormatFollowsTheName(t *testing.T) {
-	w, dir := currentWorld(), t.TempDir()
+	w, dir := currentWorld(t), t.TempDir()
 	w.must(t, "put", "k", "v")
 	for name, want := range map[string]string{
 		"dump.rdb.2026-12-29": "REDIS", "dump.RDB-1.tmp": "REDIS", "dump.tsv.1": "k\tv",

@@ -15,7 +15,7 @@ import (
 // Package tools/doors loads exported snapshots into Redis and Valkey.
 
 func TestExportRDBRoundTrip(t *testing.T) {
-	from, to := newWorld(), newWorld()
+	from, to := newBulkWorld(t), newBulkWorld(t)
 	fillAwkward(t, from.ring)
 	to.stdin = strings.NewReader(from.must(t, "export", "--format", "rdb"))
 	to.must(t, "import", "-")
@@ -23,7 +23,7 @@ func TestExportRDBRoundTrip(t *testing.T) {
 }
 
 func TestExportRDBDatabases(t *testing.T) {
-	from := newWorld()
+	from := newBulkWorld(t)
 	for _, key := range []string{"zero", keyspace.DatabasePrefix(3) + "three", keyspace.DatabasePrefix(19) + "single", keyspace.Reserved + "internal"} {
 		if _, err := from.ring.Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("v")}); err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestExportRDBDatabases(t *testing.T) {
 		if test.exit != cli.ExitOK {
 			wantContains(t, from.err.String(), "skipped 1 key in single-shard databases")
 		}
-		to := newWorld()
+		to := newBulkWorld(t)
 		to.must(t, "import", path)
 		for _, key := range test.want {
 			if _, ok := to.ring.records[key]; !ok || len(to.ring.records) != len(test.want) {
@@ -80,10 +80,13 @@ func TestExportRDBFailure(t *testing.T) {
 	w.must(t, "export")
 
 	for i := range 500 { // enough to fill the output buffer before the failure
-		w.must(t, "put", fmt.Sprint("key-", i), strings.Repeat("v", exportBuffer/100))
+		put := node.Op{Kind: node.OpPut, Key: fmt.Append(nil, "key-", i), Value: []byte(strings.Repeat("v", exportBuffer/100))}
+		if _, err := w.ring.Do(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
 	}
 	w.breakOff(t, "export", "--format", "rdb")
-	to := newWorld()
+	to := newBulkWorld(t)
 	to.stdin = strings.NewReader(w.out.String())
 	if code := to.chord(t, "import", "-"); w.out.Len() == 0 || code == cli.ExitOK || len(to.ring.records) > 0 {
 		t.Errorf("import of %d bytes: exit code %d, %d keys", w.out.Len(), code, len(to.ring.records))

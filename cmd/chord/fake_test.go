@@ -368,6 +368,19 @@ func newWorld() *world {
 	return w
 }
 
+// newBulkWorld returns a world whose records are freed when the test ends. Cobra's global table of completion functions
+// keeps every world alive, and each later memnet.Bubble would scan those records in its garbage collections.
+func newBulkWorld(t *testing.T) *world {
+	w := newWorld()
+	t.Cleanup(func() {
+		w.ring.mu.Lock()
+		defer w.ring.mu.Unlock()
+		empty := newFakeRing()
+		w.ring.records, w.ring.acks, w.ring.writes = empty.records, empty.acks, empty.writes
+	})
+	return w
+}
+
 // chord runs a command line with empty streams and returns the exit code.
 func (w *world) chord(t *testing.T, args ...string) int {
 	t.Helper()

@@ -73,7 +73,7 @@ func wantNoFile(t *testing.T, path string) {
 }
 
 func TestImport(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeLines(t, 5000)
 	out := w.must(t, "import", path)
 	if want := "5,000 lines: 5,000 acknowledged, 0 failed, 0 skipped"; !strings.HasPrefix(out, want) {
@@ -87,7 +87,7 @@ func TestImport(t *testing.T) {
 // once.
 func TestImportResumeAfterInterruption(t *testing.T) {
 	const lines = 3000
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeLines(t, lines)
 	ctx, interrupt := context.WithCancel(t.Context())
 	w.ring.fail = func(_ node.Op, n int) error {
@@ -134,7 +134,7 @@ func TestResumeInAnotherRing(t *testing.T) {
 // TestImportResumeFailedLines: lines that failed are sent again by --resume, and only those.
 func TestImportResumeFailedLines(t *testing.T) {
 	const lines = 1000
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeLines(t, lines)
 	broken := errors.New("broken")
 	w.ring.fail = func(op node.Op, _ int) error {
@@ -166,7 +166,7 @@ func TestImportResumeAfterKill(t *testing.T) {
 	const lines = 2000
 	path := writeLines(t, lines)
 	first := newFakeRing()
-	in, err := newWorld().openInput(path)
+	in, err := newBulkWorld(t).openInput(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +196,7 @@ func TestImportResumeAfterKill(t *testing.T) {
 		t.Errorf("lines under way: got %d, want 1 to 17", len(killed.Redo))
 	}
 	// The run that follows the kill: whatever was not acknowledged then must be put now.
-	w := newWorld()
+	w := newBulkWorld(t)
 	if err := saveCheckpoint(path+".checkpoint", killed); err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestImportResumeAfterKill(t *testing.T) {
 // to look whether one took effect only if that is possible.
 func TestImportSurvivesDeaths(t *testing.T) {
 	const lines = 500
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeLines(t, lines)
 	requests := make(map[string]node.RequestID)
 	unknown := make(map[string]bool)
@@ -249,7 +249,7 @@ func TestImportLastLineWins(t *testing.T) {
 		fmt.Fprintf(&b, "key-%d\tvalue-%d\n", i%3, i)
 	}
 	path := writeFile(t, b.String())
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.ring.stall = 50 * time.Microsecond
 	w.ring.fail = func(op node.Op, _ int) error {
 		if string(op.Value) == "value-150" {
@@ -273,7 +273,7 @@ func TestImportMalformedLine(t *testing.T) {
 	content := "a\t1\nb\t2\nno tab\nc\t3\n\nd\t4\n"
 	path := writeFile(t, content)
 
-	w := newWorld()
+	w := newBulkWorld(t)
 	if got, want := w.chord(t, "import", path), cli.ExitUsage; got != want {
 		t.Errorf("file: exit code: got %d, want %d", got, want)
 	}
@@ -306,7 +306,7 @@ func TestImportReadsUTF16(t *testing.T) {
 	for _, content := range []string{"\xff\xfek\x00\t\x00v\x00", "\xfe\xff\x00k\x00\t\x00v"} {
 		path := writeFile(t, content)
 		for _, args := range [][]string{{"import", path}, {"import", path, "--format", "tsv"}, {"import", "-"}, {"mput", "-"}} {
-			w := newWorld()
+			w := newBulkWorld(t)
 			w.stdin = strings.NewReader(content)
 			w.must(t, args...)
 			if got, want := string(w.ring.records["k"].Value), "v"; got != want || len(w.ring.records) != 1 {
@@ -323,7 +323,7 @@ func TestImportLimits(t *testing.T) {
 		"long value": "a\t1\nk\t" + strings.Repeat("v", 1<<20+1) + "\n",
 		"long line":  "a\t1\n" + strings.Repeat("v", 10<<20) + "\n",
 	} {
-		w := newWorld()
+		w := newBulkWorld(t)
 		if got, want := w.chord(t, "import", writeFile(t, content)), cli.ExitUsage; got != want {
 			t.Errorf("%s: exit code: got %d, want %d", name, got, want)
 		}
@@ -337,7 +337,7 @@ func TestImportLimits(t *testing.T) {
 }
 
 func TestImportStopsWhenAllFails(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.ring.fail = func(node.Op, int) error { return node.ErrUnreachable }
 	path := writeLines(t, 5000)
 	if got, want := w.chord(t, "import", path, "--retry-for", "0s", "--max-failures", "50", "--in-flight", "128", "-o", "json"), cli.ExitOther; got != want {
@@ -357,7 +357,7 @@ func TestImportStopsWhenAllFails(t *testing.T) {
 }
 
 func TestImportRefusesAnotherFile(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeLines(t, 10)
 	if err := saveCheckpoint(path+".checkpoint", importCheckpoint{Line: 5, Offset: 50, Input: fingerprint{Size: 1}}); err != nil {
 		t.Fatal(err)
@@ -374,7 +374,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 func TestImportStdinResume(t *testing.T) {
 	content := "a\t1\nb\t2\nno tab\n"
 	checkpoint := filepath.Join(t.TempDir(), "cp")
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.stdin = strings.NewReader(content)
 	if got, want := w.chord(t, "import", "-", "--checkpoint", checkpoint), cli.ExitUsage; got != want {
 		t.Fatalf("exit code: got %d, want %d", got, want)

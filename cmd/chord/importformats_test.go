@@ -25,7 +25,7 @@ import (
 
 // TestExportedPairIsNoHeader: key<TAB>value is a pair if "chord export" has written it, and names columns if not.
 func TestExportedPairIsNoHeader(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	w.must(t, "put", "key", "value")
 	for i := range 100 {
 		if key := fmt.Sprintf("user:%d", i); ring.Hash([]byte("key")).Less(ring.Hash([]byte(key))) {
@@ -37,7 +37,7 @@ func TestExportedPairIsNoHeader(t *testing.T) {
 	if !strings.HasPrefix(readText(t, dump), "key\tvalue\n") {
 		t.Fatal("the pair is not the first one")
 	}
-	to := newWorld()
+	to := newBulkWorld(t)
 	to.must(t, "import", dump)
 	wantSameRecords(t, to.ring, w.ring)
 }
@@ -93,7 +93,7 @@ func TestImportResumesAllFormats(t *testing.T) {
 	const pairs = 300
 	for name, text := range manyPairs(pairs) {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld()
+			w := newBulkWorld(t)
 			path := writeFile(t, text)
 			ctx, interrupt := context.WithCancel(t.Context())
 			w.ring.fail = func(op node.Op, n int) error {
@@ -118,7 +118,7 @@ func TestImportResumesAllFormats(t *testing.T) {
 // TestImportResumesFirstVersion: a checkpoint of the first version has places in the file, and lines by the same
 // numbers.
 func TestImportResumesFirstVersion(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeFile(t, "a\t1\n\nb\t2\nc\t3\nd\t4\n")
 	in, err := w.openInput(path)
 	if err != nil {
@@ -137,7 +137,7 @@ func TestImportResumesFirstVersion(t *testing.T) {
 
 // TestImportNamesWhatItLeavesOut: nothing that is not stored is passed over in silence.
 func TestImportNamesWhatItLeavesOut(t *testing.T) {
-	w := newWorld()
+	w := newBulkWorld(t)
 	path := writeFile(t, `{"key":"cert/web","value":"pem","Expires":"2020-05-01T00:00:00Z"}
 {"key":"user/7","value":"ann","Key":"primary"}
 {"key":"old","value":"x","expires":"2020-05-01T00:00:00Z"}
@@ -214,7 +214,7 @@ func TestAppendOnlyDirectory(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			w := newWorld()
+			w := newBulkWorld(t)
 			code := w.chord(t, "import", filepath.Join(dir, test.path))
 			if ok := code == cli.ExitOK; ok != (test.want == "") || !strings.Contains(w.err.String(), test.want) {
 				t.Fatalf("exit code %d, %s, want %q", code, w.err.String(), test.want)

@@ -71,7 +71,7 @@ func TestGrowingAppendOnlyFile(t *testing.T) {
 	dir, part := appendOnlyDirectory(t, base, first)
 	single := saved(t, "appendonly.aof", slices.Concat(base, first))
 	for path, growing := range map[string]string{dir: part, single: single} {
-		w := currentWorld()
+		w := currentWorld(t)
 		w.onFirstWrite(func() { appendTo(t, growing, protocol(t, "HINCRBY u0000 visits 1\nFLUSHALL")) })
 		wantContains(t, strings.Join(strings.Fields(w.must(t, "import", path, "-o", "json")), ""), `"acknowledged":2000`, `"grew":true`)
 		wantContains(t, w.err.String(), "grew while it was being read")
@@ -83,7 +83,7 @@ func TestGrowingAppendOnlyFile(t *testing.T) {
 // The last line of a growing text file may be a fragment that looks valid.
 func TestGrowingTextFile(t *testing.T) {
 	for text, want := range map[string]int{"a\t1\nb\t2\n": 0, "a\t1\nb\t2": cli.ExitUsage} {
-		w, path := currentWorld(), writeFile(t, text)
+		w, path := currentWorld(t), writeFile(t, text)
 		w.onFirstWrite(func() { appendTo(t, path, []byte("3\t4\n")) })
 		if code := w.chord(t, "import", path); code != want || !strings.Contains(w.err.String(), "grew") {
 			t.Errorf("%q: exit code %d, want %d: %s", text, code, want, &w.err)
@@ -97,7 +97,7 @@ func TestAppendOnlyFileCutAnywhere(t *testing.T) {
 	whole := slices.Concat(snapshotWith("\x00\x01a\x01v"), protocol(t, "SELECT 0\nSET b 1"))
 	tail := slices.Concat([]byte("#TS:1700000000\r\n"), protocol(t, "MULTI\nFLUSHALL\nSET c \"x\\n\"\nEXEC"))
 	for n := range len(tail) - len("\r\n") {
-		w := currentWorld()
+		w := currentWorld(t)
 		w.stdin = bytes.NewReader(slices.Concat(whole, tail[:n]))
 		w.must(t, "import", "-")
 		w.wantKeys(t, "a", "b")
@@ -105,7 +105,7 @@ func TestAppendOnlyFileCutAnywhere(t *testing.T) {
 			t.Errorf("cut after %q: %s", tail[:n], &w.err)
 		}
 	}
-	w := currentWorld()
+	w := currentWorld(t)
 	w.must(t, "import", saved(t, "appendonly.aof", slices.Concat(whole, tail)))
 	w.wantKeys(t, "c")
 }
@@ -115,7 +115,7 @@ func TestOtherCutCommandsAreRefused(t *testing.T) {
 	cut := append(protocol(t, "SET a 1"), "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$900\r\nxx"...)
 	dir, _ := appendOnlyDirectory(t, cut, protocol(t, "SET c 1"))
 	for path, want := range map[string]int{dir: cli.ExitUsage, saved(t, "dump.resp", cut): cli.ExitUsage, saved(t, "appendonly.aof", cut): 0} {
-		if w := currentWorld(); w.chord(t, "import", path) != want || want != 0 && w.ring.calls > 0 {
+		if w := currentWorld(t); w.chord(t, "import", path) != want || want != 0 && w.ring.calls > 0 {
 			t.Errorf("%s: %d writes, want exit code %d: %s", path, w.ring.calls, want, &w.err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestDataAfterASnapshot(t *testing.T) {
 	} {
 		plain := slices.Concat(file, []byte(test.trailer))
 		for _, contents := range [][]byte{plain, gzipped(plain)} {
-			w, path := currentWorld(), test.name
+			w, path := currentWorld(t), test.name
 			if w.stdin = bytes.NewReader(contents); path != "-" {
 				path = saved(t, path, contents)
 			}
@@ -160,7 +160,7 @@ func TestFarExpiryIsLowered(t *testing.T) {
 		[]byte("add k 0 9223372036854775807 1\r\nv\r\n"),
 		[]byte(`{"key":"k","value":"v","expires":"9999-12-31T23:59:59-10:00"}`),
 	} {
-		w := currentWorld()
+		w := currentWorld(t)
 		w.must(t, "import", saved(t, "input", file))
 		if got := w.ring.records["k"].Expires; got != node.MaxExpires || !strings.Contains(w.err.String(), "after the year 9999") {
 			t.Errorf("%q: expires at %d: %s", file, got, &w.err)
@@ -179,7 +179,7 @@ func TestExpiredFieldsAreLeftOut(t *testing.T) {
 		HDEL d f
 		UNLINK d never
 		PEXPIREAT never 1`))
-	w := currentWorld()
+	w := currentWorld(t)
 	w.must(t, "import", dir)
 	wantContains(t, w.err.String(), "Left out: expired key (1)\n")
 	w.wantKeys(t, "a", "b")
@@ -200,7 +200,7 @@ func TestDryRunPredictsFailure(t *testing.T) {
 		t.Setenv(name, missing)
 	}
 	for _, path := range paths {
-		w := currentWorld()
+		w := currentWorld(t)
 		if dry, real := w.chord(t, "import", path, "--dry-run"), w.chord(t, "import", path); dry == 0 || real == 0 || w.ring.calls > 0 {
 			t.Errorf("%s: exit codes %d and %d after %d writes: %s", path, dry, real, w.ring.calls, &w.err)
 		}
@@ -209,7 +209,7 @@ func TestDryRunPredictsFailure(t *testing.T) {
 
 // The warning about a write says that the import is retrying, and the final error names the line.
 func TestImportNamesTheRefusedLine(t *testing.T) {
-	w := currentWorld()
+	w := currentWorld(t)
 	w.ring.fail = func(_ node.Op, n int) error {
 		refusal := &rpc.OpError{Op: `put "k"`, Err: node.ErrConsistency, Write: true, Attempts: 1, Attempted: []string{"a:7400"}}
 		if n > quietRetries+1 {

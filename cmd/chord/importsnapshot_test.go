@@ -21,8 +21,8 @@ import (
 )
 
 // currentWorld has a ring that supports every feature.
-func currentWorld() *world {
-	w := newWorld()
+func currentWorld(t *testing.T) *world {
+	w := newBulkWorld(t)
 	w.ring.hello.Placement = ring.BySlot
 	return w
 }
@@ -68,7 +68,7 @@ func (w *world) wantValue(t *testing.T, db int, key, want string) {
 }
 
 func TestImportSnapshot(t *testing.T) {
-	w := currentWorld()
+	w := currentWorld(t)
 	w.stdin = bytes.NewReader(gzipped(realSnapshot(t, "redis-8.8")))
 	wantContains(t, w.must(t, "import", "-"), "28 keys: 28 acknowledged", "database 0: 23 keys", "database 1: 4 keys", "database 15: 1 key")
 	wantContains(t, w.err.String(), "Redis function library (1)", "Redis module type vectorset (1)", "Redis array (1)",
@@ -113,14 +113,14 @@ func TestDamagedSnapshotWritesNothing(t *testing.T) {
 		"duplicate member":     snapshotWith("\x00\x01k\x01v\x02\x01s\x02\x01a\x01a"),
 	} {
 		for _, path := range []string{"-", saved(t, "dump", file)} {
-			w := currentWorld()
+			w := currentWorld(t)
 			w.stdin = bytes.NewReader(file)
 			if code := w.chord(t, "import", path, "--skip-bad"); code != cli.ExitUsage || w.ring.calls > 0 {
 				t.Errorf("%s, from %s: exit code %d after %d writes: %s", name, path, code, w.ring.calls, &w.err)
 			}
 		}
 	}
-	if w := currentWorld(); w.chord(t, "import", saved(t, "dump.rdb", nil)) != cli.ExitUsage {
+	if w := currentWorld(t); w.chord(t, "import", saved(t, "dump.rdb", nil)) != cli.ExitUsage {
 		t.Error("an empty dump.rdb was accepted")
 	}
 }
@@ -133,7 +133,7 @@ func TestSnapshotLeavesOutWhatDoesNotFit(t *testing.T) {
 	path := saved(t, "dump.rdb", snapshotWith("\x00\x01k\x01v"+"\xfc"+past+"\x00\x03old\x01v"+"\x00\x00\x01v"+
 		"\x00\x04over"+text(2001)+"\x00\x03far"+text(9000)+"\x00"+text(1025)+"\x01v"+"\x01\x04list\x01"+text(9000)+
 		"\x18\x01h"+past+"\x02\x01\x03old\x01v\x00\x03new\x01v"+"\x18\x04gone"+past+"\x01\x01\x01f\x01v"))
-	w := currentWorld()
+	w := currentWorld(t)
 	w.ring.hello.MaxValueBytes = 2000
 	w.must(t, "import", path)
 	wantContains(t, w.err.String(), "oversized key or value (4)", "expired key (2)", "empty name (1)", `Leaving out "far"`, "no checksum")
@@ -159,7 +159,7 @@ func TestCommandsAfterASnapshot(t *testing.T) {
 		SELECT 1
 		FLUSHDB
 		SET new 1`)...)
-	w := currentWorld()
+	w := currentWorld(t)
 	wantContains(t, w.must(t, "import", saved(t, "appendonly.aof", file)), "database 0: 23 keys", "database 1: 1 key", "database 3: 1 key")
 	for key, want := range map[string]string{
 		"int8": "-99", "renamed": `["-2","1"]`, "hash:small": `{"2":"b"}`, "007": "107", "bits": "-2000000000", "int64": "9000000000",
@@ -186,7 +186,7 @@ func TestLargeCollectionOfASnapshot(t *testing.T) {
 		set = fmt.Appendf(set, "\x40\x64%0100d", i)
 	}
 	path := saved(t, "dump.rdb", snapshotWith("\x00\x01a\x01v"+string(set)+"\x00\x01z\x01v"))
-	w := currentWorld()
+	w := currentWorld(t)
 	wantContains(t, w.must(t, "import", path, "--dry-run"), `"set" = large set`, "3 pairs")
 
 	pages := 0
@@ -213,11 +213,11 @@ func TestLargeCollectionOfASnapshot(t *testing.T) {
 
 func TestImportIntoSingleShardDatabases(t *testing.T) {
 	path := saved(t, "dump.rdb", realSnapshot(t, "redis-6.2"))
-	w := currentWorld()
+	w := currentWorld(t)
 	wantContains(t, w.must(t, "import", path, "--single-shard"), "database 31: 1 key (single-shard; database 15 on the --resp-single port)")
 	w.wantValue(t, 16, "int8", "-100")
 
-	restored := currentWorld()
+	restored := currentWorld(t)
 	exported := w.must(t, "export")
 	wantContains(t, exported, `"form":"stream"`)
 	restored.stdin = strings.NewReader(exported)
@@ -256,7 +256,7 @@ func TestNewFeaturesAreRefusedBeforeAnyWrite(t *testing.T) {
 		{hashed, []string{"import", path, "--single-shard"}, "SHA-256"},
 		{hashed, []string{"mput", "k=v", "--db", "31"}, "SHA-256"},
 	} {
-		w := currentWorld()
+		w := currentWorld(t)
 		test.ring(w)
 		if code := w.chord(t, test.args...); code != cli.ExitPrecondition || w.ring.calls > 0 || !strings.Contains(w.err.String(), test.want) {
 			t.Errorf("%q: exit code %d after %d writes: %s", test.args, code, w.ring.calls, &w.err)

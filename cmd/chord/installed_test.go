@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,7 +109,9 @@ func recordServer(w *world, server *string) func(rpc.ClientConfig) (client, erro
 }
 
 // The server in the working directory is the last choice.
-func TestServerBeside(t *testing.T) {
+func TestServerBeside(t *testing.T) { memnet.Bubble(t, testServerBeside) }
+
+func testServerBeside(t *testing.T) {
 	const beside, usual = "127.0.0.2:7410", "127.0.0.1:7400"
 	for name, tt := range map[string]struct {
 		listen, flags, variable string
@@ -127,30 +131,32 @@ func TestServerBeside(t *testing.T) {
 		"another directory": {listen: beside, variable: "CHORDD_DATA=other", server: usual},
 		"token":             {listen: beside, variable: "CHORD_TOKEN=" + tokenOf(t, ringSecret, webGrant, time.Now(), 0), server: usual, login: true},
 	} {
-		memnet.Run(t, name, func(t *testing.T) {
-			t.Chdir(t.TempDir())
-			saved := access.File{Secrets: []access.Secret{ringSecret}, Listen: tt.listen}
-			if err := errors.Join(os.Mkdir("chord-data", 0o700), os.WriteFile("chord-data/"+access.FileName, saved.Encode(), 0o600)); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile("chord-data/chord.json", []byte(`{"peers": ["10.0.0.2:7400"]}`), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if tt.defaultRuns {
-				cfg := host.DefaultConfig()
-				cfg.Store, cfg.Admin = host.StoreMemory, host.Off
-				go func() { _ = host.Run(t.Context(), t.Context(), cfg, host.Options{}) }() // a failure changes the choice
-				time.Sleep(time.Second)
-			}
-			w := newWorld()
-			name, value, _ := strings.Cut(tt.variable, "=")
-			w.env[name] = value
-			var server string
-			w.dial = recordServer(w, &server)
-			w.chord(t, strings.Fields("get k "+tt.flags)...)
-			if login := w.identity != nil; server != tt.server || login != tt.login {
-				t.Errorf("got %s (login: %v), want %s (%v)\n%s", server, login, tt.server, tt.login, w.err.String())
-			}
-		})
+		t.Chdir(t.TempDir())
+		saved := access.File{Secrets: []access.Secret{ringSecret}, Listen: tt.listen}
+		if err := errors.Join(os.Mkdir("chord-data", 0o700), os.WriteFile("chord-data/"+access.FileName, saved.Encode(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile("chord-data/chord.json", []byte(`{"peers": ["10.0.0.2:7400"]}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		if tt.defaultRuns {
+			cfg := host.DefaultConfig()
+			cfg.Store, cfg.Admin = host.StoreMemory, host.Off
+			running.Go(func() { _ = host.Run(ctx, ctx, cfg, host.Options{}) }) // a failure changes the choice
+			time.Sleep(time.Second)
+		}
+		w := newWorld()
+		variable, value, _ := strings.Cut(tt.variable, "=")
+		w.env[variable] = value
+		var server string
+		w.dial = recordServer(w, &server)
+		w.chord(t, strings.Fields("get k "+tt.flags)...)
+		if login := w.identity != nil; server != tt.server || login != tt.login {
+			t.Errorf("%s: got %s (login: %v), want %s (%v)\n%s", name, server, login, tt.server, tt.login, w.err.String())
+		}
+		stop()
+		running.Wait()
 	}
 }

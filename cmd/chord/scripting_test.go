@@ -22,7 +22,7 @@ func (w *world) exits(t *testing.T, want int, stdin string, args ...string) stri
 }
 
 func TestScriptingSession(t *testing.T) {
-	w := currentWorld()
+	w := currentWorld(t)
 	for _, step := range []struct {
 		line, stdin string
 		exit        int
@@ -95,7 +95,9 @@ func TestStrictBackup(t *testing.T) {
 	}
 }
 
-func TestLockRisks(t *testing.T) {
+func TestLockRisks(t *testing.T) { memnet.Bubble(t, testLockRisks) }
+
+func testLockRisks(t *testing.T) {
 	for want, edit := range map[string]func(*host.Config){
 		"":               func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB,noeviction"} },
 		"evicts":         func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB"} },
@@ -103,19 +105,17 @@ func TestLockRisks(t *testing.T) {
 		"--forget-dead":  func(c *host.Config) { c.ForgetDead = time.Minute },
 		"--peer-to-peer": func(c *host.Config) { c.PeerToPeer, c.ForgetDead = true, time.Minute },
 	} {
-		memnet.Bubble(t, func(t *testing.T) {
-			c, err := rpc.NewClient(rpc.DefaultClientConfig(startLab(t, 1, edit).addrs[0].addr))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			hello, err := c.Hello(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := new(app).lockRisk(t.Context(), c, hello); !strings.Contains(got, want) || want == "" && got != "" {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		})
+		c, err := rpc.NewClient(rpc.DefaultClientConfig(startLab(t, 1, edit).addrs[0].addr))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		hello, err := c.Hello(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := new(app).lockRisk(t.Context(), c, hello); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
