@@ -52,6 +52,7 @@ func TestWait(t *testing.T) {
 
 // Who waits for a client that has gone, or in a process that stops, is told. What came behind is not carried out.
 func TestWaitEnds(t *testing.T) {
+	t.Parallel() // most of the time is waiting
 	for name, end := range map[string]func(s *door.Server, c net.Conn){
 		"gone":    func(_ *door.Server, c net.Conn) { c.Close() },
 		"stopped": func(s *door.Server, _ net.Conn) { go s.Stop(context.Background()) },

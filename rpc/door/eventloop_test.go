@@ -137,6 +137,7 @@ func TestHalfCloseDuringRun(t *testing.T) {
 
 // However a connection ends, its goroutine returns. A run in progress gets its answer first.
 func TestParkedConnectionEnds(t *testing.T) {
+	t.Parallel() // most of the time is waiting
 	for _, test := range []struct {
 		name    string
 		end     func(f *loopFixture, c *loopClient)

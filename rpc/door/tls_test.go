@@ -16,6 +16,7 @@ import (
 
 // A client sends ever more commands before it reads, so that each reply in turn is the one that fills the socket.
 func TestTLSRepliesThatFillTheSocket(t *testing.T) {
+	t.Parallel() // most of the time is waiting
 	certified := httptest.NewTLSServer(nil)
 	certified.Close()
 	served := make(chan struct{}, 1)
