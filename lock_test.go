@@ -15,6 +15,7 @@ import (
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -153,7 +154,7 @@ func TestCancelledLockIsNotHeld(t *testing.T) {
 	t.Parallel()
 	c := dial(t, chord.Test(t, 3)[0].Addr())
 	timeout := time.Millisecond
-	for i := range 300 {
+	for i := range testtier.Pick(100, 300) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1+rand.N(timeout))
 		l, err := c.Lock(ctx, fmt.Sprint("order", i), chord.ExpireIn(time.Hour))
 		cancel()

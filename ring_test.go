@@ -262,7 +262,10 @@ func testNoConnectionToItself(t *testing.T) {
 }
 
 func TestEverything(t *testing.T) {
-	memnet.Run(t, "alone", func(t *testing.T) { everything(t, chord.Test(t, 1)[0].Client) })
+	memnet.Run(t, "alone", func(t *testing.T) {
+		testtier.FullOnly(t) // TestNoConnectionToItself also runs everything on a single server
+		everything(t, chord.Test(t, 1)[0].Client)
+	})
 	memnet.Run(t, "member", func(t *testing.T) {
 		testtier.FullOnly(t)
 		everything(t, chord.Test(t, 3)[1].Client)
@@ -382,7 +385,7 @@ func testLargeValueIsReplaced(t *testing.T) {
 	r := start(t, chord.Config{})
 	lowerValueLimit(t, r)
 	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1<<20+1) }
-	const last = 20
+	last := testtier.Pick(6, 20)
 	if err := r.Put(t.Context(), "photo", value(0)); err != nil {
 		t.Fatal(err)
 	}
@@ -415,7 +418,7 @@ func testLargeValueIsReplaced(t *testing.T) {
 				t.Errorf("a watch has %d bytes, %v, want a value", len(e.Value), err)
 				return
 			}
-			if e.Value[0] == last {
+			if int(e.Value[0]) == last {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -93,7 +94,7 @@ func TestClosed(t *testing.T) {
 func TestGivenUpComeBack(t *testing.T) {
 	for _, between := range []time.Duration{0, 200 * time.Millisecond} {
 		inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
-			procs := c.bootstrap(3, 8)
+			procs := c.bootstrap(3, testtier.Pick(4, 8))
 			last, others := procs[0], procs[1:]
 			for i := range 100 {
 				c.put(last, fmt.Sprint("key", i), "old")

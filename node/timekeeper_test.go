@@ -98,11 +98,12 @@ func (c *cluster) write(when string, ttl time.Duration) (keys []*life) {
 // One of three clocks is wrong by an hour, is corrected in steps, and is wrong again when its server restarts. No key
 // expires early or reappears, and no write is rejected.
 func TestOneWrongClock(t *testing.T) {
+	vnodes := testtier.Pick(2, 4)
 	for _, off := range testtier.Pick([]time.Duration{time.Hour}, []time.Duration{time.Hour, -time.Hour}) {
 		t.Run(fmt.Sprint(off), func(t *testing.T) {
 			inCluster(t, 141, node.DefaultConfig(), func(c *cluster) {
 				c.timed = true
-				procs := c.bootstrap(3, 4)
+				procs := c.bootstrap(3, vnodes)
 				c.converge(time.Minute)
 				keys := c.write("before", 30*time.Minute)
 				check := func(when string) {
@@ -130,7 +131,7 @@ func TestOneWrongClock(t *testing.T) {
 					t.Fatal(err)
 				}
 				check("after a restart")
-				newcomer := c.join(procs[2], 4)
+				newcomer := c.join(procs[2], vnodes)
 				c.converge(10 * time.Minute)
 				c.kill(procs[0]) // its keys get new owners
 				check("with another owner")

@@ -216,7 +216,7 @@ func TestScanAsksWhoKeepsTheKeys(t *testing.T) {
 		r := newFakeRing(t, 7)
 		r.set(func() { r.ahead = 2 }) // so that only one of a group is in the next one
 		c := r.client(nil)
-		want := keysIn(ring.FullArc(), fill(t, c, 300))
+		want := keysIn(ring.FullArc(), fill(t, c, testtier.Pick(100, 300)))
 		for _, lacking := range []int{0, 1, 2} {
 			r.set(func() {
 				for _, k := range want {

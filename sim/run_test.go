@@ -191,6 +191,7 @@ workload:
   - {op: get, rate: 5, keys: 20}
   - {op: delete, rate: 1, keys: 20}
 `)
+	s.Nodes = testtier.Pick(24, s.Nodes)
 	var all, measured, hops int
 	var latency time.Duration
 	res := runScenario(t, s, sim.Observer{End: func(op *sim.Operation) {
@@ -224,7 +225,7 @@ workload:
 	if got, want := total.Lookups.Latency.Mean(), float64(latency.Microseconds())/float64(total.Lookups.Right); math.Abs(got/want-1) > 0.01 {
 		t.Errorf("mean latency: got %v us, want %v", got, want)
 	}
-	if got, want := total.NodeSeconds, 64*90.0; math.Abs(got-want) > 1e-6 {
+	if got, want := total.NodeSeconds, float64(s.Nodes)*90; math.Abs(got-want) > 1e-6 {
 		t.Errorf("node seconds: got %v, want %v", got, want)
 	}
 	if got, want := float64(total.Lookups.Done()), 900.0; math.Abs(got-want) > 4*math.Sqrt(want) {
@@ -316,6 +317,7 @@ faults:
   - {kind: loss, at: 10s, for: 3s, probability: 1}
   - {kind: loss, at: 30s, for: 10s, probability: 1}
 `)
+	s.Nodes = testtier.Pick(8, s.Nodes)
 	again := 0
 	res := runScenario(t, s, sim.Observer{End: func(op *sim.Operation) {
 		late := op.Begin >= 31*time.Second && op.Begin < 32*time.Second
@@ -379,7 +381,7 @@ network: {latency: {model: constant, mean: 300ms}}
 workload: [{op: put, rate: 2, keys: 20}]
 faults: [{kind: partition, at: 20s, for: 20s}]
 `
-	for seed := range uint64(4) {
+	for seed := range testtier.Pick[uint64](1, 4) {
 		s := parse(t, scenario)
 		s.Seed = seed + 1
 		if _, err := sim.Run(t.Context(), s, sim.Observer{}); err != nil {
@@ -451,7 +453,7 @@ func TestSmallRings(t *testing.T) {
 	}
 	for _, gossip := range []bool{false, true} {
 		s.Gossip.On = gossip
-		for seed := range testtier.Pick[uint64](2, 50) {
+		for seed := range testtier.Pick[uint64](1, 50) {
 			s.Seed = seed + 1
 			runScenario(t, s, sim.Observer{})
 		}

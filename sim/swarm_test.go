@@ -38,17 +38,20 @@ func TestSwarm(t *testing.T) {
 		if again := sim.Swarm(base, seed); !reflect.DeepEqual(again, s) {
 			t.Fatalf("seed %d draws different scenarios:\n%s\n%s", seed, s.Header(), again.Header())
 		}
+		headers[s.Header()] = true
+		shapes[[2]int{s.Nodes, s.VNodes}] = true
+		for _, f := range s.Faults {
+			kinds[f.Kind]++
+		}
+		if seed >= 20 && !testtier.Full() {
+			continue // writing and parsing YAML is slow
+		}
 		read, err := sim.ParseScenario("swarm.yaml", s.YAML())
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		if got, want := read.Header(), s.Header(); got != want {
 			t.Errorf("seed %d: its text reads as\n%s, want\n%s", seed, got, want)
-		}
-		headers[s.Header()] = true
-		shapes[[2]int{s.Nodes, s.VNodes}] = true
-		for _, f := range s.Faults {
-			kinds[f.Kind]++
 		}
 	}
 	if len(headers) != seeds {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -49,7 +50,7 @@ func importAll(t *testing.T, server *chordd, pairs map[string]string) {
 func TestWholeRingRestarts(t *testing.T) {
 	quickTier(t)
 	t.Parallel()
-	want := packageList(2, 5000)
+	want := packageList(2, testtier.Pick(1000, 5000))
 	ring := startRing(t, 3, "--vnodes", "4")
 	importAll(t, ring[0], want)
 	for _, d := range ring {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/freeport"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 // TestEveryProtocolSurvivesAKill writes through gRPC, Redis and memcached at one server of three, and kills that
@@ -39,7 +40,7 @@ func TestEveryProtocolSurvivesAKill(t *testing.T) {
 	// A request may fail while the ring fails over, and is then retried. A wrong value fails the test at once.
 	write := func(d *chordd) {
 		for _, p := range protocols {
-			for i := range 4 {
+			for i := range testtier.Pick(2, 4) {
 				key := fmt.Sprint(p.name, "-", len(want))
 				want[key] = fmt.Sprint("value-", i, "-of-", key)
 				eventually(t, 20*time.Second, "written", func() error { return p.put(d, key, want[key]) })

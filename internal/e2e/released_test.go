@@ -187,7 +187,7 @@ func TestReleasedCollections(t *testing.T) {
 // value, including streams with consumer groups, and a single-shard database. All of it must be complete and accept
 // changes.
 func TestFormat7Ring(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format7-ring.tar.gz")
 	ring := startArchivedRing(t, dir)

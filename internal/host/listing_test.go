@@ -170,7 +170,7 @@ func TestScanAfterARestore(t *testing.T) {
 	cfg.Bootstrap, cfg.TLS = 1, Off
 	stop, end := context.WithCancel(t.Context())
 	defer end()
-	r, err := StartRing(stop, []Config{cfg}, Options{})
+	r, err := StartRing(stop, []Config{cfg}, Options{TuneStore: smallStore})
 	if err != nil {
 		t.Fatal(err)
 	}

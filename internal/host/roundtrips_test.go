@@ -168,10 +168,11 @@ func TestRoundTripsOfOtherCommands(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		r := startDistantRing(t, "other.txt")
 		for _, words := range parseCases(commandcases.Others) {
-			for _, n := range []int{1, 20} {
-				if words[0] == "quit" && n > 1 {
-					continue
-				}
+			counts := testtier.Pick([]int{20}, []int{1, 20})
+			if words[0] == "quit" {
+				counts = []int{1}
+			}
+			for _, n := range counts {
 				r.Check(fmt.Sprint(n, " x ", strings.Join(words, " ")), func() func() {
 					c := r.dial(r.shard)
 					return func() {

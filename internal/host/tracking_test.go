@@ -19,7 +19,7 @@ func TestRoutineWorkKeepsClientCaches(t *testing.T) {
 
 func testRoutineWorkKeepsClientCaches(t *testing.T) {
 	cfg, usual := inMemory(), DefaultConfig()
-	cfg.Resp, cfg.Evict, cfg.VNodes = "127.0.0.1:0", []string{"1=1MiB"}, usual.VNodes
+	cfg.Resp, cfg.Evict, cfg.VNodes = "127.0.0.1:0", []string{"1=1MiB"}, testtier.Pick(2, usual.VNodes)
 	cfg.TombstoneGrace = testtier.Pick(20*time.Second, usual.TombstoneGrace)
 	duration, pace := testtier.Pick(time.Minute, 30*time.Minute), testtier.Pick(time.Second, 100*time.Millisecond)
 	r := runRing(t, []Config{cfg, cfg, cfg}, Options{})
