@@ -302,6 +302,9 @@ func TestExamine(t *testing.T) {
 		{"a loss to corruption", func(v *View) {
 			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 0.02, SalvagedShare: 0.01, Damaged: []string{"a"}}}
 		}, "One forced election may have lost writes to 2.0% of keys; 1.0% of keys had no intact replica.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "corrupt records on a"},
+		{"a salvaged store", func(v *View) {
+			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 1, Damaged: []string{"a"}}}
+		}, "A salvaged or missing store on a may have lost writes to any key.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "chordd salvage"},
 		{"stranded beside a running ring", func(v *View) {
 			v.Processes[1].Ready, v.Processes[1].Closed = false, []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.1:7400"}}}
 		}, "10.0.0.2:7400 has not joined the ring.", "not-joined now id2: ", ""},

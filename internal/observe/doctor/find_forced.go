@@ -19,8 +19,38 @@ func ForcedElections(v View) (all []ForcedElection) {
 	return all
 }
 
-// DescribeForced says what forced elections may have lost.
+// isIncompleteStore reports whether an entry stands for a salvaged or missing store. An election covers the whole ring
+// only if one virtual node is left, and it has then missed replicas, or found keys without an intact replica.
+func (e ForcedElection) isIncompleteStore() bool {
+	return e.Share == 1 && len(e.Damaged) == 1 && len(e.Missed) == 0 && e.EmptyShare == 0 && e.SalvagedShare == 0
+}
+
+// splitLosses separates the elections from the addresses of the servers with a salvaged or missing store.
+func splitLosses(all []ForcedElection) (elections []ForcedElection, incomplete []string) {
+	for _, e := range all {
+		if e.isIncompleteStore() {
+			incomplete = append(incomplete, e.Damaged...)
+		} else {
+			elections = append(elections, e)
+		}
+	}
+	return elections, distinct(incomplete)
+}
+
+// DescribeForced says what forced elections, and salvaged or missing stores, may have lost.
 func DescribeForced(all []ForcedElection) string {
+	elections, incomplete := splitLosses(all)
+	if len(incomplete) == 0 {
+		return describeElections(elections)
+	}
+	text := "a salvaged or missing store on " + list(incomplete) + " may have lost writes to any key"
+	if len(elections) > 0 {
+		text += "; " + describeElections(elections)
+	}
+	return text
+}
+
+func describeElections(all []ForcedElection) string {
 	var share, empty, salvaged float64
 	for _, e := range all {
 		share, empty, salvaged = share+e.Share, empty+e.EmptyShare, salvaged+e.SalvagedShare
@@ -41,11 +71,28 @@ func forcedElections(x *exam) []Finding {
 	if len(all) == 0 {
 		return nil
 	}
+	f := Finding{
+		Why: `the ring continued with the records that "chordd salvage" could read, or with an empty store in place of a missing one`,
+		Do:  []Step{{Text: "write missing or outdated keys again, or restore a backup"}},
+	}
+	if elections, _ := splitLosses(all); len(elections) > 0 {
+		f = x.explainElections(elections)
+	}
+	f.What = DescribeForced(all)
+	if slices.ContainsFunc(all, ForcedElection.Lasting) {
+		f.Do = append(f.Do, x.members[0].chord("then acknowledge the loss to clear this finding", "recover --acknowledge-loss"))
+	} else {
+		f.Severity = Note
+	}
+	return []Finding{f}
+}
+
+// explainElections returns the cause and the first step of the finding.
+func (x *exam) explainElections(all []ForcedElection) Finding {
 	last := slices.MaxFunc(all, func(a, b ForcedElection) int { return cmp.Compare(a.At, b.At) })
 	f := Finding{
-		What: DescribeForced(all),
-		Why:  fmt.Sprintf("--forget-dead or an operator gave up on a majority of the replicas, most recently %s ago", about(max(x.At.Sub(last.At), 0))),
-		Do:   []Step{{Text: "write the affected keys again if you need them; each election is in the log of the server that won it"}},
+		Why: fmt.Sprintf("--forget-dead or an operator gave up on a majority of the replicas, most recently %s ago", about(max(x.At.Sub(last.At), 0))),
+		Do:  []Step{{Text: "write the affected keys again if you need them; each election is in the log of the server that won it"}},
 	}
 	if x.peerToPeer() {
 		f.Do = []Step{{Text: "start the peers that are still away, which then give their writes back; write keys again only if a disk is gone for good"}}
@@ -60,12 +107,7 @@ func forcedElections(x *exam) []Finding {
 	if len(damaged) > 0 {
 		f.Why += "; corrupt records on " + list(distinct(damaged)) + " were given up"
 	}
-	if slices.ContainsFunc(all, ForcedElection.Lasting) {
-		f.Do = append(f.Do, x.members[0].chord("then acknowledge the loss to clear this finding", "recover --acknowledge-loss"))
-	} else {
-		f.Severity = Note
-	}
-	return []Finding{f}
+	return f
 }
 
 // setAside reports the servers that have returned after a forced election.
