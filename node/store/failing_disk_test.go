@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -154,6 +155,30 @@ func TestMismatchHasTheWholeStoreChecked(t *testing.T) {
 			}
 		}
 		wantRepaired(t, s, records)
+	})
+}
+
+func TestRestartResumesTheCheckOfTheWholeStore(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		opts, records := inMemory(smallOptions()), ringOrder(2000)
+		opts.ScrubInterval = 0
+		s := openPebble(t, "records", store.Manual(opts))
+		apply(t, s, records...)
+		noError(t, s.Recount(), s.DeleteRaw(store.DiskKey(records[0].Key)))
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		if r, _ := s.Scrub(canceled); r.Corrected != 1 { // it ends after the first leaf
+			t.Fatalf("got %+v, want one mismatch", r)
+		}
+		// The first restart finishes the check, so the second one has no reason to look for another vanished record.
+		for restart, vanished := range []kv.Record{records[1999], records[1000]} {
+			noError(t, s.DeleteRaw(store.DiskKey(vanished.Key)), s.Close())
+			s = openPebble(t, "records", opts)
+			time.Sleep(time.Second)
+			if got := s.Lost(); len(got) != 2 {
+				t.Fatalf("after %d restarts, got the lost ranges %v, want two", restart+1, got)
+			}
+		}
 	})
 }
 

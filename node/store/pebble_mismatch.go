@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,6 +12,9 @@ import (
 // vanished or reverted, even if every checksum is right. Merely correcting the leaf would let this replica pass the loss
 // on to the others. Its key range is therefore damaged. A table holds records of many leaves, so the other leaves
 // cannot wait for the periodic scrub.
+
+// checkDueKey exists from a mismatch until the whole store has been checked, so that a restart does not end the check.
+var checkDueKey = []byte{metaSpace, 'm'}
 
 // overlaps reports whether any part of s may have lost records.
 func (l *lost) overlaps(s span) bool {
@@ -28,7 +32,9 @@ func (p *Pebble) recordMismatch(leaf recounted) error {
 	p.corrupt.Add(1)
 	p.corruptLog.Error().Int64("records", leaf.off.count).Stringer("from", leaf.span.first).Stringer("to", leaf.span.last).
 		Msg("the records of a key range do not match the hash tree; checking the whole store")
-	err := p.recordLost(leaf.span)
+	p.tree.checkDue.Lock()
+	defer p.tree.checkDue.Unlock()
+	err := errors.Join(p.db.Set(checkDueKey, nil, pebble.NoSync), p.recordLost(leaf.span))
 	if err == nil {
 		err = p.db.Set(appendLostKey(nil, leaf.span), nil, pebble.Sync)
 	}
@@ -39,17 +45,40 @@ func (p *Pebble) recordMismatch(leaf recounted) error {
 
 // scrubAfterMismatches scrubs at full speed whenever recordMismatch requests it.
 func (p *Pebble) scrubAfterMismatches(ctx context.Context) {
+	err := p.eachMeta(checkDueKey, keyAfter(checkDueKey), func(_, _ []byte) error {
+		wake(p.tree.mismatched)
+		return nil
+	})
+	if err != nil { // the request may be in the unreadable block
+		wake(p.tree.mismatched)
+	}
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.tree.mismatched:
 		}
-		if _, err := p.Scrub(ctx); err != nil && ctx.Err() == nil {
+		if err := p.checkWholeStore(ctx); err != nil && ctx.Err() == nil {
 			p.damage.failures.note(err)
 			p.opts.Log.Error().Err(err).Msg("the check of the whole store failed; it will be retried")
 			wake(p.tree.mismatched)
 			_ = sleep(ctx, maxSalvageDelay) // the loop handles ctx
 		}
 	}
+}
+
+// checkWholeStore scrubs, and then deletes the stored request, unless another mismatch has renewed it.
+func (p *Pebble) checkWholeStore(ctx context.Context) error {
+	if _, err := p.Scrub(ctx); err != nil {
+		return err
+	}
+	if err := p.Deletable(); err != nil {
+		return nil // the next start repeats the check
+	}
+	p.tree.checkDue.Lock()
+	defer p.tree.checkDue.Unlock()
+	if len(p.tree.mismatched) > 0 {
+		return nil
+	}
+	return p.db.Delete(checkDueKey, pebble.NoSync)
 }

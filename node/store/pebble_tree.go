@@ -58,6 +58,7 @@ type treeState struct {
 	due chan struct{}
 	// mismatched signals that a leaf did not match its records; see recordMismatch.
 	mismatched chan struct{}
+	checkDue   sync.Mutex // keeps checkDueKey stored while mismatched has a signal
 
 	generation uint64 // of the current checkpoint; only one goroutine at a time writes checkpoints
 
