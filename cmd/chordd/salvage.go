@@ -21,7 +21,8 @@ func newSalvageCommand(env environment) *cobra.Command {
 		Short: "Keep the readable records of a stopped server's corrupt store",
 		Long: `Replace a corrupt store with one that has its readable records. STORE is the subdirectory "records" of a data
 directory or backup, or a subdirectory with records that were set aside. Run the command as the user who owns it. The
-original files are moved to a directory beside STORE. The command refuses an intact store.
+original files are moved to a directory beside STORE, or inside it if STORE is on another file system. The command
+refuses an intact store. If it is interrupted, run it again.
 
 Keys can be missing or have older values afterward, deleted keys can reappear, and a transaction can be partly applied.
 If the ring continues with these records, "chord doctor" reports the loss.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -61,6 +62,9 @@ func checkFileList(dir string) (missing []string, listed bool, err error) {
 	raw, err := os.ReadFile(filepath.Join(dir, filesName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
+	}
+	if platform.IsIOError(err) {
+		return nil, false, errlike.New(kv.ErrCorrupt, "%s is unreadable: %w", filesName, err)
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("read %s: %w", filesName, err)

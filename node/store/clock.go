@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -34,6 +35,7 @@ type clockFile struct {
 const (
 	clockLayout = "2006-01-02T15:04:05.000Z"
 	clockLine   = int64(len(clockLayout) + len(" 01234567\n"))
+	clockAdvice = "you can delete it, unless this machine's clock was set back since the server last ran"
 )
 
 // load reads the mark from the file. A missing file means that there is no mark.
@@ -41,6 +43,9 @@ func (c *clockFile) load() error {
 	raw, err := os.ReadFile(c.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	if platform.IsIOError(err) {
+		return fmt.Errorf("%w; %s", err, clockAdvice)
 	}
 	if err != nil {
 		return err
@@ -52,7 +57,7 @@ func (c *clockFile) load() error {
 		}
 	}
 	if c.upTo.IsZero() {
-		return fmt.Errorf("the file named %q in the data directory is corrupt; you can delete it, unless this machine's clock was set back since the server last ran", clockName)
+		return fmt.Errorf("the file named %q in the data directory is corrupt; %s", clockName, clockAdvice)
 	}
 	return nil
 }

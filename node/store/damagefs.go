@@ -22,8 +22,9 @@ import (
 // It also reports a bad sector as corruption; see badsector.go.
 type damageFS struct {
 	vfs.FS
-	damaged sync.Map     // set of the file names of corrupt tables
-	count   atomic.Int32 // number of entries in damaged
+	damaged sync.Map               // set of the file names of corrupt tables
+	count   atomic.Int32           // number of entries in damaged
+	latest  atomic.Pointer[string] // the name that was last added to damaged
 
 	badBlocks sync.Map // set of badBlock
 	failures  failures
@@ -31,10 +32,20 @@ type damageFS struct {
 
 // note records that the file at path is corrupt.
 func (f *damageFS) note(path string) {
+	f.latest.Store(new(filepath.Base(path)))
 	_, known := f.damaged.LoadOrStore(filepath.Base(path), true)
 	if !known {
 		f.count.Add(1)
 	}
+}
+
+// LastCorruptFile returns the path of the table in which the store has last found corruption. It is empty if the store
+// has found no corrupt table since it was opened.
+func (p *Pebble) LastCorruptFile() string {
+	if name := p.damage.latest.Load(); name != nil {
+		return p.fs.PathJoin(p.dir, *name)
+	}
+	return ""
 }
 
 // Unwrap returns the underlying file system.

@@ -63,6 +63,8 @@ type DirOptions struct {
 	// MinDiskBytes is the smallest total size of a file system on which a new directory is accepted. It does not apply to
 	// an existing data directory. 0 disables the check.
 	MinDiskBytes int64
+	// Check can reject an existing directory, which is locked but still unchanged. It must only read. It may be nil.
+	Check func(*Dir) error
 }
 
 // OpenDir opens and locks a data directory, creating it if necessary. It increments the server's incarnation number,
@@ -75,6 +77,7 @@ type DirOptions struct {
 //   - The directory belongs to a different cluster, or has a different number of virtual nodes.
 //   - A newer release wrote the directory.
 //   - The file chord.json is corrupt.
+//   - DirOptions.Check fails.
 //   - The directory is new, and its file system is smaller than DirOptions.MinDiskBytes.
 //
 // If the disk is full, OpenDir makes space by deleting the ballast file, which reserves disk space for emergencies; see
@@ -188,7 +191,7 @@ func lockFile(f *os.File, mode platform.LockMode) error {
 // load reads chord.json, or creates a new identity if the file is missing. It then increments the incarnation number
 // and saves the file.
 func (d *Dir) load(opts DirOptions) error {
-	raw, err := os.ReadFile(filepath.Join(d.path, identityName))
+	raw, err := readIdentity(d.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if err := checkDiskSize(d.path, opts.MinDiskBytes); err != nil {
@@ -200,6 +203,9 @@ func (d *Dir) load(opts DirOptions) error {
 		d.alive = d.id.LastAlive
 		if err == nil {
 			err = d.id.check(opts)
+		}
+		if err == nil && opts.Check != nil {
+			err = opts.Check(d)
 		}
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,6 +21,15 @@ const foundersName = "founders.json"
 type founders struct {
 	Old  hexID     `json:"old"` // ID of the cluster that was re-created; zero for a new ring
 	List []founder `json:"list"`
+	// Checksum is absent if an earlier release wrote the file.
+	Checksum string `json:"checksum,omitempty"`
+}
+
+// sum returns the CRC-32C of the other fields.
+func (f founders) sum() string {
+	f.Checksum = ""
+	raw, _ := json.Marshal(f) // strings and numbers cannot fail
+	return fmt.Sprintf("%08x", crc32.Checksum(raw, castagnoli))
 }
 
 // founder is the stored form of a kv.Candidate.
@@ -46,6 +56,9 @@ func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	if err == nil {
 		err = json.Unmarshal(raw, &noted)
 	}
+	if err == nil && noted.Checksum != "" && noted.Checksum != noted.sum() {
+		err = errors.New("its checksum does not match")
+	}
 	if err != nil {
 		return nil, old, fmt.Errorf("read %s: %w; if the file is corrupt, you can delete it, unless the ring has yet to finish its bootstrap", name, err)
 	}
@@ -64,6 +77,7 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 	for _, c := range list {
 		noted.List = append(noted.List, founder{c.Process.Process, c.Process.VNodes, c.Process.Incarnation, uint32(c.Process.Zone), c.Addr})
 	}
+	noted.Checksum = noted.sum()
 	raw, err := json.MarshalIndent(noted, "", "  ")
 	if err != nil {
 		return err

@@ -1,7 +1,10 @@
 package store_test
 
 import (
+	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -38,5 +41,16 @@ func TestFounders(t *testing.T) {
 		if got, _ := d.Cluster(); got != cluster || d.Placement() != ring.BySlot {
 			t.Errorf("got cluster %x, placement %v", got, d.Placement())
 		}
+	}
+}
+
+func TestFoundersWithFlippedBit(t *testing.T) {
+	path := t.TempDir()
+	d := openDir(t, path, dirOptions())
+	noError(t, d.SetFounders([]kv.Candidate{{Addr: "10.0.0.1:7400"}}))
+	raw, err := os.ReadFile(filepath.Join(path, "founders.json"))
+	noError(t, err, d.Keep("founders.json", bytes.Replace(raw, []byte("7400"), []byte("7401"), 1)))
+	if list, _, err := d.Founders(); err == nil {
+		t.Errorf("got %v, want an error", list)
 	}
 }

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
+	"path/filepath"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -84,6 +87,15 @@ func (id identity) marshal() []byte {
 		panic(err) // only a time after the year 9999 can fail
 	}
 	return append(raw, '\n')
+}
+
+// readIdentity returns the content of a directory's chord.json.
+func readIdentity(dir string) ([]byte, error) {
+	raw, err := os.ReadFile(filepath.Join(dir, identityName))
+	if platform.IsIOError(err) {
+		return nil, damaged(err)
+	}
+	return raw, err
 }
 
 // decodeIdentity parses the output of encode, and verifies its format and checksum.

@@ -68,7 +68,7 @@ func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, 
 }
 
 func inspect(ctx context.Context, path string, read *atomic.Int64) (r Inspection, err error) {
-	raw, err := os.ReadFile(filepath.Join(path, identityName))
+	raw, err := readIdentity(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, noIdentity(path)
 	}

@@ -27,6 +27,11 @@ func Rebuild(disk vfs.FS, from, to string) error {
 	return err
 }
 
+// SalvageWith is Salvage with another function for renaming.
+func SalvageWith(dir string, rename func(from, to string) error) (Salvaged, error) {
+	return replaceCorrupt(context.Background(), dir, new(atomic.Int64), rename)
+}
+
 // WithSmallManifests returns options for a store that starts a new manifest after a few flushes.
 func WithSmallManifests(opts PebbleOptions) PebbleOptions {
 	opts.manifestBytes = 1

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,19 +31,19 @@ type Salvaged struct {
 
 // Salvage replaces a corrupt store with one that has its readable records. The store must be a subdirectory of a data
 // directory that is not in use, such as [Dir.RecordsPath]. Salvage rejects an intact store. To report progress, it
-// increases the given counter by the number of records read.
+// increases the given counter by the number of records read. If a salvage is interrupted, another call finishes it.
 //
 // Keys can be missing or have older values afterward, and deleted keys can reappear. The new store has no election
 // state, so its server joins the ring as a new replica, which cannot overwrite an intact one.
 func Salvage(ctx context.Context, dir string, read *atomic.Int64) (Salvaged, error) {
-	s, err := replaceCorrupt(ctx, dir, read)
+	s, err := replaceCorrupt(ctx, dir, read, platform.Rename)
 	if err != nil {
 		return Salvaged{}, fmt.Errorf("salvage %s: %w", dir, err)
 	}
 	return s, nil
 }
 
-func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64) (s Salvaged, err error) {
+func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64, rename func(from, to string) error) (s Salvaged, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return s, err
 	}
@@ -64,28 +63,40 @@ func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64) (s Salv
 		return s, err
 	}
 	defer lock.Close()
-	if err := requireCorrupt(ctx, dir); err != nil {
+	files := swap{dir, rename}
+	names, err := vfs.Default.List(dir)
+	if err != nil {
 		return s, err
 	}
-	rebuilt := dir + tempSuffix
-	if err := os.RemoveAll(rebuilt); err != nil { // of an interrupted attempt
+	resumed := slices.ContainsFunc(names, isSwapDir)
+	if !resumed {
+		if s.Records, err = prepareSwap(ctx, files, read); err != nil {
+			return s, err
+		}
+	}
+	if s.Original, err = files.finish(); err != nil || !resumed {
 		return s, err
 	}
-	if s.Records, err = rebuild(ctx, vfs.Default, dir, rebuilt, read); err != nil {
-		return s, errors.Join(err, os.RemoveAll(rebuilt))
+	r := Inspection{Arcs: make([]NodeRecords, 1)}
+	err = r.readRecords(ctx, dir, read)
+	s.Records = r.Records
+	return s, err
+}
+
+// prepareSwap builds the new store, and returns the number of its records.
+func prepareSwap(ctx context.Context, files swap, read *atomic.Int64) (int64, error) {
+	if err := requireCorrupt(ctx, files.dir); err != nil {
+		return 0, err
 	}
-	s.Original = dir + "-corrupt-" + time.Now().UTC().Format("20060102T150405.000Z")
-	if err := platform.Rename(dir, s.Original); err != nil {
-		return s, errors.Join(err, os.RemoveAll(rebuilt))
+	temp := files.path(rebuiltName + tempSuffix)
+	if err := os.RemoveAll(temp); err != nil { // of an interrupted attempt
+		return 0, err
 	}
-	if err := platform.Rename(rebuilt, dir); err != nil {
-		return s, errors.Join(err, platform.Rename(s.Original, dir))
+	records, err := rebuild(ctx, vfs.Default, files.dir, temp, read)
+	if err != nil {
+		return 0, errors.Join(err, os.RemoveAll(temp))
 	}
-	// A backup's list describes the original files.
-	if err := platform.Rename(filepath.Join(data, filesName), filepath.Join(s.Original, filesName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return s, err
-	}
-	return s, platform.SyncDir(data)
+	return records, files.move(temp, files.path(rebuiltName))
 }
 
 var errNoStore = fmt.Errorf("it is not a store in a data directory; specify a path such as %s", filepath.Join("DATA", recordsName))
@@ -114,7 +125,7 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 	if err != nil {
 		return 0, err
 	}
-	if err := files.checkSpaceForCopy(disk.PathDir(to)); err != nil {
+	if err := files.checkSpaceForCopy(); err != nil {
 		return 0, err
 	}
 	db, err := pebble.Open(to, files.options())
@@ -141,9 +152,8 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 }
 
 // checkSpaceForCopy rejects a disk on which a copy of the store would run out of space, which Pebble does not survive.
-// The store itself may be a link to another disk than that of the copy's parent directory.
-func (f *storeFiles) checkSpaceForCopy(parent string) error {
-	usage, err := f.disk.GetDiskUsage(parent)
+func (f *storeFiles) checkSpaceForCopy() error {
+	usage, err := f.disk.GetDiskUsage(f.dir)
 	if errors.Is(err, vfs.ErrUnsupported) {
 		return nil
 	}

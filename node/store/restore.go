@@ -62,10 +62,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 		err = markCopied(filepath.Join(to, recordsName))
 	}
 	if err == nil {
-		err = copyFile(filepath.Join(from, clockName), filepath.Join(to, clockName), copied)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil // the server has never assigned a version
-		}
+		err = copyClock(filepath.Join(from, clockName), filepath.Join(to, clockName), copied)
 	}
 	if err == nil { // written last, so that an incomplete restore is not a data directory
 		err = replaceFile(filepath.Join(to, identityName), identity)
@@ -80,6 +77,20 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 		return err
 	}
 	return nil
+}
+
+// copyClock copies the clock's high-water mark. An unreadable file becomes an empty one, which the server rejects as
+// corrupt, because the operator can delete the file only in the copy: the backup would be incomplete without it.
+func copyClock(from, to string, copied *atomic.Int64) error {
+	raw, err := os.ReadFile(from)
+	switch {
+	case platform.IsIOError(err):
+		raw = nil
+	case err != nil:
+		return unlessMissing(err) // a server that has never assigned a version has no mark
+	}
+	copied.Add(int64(len(raw)))
+	return replaceFile(to, raw)
 }
 
 // ownerFor returns the user and group that should own the files that root restores to the given directory. That is the

@@ -68,6 +68,8 @@ func (f *storeFiles) verify() (intact syncMark, err error) {
 	// While Pebble creates a database, the markers appear before any data.
 	used := len(tableFiles.numbers(f.names)) > 0 || len(f.mark.logs) > 0
 	switch {
+	case slices.ContainsFunc(f.names, isSwapDir):
+		return intact, fmt.Errorf("%w: the salvage of %s was interrupted, and another salvage will finish it", kv.ErrCorrupt, f.dir)
 	case !f.found.Exists && (used || len(logs) > 0):
 		return intact, f.corrupt("marker.manifest.*", "is missing")
 	case !f.found.Exists:
@@ -200,6 +202,25 @@ func (f *storeFiles) verifyOptions() error {
 	}
 	if err := f.options().CheckCompatibility(f.dir, string(text)); err != nil {
 		return f.corrupt(name, "is corrupt") // the error would quote binary data
+	}
+	return nil
+}
+
+// VerifyRecords checks, without changing anything, whether a file of the directory's store has lost synced data. If so,
+// it returns the error that OpenPebble would return. It does not read the tables' records. The store must not be open.
+func (d *Dir) VerifyRecords() error {
+	files, err := listStore(vfs.Default, d.RecordsPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		_, err = files.verify()
+	}
+	if err == nil && files.found.Exists {
+		err = files.verifyTableSizes()
+	}
+	if err != nil {
+		return storeError("open "+d.RecordsPath(), err)
 	}
 	return nil
 }

@@ -24,6 +24,17 @@ func (f *storeFiles) open(o *pebble.Options) (*pebble.DB, error) {
 	return db, err
 }
 
+// verifyTableSizes finds the missing or truncated table that open would reject, without replaying the logs.
+func (f *storeFiles) verifyTableSizes() error {
+	o := f.options()
+	o.FS, o.ReadOnly = tablesFS{readFS{f.disk}}, true
+	db, err := pebble.Open(f.dir, o)
+	if err != nil {
+		return f.findBrokenTable() // open handles other causes, such as a crash while the store was created
+	}
+	return db.Close()
+}
+
 // findBrokenTable returns the error for the first table of the manifest that cannot be opened, or nil if it finds none.
 func (f *storeFiles) findBrokenTable() error {
 	db, err := f.openTables()
