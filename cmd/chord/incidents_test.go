@@ -182,7 +182,9 @@ func TestCacheNeedsNoAcknowledgement(t *testing.T) {
 		d.wantFinding(d.machines[0], "forced", doctor.Soon)
 
 		d.shutDown(d.machines[0])
-		d.must(os.WriteFile(filepath.Join(d.machines[0].data, "losses.json"), []byte("corrupt"), 0o600))
+		for _, name := range []string{"losses.json", "losses.json.mirror"} {
+			d.must(os.WriteFile(filepath.Join(d.machines[0].data, name), []byte("corrupt"), 0o600))
+		}
 		d.start(d.machines[0])
 		d.wantFinding(d.machines[0], "forced", doctor.Soon)
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -105,15 +106,28 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 		return e.fetchSecrets(ctx)
 	case !e.cfg.encrypts():
 		return nil, nil
-	case e.cfg.Bootstrap > 1:
-		return nil, refused("bootstrap-expect: servers that create an encrypted ring together need the same --secret-file; generate one with: openssl rand -hex 32")
-	case e.data.dir != nil && len(e.data.dir.Peers()) > 0:
-		return nil, refused("this server has run before, but its data directory holds no ring secret. If its ring is not encrypted, start it with --insecure. If it was restored from a backup of an encrypted ring, start it with the ring's --secret-file")
-	case len(e.cfg.Join) > 0:
-		return nil, refused(`joining needs a token: run "chordd token" on one of the ring's machines`)
+	}
+	if err := e.cfg.checkSecretSource(known, e.data.dir); err != nil {
+		return nil, err
 	}
 	e.founded = true
 	return []access.Secret{access.NewSecret()}, nil
+}
+
+// checkSecretSource refuses a server that needs the secret of an existing ring, but has no way to get it. dir may be nil.
+func (c Config) checkSecretSource(known access.File, dir *store.Dir) error {
+	if !c.encrypts() || c.SecretFile != "" || c.Token != "" || len(known.Names) > 0 {
+		return nil
+	}
+	switch {
+	case c.Bootstrap > 1:
+		return refused("bootstrap-expect: servers that create an encrypted ring together need the same --secret-file; generate one with: openssl rand -hex 32")
+	case dir != nil && len(dir.Peers()) > 0:
+		return refused("this server has run before, but its data directory holds no ring secret. If its ring is not encrypted, start it with --insecure. If it was restored from a backup of an encrypted ring, start it with the ring's --secret-file. If its %s was deleted, start it with a join token or a secret file", access.FileName)
+	case len(c.Join) > 0:
+		return refused(`joining needs a token: run "chordd token" on one of the ring's machines`)
+	}
+	return nil
 }
 
 // tokenIsNewer reports whether a process that has secrets was given a token for others: they were replaced while it was

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,30 +20,41 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/contract/restoring"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/spoil"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 var damageCases = flag.Int("damage.cases", testtier.Pick(2, 100), "limit on the cases in TestDamageToAnyFile")
 
 const loneKeys = 20
 
+// On Linux, reading the beginning of unreadableFile fails with EIO, because nothing is mapped at address 0.
+const unreadableFile = "/proc/self/mem"
+
 // A lone server has the only copy of its keys. Whatever happens to one file of its data directory or of its backup, it
 // loses nothing silently, and the remedy of each refusal leads to a running server. The test of the same name in
-// node/store tries many more offsets, and unreadable sectors.
+// node/store tries many more offsets, and unreadable sectors in the stores.
 func TestDamageToAnyFile(t *testing.T) {
 	var cases []dirCase
 	rng := rand.New(rand.NewPCG(1, 0))
-	dirs := loneDirectories(t)
-	for _, state := range slices.Sorted(maps.Keys(dirs)) {
-		for _, name := range slices.Sorted(maps.Keys(dirs[state])) {
-			for _, d := range spoil.All(dirs[state][name], 2, rng) {
-				if d.Kind != spoil.Unreadable {
-					cases = append(cases, dirCase{state, dirs[state], name, d})
+	_, err := os.ReadFile(unreadableFile)
+	hasEIO := platform.IsIOError(err)
+	for _, state := range loneStates(t) {
+		for _, name := range state.targets {
+			readWhole := !strings.Contains(name, "/") && name != lockName
+			for _, d := range spoil.All(state.files[name], 2, rng) {
+				if d.Kind != spoil.Unreadable || hasEIO && readWhole && d.At == 0 {
+					cases = append(cases, dirCase{state, name, d})
 				}
 			}
 		}
@@ -50,7 +62,7 @@ func TestDamageToAnyFile(t *testing.T) {
 	rng.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
 	tally := make(spoil.Tally)
 	for _, c := range cases[:min(*damageCases, len(cases))] {
-		memnet.Run(t, fmt.Sprint(c.state, " ", c.name, " ", c.damage), func(t *testing.T) { tally.Add(c.name, c.run(t)) })
+		memnet.Run(t, fmt.Sprint(c.state.name, " ", c.name, " ", c.damage), func(t *testing.T) { tally.Add(c.name, c.run(t)) })
 	}
 	t.Log(tally)
 }
@@ -61,7 +73,7 @@ type dirFiles map[string][]byte
 func readDirFiles(t *testing.T, dir string) dirFiles {
 	files := make(dirFiles)
 	mustSucceed(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() {
+		if err == nil && e.Type().IsRegular() {
 			files[name], err = os.ReadFile(filepath.Join(dir, name))
 		}
 		return err
@@ -80,6 +92,7 @@ func mustSucceed(t *testing.T, errs ...error) {
 func runLone(t *testing.T, dir string) (p *process, stop func(), err error) {
 	cfg := inMemory()
 	cfg.Store, cfg.Data, cfg.CacheBytes = StorePebble, dir, 1<<20
+	cfg.TLS, cfg.MaxKeyBytes = TLSOn, 100 // for the files that these settings cause
 	tune := func(o *store.PebbleOptions) { o.BallastBytes = 1 << 10 }
 	if p, err = startProcess(context.Background(), cfg, Options{TuneStore: tune, id: ring.ServerID{0: byte(len(dir)), 15: 1}}, false); err != nil {
 		return nil, nil, err
@@ -100,82 +113,133 @@ func runLone(t *testing.T, dir string) (p *process, stop func(), err error) {
 	return p, stop, nil
 }
 
-// loneDirectories returns the files of a killed and of a stopped server, and those of a backup.
-func loneDirectories(t *testing.T) map[string]dirFiles {
-	dirs := make(map[string]dirFiles)
-	memnet.Run(t, "setup", func(t *testing.T) {
-		dir := t.TempDir()
-		for half := range 2 { // the first half ends up in tables
-			p, stop, err := runLone(t, dir)
-			mustSucceed(t, err)
-			for i := half; i < loneKeys; i += 2 {
-				key := fmt.Append(nil, "key-", i)
-				_, err := p.core.Do(t.Context(), node.Op{Kind: node.OpPut, Key: key, Value: key})
-				mustSucceed(t, err)
-			}
-			backup := filepath.Join(t.TempDir(), "backup")
-			_, err = p.data.aside.Add(t.Context(), p.data.records, ring.FullArc())
-			mustSucceed(t, err, p.admin.backup(t.Context(), backup))
-			time.Sleep(time.Millisecond) // no file changes while the other goroutines wait
-			dirs["killed"], dirs["backup"] = readDirFiles(t, dir), readDirFiles(t, backup)
-			stop()
-		}
-		dirs["stopped"] = readDirFiles(t, dir)
-	})
-	return dirs
-}
-
 type dirCase struct {
-	state  string
-	files  dirFiles
+	state  dirState
 	name   string
 	damage spoil.Damage
 }
 
-func (c dirCase) run(t *testing.T) (outcome string) {
+// damagedDir returns a new directory with the damage.
+func (c dirCase) damagedDir(t *testing.T) string {
 	dir := t.TempDir()
-	for name, content := range c.files {
+	for name, content := range c.state.files {
 		path := filepath.Join(dir, name)
 		mustSucceed(t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600))
 	}
-	mustSucceed(t, c.damage.Apply(filepath.Join(dir, c.name)))
-	outcome = "all data"
-	if c.state == "backup" { // as "chordd restore --damaged" does
-		if _, err := store.Inspect(t.Context(), dir, new(atomic.Int64)); err != nil {
-			if errors.Is(err, node.ErrCorrupt) {
-				err = withRemedy(err, filepath.Join(dir, "records"))
-			}
-			outcome, dir = "refused", c.followRemedy(t, dir, err)
-			_, err = store.Inspect(t.Context(), dir, new(atomic.Int64))
-			mustSucceed(t, err)
-		}
-		dir = restoredCopy(t, dir)
+	if path := filepath.Join(dir, c.name); c.damage.Kind == spoil.Unreadable {
+		mustSucceed(t, os.Remove(path), os.Symlink(unreadableFile, path))
+	} else {
+		mustSucceed(t, c.damage.Apply(path))
 	}
-	p, stop, err := runLone(t, dir)
-	if err == nil {
-		if _, err = p.data.aside.Page(node.Record{}); err != nil {
-			stop()
-		}
+	return dir
+}
+
+// restoreBackup does the work of "chordd restore --damaged".
+func restoreBackup(t *testing.T, from, to string) error {
+	_, err := store.Inspect(t.Context(), from, new(atomic.Int64))
+	if errors.Is(err, node.ErrCorrupt) {
+		return withRemedy(err, filepath.Join(from, "records"))
 	}
 	if err != nil {
-		outcome, dir = "refused", c.followRemedy(t, dir, err)
-		p, _, err = runLone(t, dir)
-		mustSucceed(t, err)
+		return err
 	}
+	return store.Restore(t.Context(), from, to, new(atomic.Int64))
+}
+
+// start runs a server on the damaged directory, and follows the remedy of a refusal.
+func (c dirCase) start(t *testing.T) (p *process, refused bool) {
+	dir := c.damagedDir(t)
+	if c.state.name == "backup" {
+		restored := t.TempDir()
+		if err := restoreBackup(t, dir, restored); err != nil {
+			refused = true
+			mustSucceed(t, restoreBackup(t, c.followRemedy(t, dir, err), restored))
+		}
+		dir = restored
+	}
+	before := readDirFiles(t, dir)
+	p, stop, err := runLone(t, dir)
+	if err == nil {
+		if _, err = countSetAside(p); err == nil {
+			return p, refused
+		}
+		stop()
+	} else {
+		after := readDirFiles(t, dir)
+		if _, had := before[lockName]; !had {
+			delete(after, lockName)
+		}
+		if !maps.EqualFunc(before, after, bytes.Equal) {
+			t.Errorf("the refusal has changed the directory: %v", err)
+		}
+	}
+	p, _, err = runLone(t, c.followRemedy(t, dir, err))
+	mustSucceed(t, err)
+	return p, true
+}
+
+func (c dirCase) run(t *testing.T) (outcome string) {
+	p, refused := c.start(t)
+	want := c.state
+	if c.name == "chord.json" { // the remedy copies only the store
+		want = dirState{}
+	}
+	c.checkRecalled(t, p, want, refused)
+	if p.member.stayingOut() {
+		mustSucceed(t, p.member.letIn())
+		time.Sleep(3 * time.Second)
+	}
+	mustSucceed(t, p.fence.Adopt(want.restore.Next(restoring.Open, 0)))
 	missing, err := missingKeys(t, p)
-	if err != nil && outcome != "refused" && len(p.data.records.Lost()) > 0 {
+	if err != nil && !refused && len(p.data.records.Lost()) > 0 {
 		return "damaged range"
 	}
-	aside, failed := p.data.aside.Page(node.Record{})
+	aside, failed := countSetAside(p)
 	mustSucceed(t, err, failed)
-	if hasAside := c.state != "backup" && c.name != "chord.json"; hasAside { // a restore copies only the store
-		missing += max(loneKeys-len(aside), 0)
-	}
+	missing += max(want.setAside-aside, 0)
 	holdsRecords := strings.HasSuffix(c.name, ".log") || strings.HasSuffix(c.name, ".sst")
-	if missing > 0 && (!holdsRecords || outcome != "refused" || len(p.openLosses()) == 0) {
-		t.Errorf("%s: %d records are missing, and the reported losses are %v", outcome, missing, p.openLosses())
+	if missing > 0 && (!holdsRecords || !refused || len(p.openLosses()) == len(want.losses)) {
+		t.Errorf("refused: %v; %d records are missing, and the reported losses are %v", refused, missing, p.openLosses())
 	}
-	return outcome
+	if refused {
+		return "refused"
+	}
+	return "all data"
+}
+
+// checkRecalled checks what the server has read from the files outside its stores.
+func (c dirCase) checkRecalled(t *testing.T, p *process, want dirState, refused bool) {
+	if got := p.fence.State(); got != want.restore {
+		t.Errorf("the state of the restore is %v, want %v", got, want.restore)
+	}
+	for _, loss := range want.losses {
+		if !slices.ContainsFunc(p.openLosses(), func(e *chordv1.ForcedElection) bool { return proto.Equal(e, loss) }) {
+			t.Errorf("the past losses are %v, want %v", p.openLosses(), loss)
+		}
+	}
+	if refused || c.damage.Kind == spoil.Delete { // an operator may delete the following files
+		return
+	}
+	founders, _, err := p.data.dir.Founders()
+	mustSucceed(t, err)
+	switch {
+	case c.name == "founders.json" && !reflect.DeepEqual(founders, want.founders):
+		t.Errorf("the founders are %+v, want %+v", founders, want.founders)
+	case c.name == access.FileName, c.name == duplicateName:
+		t.Error("the server has started")
+	case c.name == leftName && !p.member.stayingOut():
+		t.Error("the server has rejoined")
+	}
+}
+
+func countSetAside(p *process) (n int, err error) {
+	for after := (node.Record{}); ; {
+		page, err := p.data.aside.Page(after)
+		if len(page) == 0 {
+			return n, err
+		}
+		n, after = n+len(page), page[len(page)-1]
+	}
 }
 
 func missingKeys(t *testing.T, p *process) (missing int, failed error) {
@@ -206,21 +270,21 @@ var salvageAdvice = regexp.MustCompile(`"chordd salvage ['"]?([^'"]+)`)
 
 // followRemedy does what a refusal advises for the only copy, and returns the data directory to start from.
 func (c dirCase) followRemedy(t *testing.T, dir string, refusal error) string {
-	text, name := refusal.Error(), filepath.Base(c.name)
-	if !strings.Contains(text, name) && !strings.Contains(text, spoil.Pattern(name)) && !strings.Contains(text, "were set aside in") {
+	// The path of a temporary directory contains the test's name, and thus the file's.
+	text, name := strings.ReplaceAll(refusal.Error(), dir, "DIR"), filepath.Base(c.name)
+	if !strings.Contains(text, name) && !strings.Contains(text, spoil.Pattern(name)) {
 		t.Errorf("the refusal does not name the file: %s", text)
 	}
-	switch advice := salvageAdvice.FindStringSubmatch(text); {
+	switch advice := salvageAdvice.FindStringSubmatch(refusal.Error()); {
 	case advice != nil:
 		before := readDirFiles(t, advice[1])
 		s, err := store.Salvage(t.Context(), advice[1], new(atomic.Int64))
 		mustSucceed(t, err)
 		after := readDirFiles(t, s.Original)
-		delete(after, "files.json")
 		if !maps.EqualFunc(before, after, bytes.Equal) {
 			t.Error("the salvage has changed the original files")
 		}
-	case strings.Contains(text, "you can delete it"):
+	case strings.Contains(text, "you can delete it"), strings.Contains(text, "remove it"), strings.Contains(text, "and delete DIR"):
 		mustSucceed(t, os.Remove(filepath.Join(dir, c.name)))
 	case strings.Contains(text, "of a new lone server"):
 		fresh := filepath.Join(t.TempDir(), "fresh")

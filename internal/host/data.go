@@ -51,9 +51,11 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if err != nil {
 		return node.Identity{}, err
 	}
-	d.dir, err = store.OpenDir(e.cfg.Data, store.DirOptions{
-		VNodes: e.cfg.VNodes, Random: bytes.NewReader(id[:]), Now: time.Now, MinDiskBytes: minDiskBytes,
-	})
+	dirOpts := store.DirOptions{VNodes: e.cfg.VNodes, Random: bytes.NewReader(id[:]), Now: time.Now, MinDiskBytes: minDiskBytes}
+	if !over {
+		dirOpts.Check = e.cfg.checkData
+	}
+	d.dir, err = store.OpenDir(e.cfg.Data, dirOpts)
 	if err != nil {
 		return node.Identity{}, err
 	}

@@ -40,12 +40,16 @@ func checkNotDuplicate(cfg Config) error {
 		return nil
 	}
 	path := filepath.Join(cfg.Data, duplicateName)
-	if _, err := os.Lstat(path); err != nil && !platform.IsIOError(err) {
+	_, err := os.Lstat(path)
+	if platform.IsIOError(err) {
+		return fmt.Errorf("check whether the data directory is a copy: %w", err)
+	}
+	if err != nil {
 		return nil // if the directory is unusable, opening it gives the better message
 	}
 	evidence, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("check whether the data directory is a copy: %w", err)
+		return &duplicateError{cfg.Data, "no details: " + err.Error()}
 	}
 	return &duplicateError{cfg.Data, strings.TrimSpace(string(evidence))}
 }

@@ -3,10 +3,6 @@ package host
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -19,6 +15,16 @@ import (
 
 // lossesName is the file in the data directory that holds the record of package losses.
 const lossesName = "losses.json"
+
+var lossesFile = mirrored{lossesName, func(line []byte) error {
+	_, err := parseLosses(line)
+	return err
+}}
+
+func parseLosses(line []byte) (*chordv1.LossRecord, error) {
+	saved := new(chordv1.LossRecord)
+	return saved, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(line, saved)
+}
 
 // isCache reports whether the operator has accepted in advance that the ring loses keys.
 func (c Config) isCache() bool { return c.Store == StoreMemory || c.ForgetDead > 0 && !c.PeerToPeer }
@@ -47,18 +53,11 @@ func (p *process) recallLosses(registry *prometheus.Registry) {
 }
 
 func (p *process) savedLosses() (*chordv1.LossRecord, error) {
-	if p.data.dir == nil {
-		return nil, nil
-	}
-	text, err := os.ReadFile(filepath.Join(p.cfg.Data, lossesName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+	line, err := p.recallMirrored(lossesFile)
+	if line == nil {
 		return nil, err
 	}
-	saved := new(chordv1.LossRecord)
-	err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, saved)
+	saved, err := parseLosses(line)
 	if cluster, _ := p.data.dir.Cluster(); !bytes.Equal(saved.GetCluster(), cluster[:]) { // the server has started over
 		return nil, err
 	}
@@ -87,7 +86,7 @@ func (s ledgerServer) Save(r *chordv1.LossRecord) error {
 	if err != nil {
 		return err
 	}
-	return s.p.data.keep(lossesName, append(text, '\n'))
+	return lossesFile.write(s.p.data, text)
 }
 
 // Peers returns the successors, because those are members of this ring, and lead to all other members.

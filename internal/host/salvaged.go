@@ -25,7 +25,7 @@ const incompleteName = "incomplete"
 
 // withRemedy adds the operator's choices to the error of a corrupt store.
 func withRemedy(err error, records string) error {
-	return fmt.Errorf(`%w; move the directory %s elsewhere and restart this server, so that the other servers can refill its store; `+
+	return fmt.Errorf(`%w; move the directory %s elsewhere (or its contents, if it is a mount point) and restart this server, so that the other servers can refill its store; `+
 		`if they do not have its keys, restore a backup, or keep the readable records with "chordd salvage %s"`, err, records, shell.Quote(records))
 }
 
@@ -71,6 +71,7 @@ func (e *env) reportIncomplete(d *data) {
 			continue
 		}
 		e.log.Error().Str("dir", store).Msg("the ring continues with a store that was salvaged or missing, so any key may have lost writes")
+		// Package doctor tells this entry from an election by the fields that it leaves empty.
 		e.losses.Add(&chordv1.ForcedElection{AtMs: time.Now().UnixMilli(), Share: 1, Damaged: []string{e.local.Addr}})
 		err := e.losses.Flush()
 		if err == nil {

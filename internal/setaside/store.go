@@ -23,8 +23,9 @@ type Medium interface {
 	Open() (node.Store, error)
 	// Remove deletes the store, which is closed.
 	Remove() error
-	// Explain adds the location of the store, and a remedy, to an error that reports corruption.
-	Explain(corrupt error) error
+	// Explain returns the error for an open store that has lost records. It wraps node.ErrCorrupt, and gives the location
+	// of the corruption and a remedy.
+	Explain(corrupt node.Store) error
 }
 
 // InMemory is a Medium that calls the function to create a store.
@@ -40,7 +41,7 @@ func (create InMemory) Open() (node.Store, error) { return create(), nil }
 func (InMemory) Remove() error { return nil }
 
 // Explain implements Medium.
-func (InMemory) Explain(corrupt error) error { return corrupt }
+func (InMemory) Explain(node.Store) error { return node.ErrCorrupt }
 
 // lazyStore is a store that exists only while it has records.
 type lazyStore struct {
@@ -143,7 +144,7 @@ func (s *lazyStore) page(arc ring.Arc, after *entry) (entries []entry, err error
 	err = s.use(false, func(store node.Store) error {
 		records, err := contract.StoreOf(store).ReadBatch(arc, node.Cursor{Place: after.Place, Key: s.keyOf(after)}, batch)
 		if arcset.Overlaps(store.Lost(), arc) { // the store omits corrupt records, and no replica restores these
-			err = s.medium.Explain(node.ErrCorrupt)
+			err = s.medium.Explain(store)
 		}
 		for _, r := range records {
 			e := entry{Record: r}

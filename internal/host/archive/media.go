@@ -57,12 +57,19 @@ func (d directory) Open() (node.Store, error) {
 	opts.Fatal = func(error) {} // All later calls fail, and the server can do without this store.
 	records, err := store.OpenPebble(string(d), opts)
 	if errors.Is(err, node.ErrCorrupt) {
-		err = d.Explain(err)
+		err = d.withRemedy(err)
 	}
 	return records, err
 }
 
-func (d directory) Explain(corrupt error) error {
+func (d directory) Explain(corrupt node.Store) error {
+	if records, ok := corrupt.(*store.Pebble); ok && records.LastCorruptFile() != "" {
+		return d.withRemedy(fmt.Errorf("%w: a part of the file %s is unreadable", node.ErrCorrupt, records.LastCorruptFile()))
+	}
+	return d.withRemedy(node.ErrCorrupt) // for example, an earlier run has removed the corrupt block
+}
+
+func (d directory) withRemedy(corrupt error) error {
 	return fmt.Errorf(`%w; to keep the readable records that were set aside in %s, stop the server and run "chordd salvage %s"`,
 		corrupt, string(d), shell.Quote(string(d)))
 }
