@@ -217,6 +217,7 @@ func (p *Pebble) listener() *pebble.EventListener {
 				p.marks.manifestCreated(info)
 			}
 		},
+		FlushEnd: func(pebble.FlushInfo) { wake(p.fence.flushed) },
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			if (isCorrupt(info.Err) || isFailure(info.Err)) && p.compactions != nil { // offline tools use Pebble's scheduler
 				p.compactions.backOff()

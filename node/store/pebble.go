@@ -107,6 +107,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	}
 	p := &Pebble{opts: opts, dir: dir}
 	p.suspects.added = make(chan struct{}, 1) // Pebble may report corruption while it opens
+	p.fence.flushed = make(chan struct{}, 1)
 	p.syncs.slowed = make(chan struct{}, 1)
 	p.corruptLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: time.Second})
 	p.slowLog = opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: slowDisk})

@@ -19,7 +19,8 @@ type fence struct {
 	turn   sync.Mutex
 	raised atomic.Pointer[fencedSpan]
 
-	dropped int64 // bytes under range deletions since noteDropped last started a flush
+	dropped int64         // bytes under range deletions since noteDropped last started a flush
+	flushed chan struct{} // signals that a flush has ended; has a capacity of one
 }
 
 type fencedSpan struct {

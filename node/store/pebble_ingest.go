@@ -29,8 +29,8 @@ const (
 	minIngestRecords = 10
 )
 
-// ingest is write for a batch of the given size that is worth a table. For any other batch, it does nothing and reports
-// false.
+// ingest is write for a batch of the given size that is worth a table. For any other batch, and while flushes are
+// behind, it stores nothing and reports false.
 func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, was kv.Version) *kv.Record) (done bool, err error) {
 	if size < bulk.MinBytes || len(records) < minIngestRecords || p.space.full.Load() {
 		return false, nil
@@ -41,6 +41,9 @@ func (p *Pebble) ingest(records []kv.Record, size int, choose func(same []slot, 
 	}
 	p.splitFor(records)
 	defer p.raiseFence(run.span())()
+	if ok := p.makeRoomForTables(); !ok {
+		return false, nil
+	}
 	stored := p.storedHeads(run, run.len)
 	if stored == nil {
 		return false, nil
