@@ -88,3 +88,24 @@ func TestSlowOperationInAnEarlyPause(t *testing.T) {
 		t.Errorf("an operation of 12 ms causes no pause, because the usual latency is %v instead of 2 ms", l.usual)
 	}
 }
+
+// A few clients remain after a peak load. The latency of that peak must not hide the delays of a later transfer.
+func TestUsualLatencyFallsAfterPeak(t *testing.T) {
+	for unfinished := range windowSamples {
+		var l latencies
+		now := Stamp(time.Second)
+		serve := func(n int, interval, took time.Duration) {
+			for range n {
+				now += Stamp(interval)
+				l.observe(now-Stamp(took), now)
+			}
+		}
+		serve(2*windowSamples+unfinished, sampleInterval, 200*time.Millisecond)
+		serve(2*knownSamples, 100*time.Millisecond, 2*time.Millisecond)
+		l.beginBatch()
+		serve(1, 100*time.Millisecond, 50*time.Millisecond)
+		if l.restFactor(now) == 0 {
+			t.Fatalf("an operation of 50 ms causes no pause, because the usual latency is %v instead of 2 ms", l.usual)
+		}
+	}
+}

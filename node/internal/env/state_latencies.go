@@ -16,6 +16,7 @@ type latencies struct {
 	mu        sync.Mutex
 	batches   int32 // in progress
 	samples   int32 // in the current window
+	opened    Stamp // when the current window got its first sample
 	lastBatch Stamp // when the last batch ended
 
 	// The highest latencies in the current and the previous window of undisturbed operations. usual is the lower value
@@ -30,6 +31,9 @@ const (
 	windowSamples = 64
 	// knownSamples is the number of operations after which the usual latency counts as known.
 	knownSamples = windowSamples / 4
+	// After windowTime, a window is full with knownSamples. Otherwise a few clients would long be compared with the
+	// latency of an earlier peak load, and a transfer that began meanwhile would never pause to learn a better value.
+	windowTime = time.Second
 	// An operation is delayed if it takes more than delayFactor times the usual tail latency.
 	delayFactor = 2
 
@@ -64,7 +68,7 @@ func (l *latencies) observe(began, now Stamp) {
 	}
 	undisturbed := l.batches == 0 && l.lastBatch <= began
 	if undisturbed {
-		l.learn(took, l.lastBatch > 0 && time.Duration(now-l.lastBatch) < calmTime)
+		l.learn(now, took, l.lastBatch > 0 && time.Duration(now-l.lastBatch) < calmTime)
 	}
 	// While the usual latency is unknown, every operation counts as delayed. That causes the pauses in which to learn it.
 	if !undisturbed && took > delayFactor*l.usual {
@@ -74,21 +78,25 @@ func (l *latencies) observe(began, now Stamp) {
 	}
 }
 
-func (l *latencies) learn(took time.Duration, inPause bool) {
+func (l *latencies) learn(now Stamp, took time.Duration, inPause bool) {
+	if l.samples == 0 {
+		l.opened = now
+	}
 	l.current = max(l.current, took)
 	l.samples++
+	full := l.samples == windowSamples || (l.samples >= knownSamples && time.Duration(now-l.opened) >= windowTime)
 	switch {
 	case l.previous == 0:
 		// An operation in a pause may have waited for one that the batch delayed.
 		if !inPause || l.samples <= knownSamples {
 			l.usual = l.current
 		}
-	case l.samples == windowSamples && inPause:
+	case full && inPause:
 		l.usual = min(l.usual, max(l.current, l.previous))
-	case l.samples == windowSamples:
+	case full:
 		l.usual = min(l.current, l.previous)
 	}
-	if l.samples == windowSamples {
+	if full {
 		l.previous, l.current, l.samples = l.current, 0, 0
 	}
 }
