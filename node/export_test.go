@@ -55,5 +55,14 @@ func (p *Process) GiveAll(ctx context.Context, arc ring.Arc, peer kv.Member, by 
 	return r.Received, err
 }
 
+// GiveAllPaced is like GiveAll, for a copy that no client is waiting for.
+func (p *Process) GiveAllPaced(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) error {
+	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.GiveAll}
+	return r.Perform(ctx, arc)
+}
+
+// InTurn runs f as a batch of a long copy.
+func (p *Process) InTurn(ctx context.Context, f func() error) error { return p.replica.InTurn(ctx, f) }
+
 // Owned returns the number of key ranges that the server owns.
 func (p *Process) Owned() int { return len(p.owner.Ranges.All()) }

@@ -149,6 +149,35 @@ func TestFillOverSlowNetwork(t *testing.T) {
 	})
 }
 
+// After its first batch, a copy waits for its turn, even if a slow peer keeps the batches small.
+func TestSlowFillTakesTurns(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		cfg, began := node.DefaultConfig(), time.Now()
+		f := newFilling(t, 3*cfg.BatchRecords)
+		for range cfg.RepairArcs {
+			go func() {
+				_ = f.InTurn(t.Context(), func() error {
+					time.Sleep(time.Minute)
+					return nil
+				})
+			}()
+		}
+		early := 0
+		f.beforeApply = func([]node.Record) error {
+			if time.Since(began) < time.Minute {
+				early++
+			}
+			time.Sleep(cfg.ReplicaTimeout / 4)
+			return nil
+		}
+		if err := f.GiveAllPaced(t.Context(), ring.FullArc(), there, fillBallot); err != nil || early != 1 {
+			t.Errorf("sent %d batches while other copies had all turns, want 1: %v", early, err)
+		}
+		time.Sleep(time.Minute)
+		f.wantEqual(t)
+	})
+}
+
 // A server that promises a newer ballot during a copy stores no further batch.
 func TestFillEndsWithItsBallot(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {

@@ -77,8 +77,8 @@ func (e *Env) Sample() Stamp {
 // Sampled records the latency of a client operation.
 func (e *Env) Sampled(began Stamp) { e.Pace.latencies.observe(began, e.stamp()) }
 
-// InTurn runs f, which copies a large batch and rests. At most Config.RepairArcs such calls run at a time. While clients
-// are delayed, only one does, because other transfers would fill its pauses.
+// InTurn runs f, which sends a batch of a long copy and rests. At most Config.RepairArcs such calls run at a time. While
+// clients are delayed, only one does, because other transfers would fill its pauses.
 func (e *Env) InTurn(ctx context.Context, f func() error) error {
 	t := new(turn)
 	update := func(change func(*turn, int) []func()) {
