@@ -25,6 +25,7 @@ const (
 type Pipeline struct {
 	Client Client
 	Exempt bool // the run has timed out, so the commands that get a reply fail without any cost
+	Held   bool // the client may be gone, so the commands that get a reply are postponed even if there is room
 
 	ticket   Ticket
 	spent    Cost // of the ticket's room
@@ -53,9 +54,12 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 		return Refuse
 	}
 	ok := true
-	if missing := p.spent + cost - p.ticket.room; p.ticket.room == 0 {
+	switch missing := p.spent + cost - p.ticket.room; {
+	case p.Held && awaited:
+		ok = false
+	case p.ticket.room == 0:
 		p.ticket, ok = p.Client.TryAcquire(cost)
-	} else if missing > 0 { // taking a little more saves most commands the lock
+	case missing > 0: // taking a little more saves most commands the lock
 		ok = p.ticket.extend(missing, max(missing, min(p.spent, 16*Write)))
 	}
 	if !ok {
@@ -75,6 +79,12 @@ func (p *Pipeline) Wait(until time.Time) {
 	var err error
 	p.ticket, err = p.Client.Acquire(context.Background(), p.postponed, p.expected, until)
 	p.postponed, p.refused = 0, err != nil
+}
+
+// Refuse replaces Wait, and makes Admit refuse the postponed command.
+func (p *Pipeline) Refuse() {
+	p.Client.admission.NoteRefused(1)
+	p.postponed, p.refused = 0, true
 }
 
 // NoteOutage declares that the run waits for a key without an owner, so its latency says nothing about the load. Any

@@ -10,8 +10,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// minTimeLeft is the part of a timeout that a wait for admission leaves. It is enough for a failover.
-const minTimeLeft = 2 * time.Second
+const (
+	// minTimeLeft is the part of a timeout that a wait for admission leaves. It is enough for a failover.
+	minTimeLeft = 2 * time.Second
+	// maxLag is how long a server that is no longer overloaded may need for the commands in a socket.
+	maxLag = 2 * time.Second
+)
 
 // Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (r *Run) Internal(contract.InModule) *load.Pipeline { return r.admission }
@@ -40,6 +44,14 @@ func (c *conn) awaitTurn() {
 	if postponed {
 		c.delayed = time.Now()
 	}
+	if postponed && awaited && c.admission.Held {
+		if c.delayed.Before(c.lagEnd) {
+			c.admission.Refuse()
+			c.renewDeadline(c.delayed)
+			return
+		}
+		c.admission.Held, c.doubted = false, true
+	}
 	backlog := c.latest.began.Sub(c.delayed) < stallTimeout // the socket may hold commands from before the wait
 	c.checkClient(c.latest.needsClient || backlog && awaited)
 	if !postponed {
@@ -47,7 +59,7 @@ func (c *conn) awaitTurn() {
 		return
 	}
 	if !awaited {
-		c.admission.Wait(time.Time{})
+		c.awaitTurnWithoutReply()
 		c.renewDeadline(time.Now())
 		return
 	}
@@ -61,5 +73,21 @@ func (c *conn) awaitTurn() {
 	if now.After(latest) {
 		c.startTimeout(latest)
 		c.doubted = true
+	}
+}
+
+// awaitTurnWithoutReply waits until a command that gets no reply is admitted, because a refusal would lose it unnoticed.
+//
+// The commands behind it wait unseen, and their client may give up. If the connection lags by more than maxSilence,
+// those that get replies are therefore held until the client has acknowledged a reply. If there is no other reply, the
+// first of them is refused. The lag grows during a wait, and shrinks at the same rate otherwise.
+func (c *conn) awaitTurnWithoutReply() {
+	began := time.Now()
+	c.admission.Wait(time.Time{})
+	now := time.Now()
+	lag := max(c.lagEnd.Sub(began), 0) + now.Sub(began)
+	c.lagEnd = now.Add(min(lag, maxLag))
+	if lag > maxSilence {
+		c.admission.Held = true
 	}
 }

@@ -56,6 +56,7 @@ type conn struct {
 	admission load.Pipeline
 	delayed   time.Time // when a command last had to wait for admission
 	throttled bool      // the latest run has waited
+	lagEnd    time.Time // see awaitTurnWithoutReply; zero after a reply
 
 	readFD  func(fd uintptr) bool
 	readErr error
@@ -183,6 +184,9 @@ func (c *conn) endRun(taken int) (replies *buffer) {
 	if len(run.Out) >= maxRunReplies { // the values are large, so the next run reads fewer
 		c.latest.reads = max(run.reads/2, 1)
 	}
+	if len(run.Out) > 0 {
+		c.lagEnd = time.Time{}
+	}
 	if run.Wait == nil {
 		c.admission.End()
 	}
@@ -232,7 +236,7 @@ func (c *conn) work() (closes bool) {
 			if renew {
 				c.awaitTurn()
 			} else if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
-				c.admission.Wait(time.Time{})
+				c.awaitTurnWithoutReply()
 			}
 			if c.outlivedClient() || c.dismissed.Load() {
 				return true

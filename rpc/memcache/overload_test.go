@@ -18,12 +18,14 @@ import (
 func TestOverloadedReplies(t *testing.T) {
 	const refusal = "SERVER_ERROR the server is overloaded, nothing applied\r\n"
 	for commands, want := range map[string]string{
-		"mn\r\n":                                "MN\r\n",
-		"set k 0 0 1\r\nv\r\nmn\r\n":            refusal + "MN\r\n",
-		"get a b\r\nmg a v\r\n":                 refusal + refusal,
-		"ms k 1 q\r\nv\r\nma k N0\r\n":          refusal + refusal,
-		"delete k\r\nincr k 1\r\n":              refusal + refusal,
-		"set n 0 0 1 noreply\r\nv\r\nget n\r\n": "VALUE n 0 1\r\nv\r\nEND\r\n", // nobody would see a refusal
+		"mn\r\n":                       "MN\r\n",
+		"set k 0 0 1\r\nv\r\nmn\r\n":   refusal + "MN\r\n",
+		"get a b\r\nmg a v\r\n":        refusal + refusal,
+		"ms k 1 q\r\nv\r\nma k N0\r\n": refusal + refusal,
+		"delete k\r\nincr k 1\r\n":     refusal + refusal,
+
+		// Nobody would see a refusal of the first command. The client may have given up on the write behind it.
+		"set n 0 0 1 noreply\r\nv\r\nset k 0 0 1\r\nv\r\nget n\r\n": refusal + "VALUE n 0 1\r\nv\r\nEND\r\n",
 	} {
 		raced.Bubble(t, func(t *testing.T) {
 			p, admission := doortest.New(t), new(load.Admission)

@@ -152,13 +152,14 @@ func TestAbandonedWritesDoNotWaitOutOverload(t *testing.T) {
 	go server.Serve(l)
 	free := doortest.Occupy(admission)
 	defer free()
-	for _, writes := range []int{1, 10, 100_000} {
+	const write, silent = "set k old\r\n", "client reply off\r\nincr n\r\nclient reply on\r\n"
+	for _, writes := range []string{write, strings.Repeat(write, 10), silent + write, strings.Repeat(write, 100_000)} {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.SetWriteDeadline(time.Now().Add(time.Second))                          // it is open
-		_, _ = io.WriteString(c, "ping\r\n"+strings.Repeat("set k old\r\n", writes)) // the socket may not take all
+		_ = c.SetWriteDeadline(time.Now().Add(time.Second)) // it is open
+		_, _ = io.WriteString(c, "ping\r\n"+writes)         // the socket may not take all
 		if _, err := bufio.NewReader(c).ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}
