@@ -45,6 +45,7 @@ func TestAbandonedPipeline(t *testing.T) {
 	for name, leave := range map[string]func(*net.TCPConn) error{
 		"closed": (*net.TCPConn).Close, "partitioned": dropPackets, "half-closed": (*net.TCPConn).CloseWrite,
 		"closed without replies": (*net.TCPConn).Close, "closed in a partition": dropPackets,
+		"closed just before the reply": dropPackets,
 	} {
 		test := func(t *testing.T) {
 			began, left, wrote := make(chan struct{}), make(chan struct{}), false
@@ -62,6 +63,9 @@ func TestAbandonedPipeline(t *testing.T) {
 			say(t, c, "slow\nwrite\n")
 			<-began
 			err := leave(c)
+			if name == "closed just before the reply" {
+				time.AfterFunc(silence-timeout/2, func() { _ = c.CloseWrite() }) // fails only after the test has ended
+			}
 			close(left)
 			if errors.Is(err, unix.EPERM) {
 				t.Skip("this kernel needs root to filter the packets of a TCP socket")

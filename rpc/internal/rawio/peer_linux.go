@@ -24,7 +24,10 @@ func PeerOf(socket syscall.RawConn) Peer {
 		Reset: info.State == unix.BPF_TCP_CLOSE, Behind: hasRoom && (info.Unacked > 0 || info.Notsent_bytes > 0),
 		Written: info.Bytes_sent - info.Bytes_retrans + uint64(info.Notsent_bytes), Acked: info.Bytes_acked,
 	}
-	if p.Reset || p.Behind {
+	switch {
+	case p.Behind && info.State == unix.BPF_TCP_CLOSE_WAIT: // a FIN can arrive long after the client has closed its socket
+		p.Silence = time.Duration(info.Last_data_recv) * time.Millisecond
+	case p.Reset, p.Behind:
 		p.Silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 	}
 	return p
