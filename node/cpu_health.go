@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node/kv"
@@ -54,4 +55,25 @@ func (p *Process) checkCPU(ctx context.Context, now time.Time) {
 	health.full = false
 	health.starved.Store(true)
 	p.stepAsideFor(ctx, fmt.Errorf("short of CPU: the process was kept from running for %.0f%% of the time", 100*own.Starved))
+}
+
+// postponeReturn keeps a server aside while it is clearly more starved than most of its peers. If all are starved, it
+// returns like a punctual one. Among equally busy servers, each is sometimes the slowest, so one such comparison only
+// sets the wait back instead of restarting it. Only checkStore calls it.
+func (p *Process) postponeReturn(ctx context.Context, now time.Time) {
+	health, own := &p.health, p.env.Lateness.CPU()
+	elapsed := now.Sub(health.compared)
+	if elapsed < p.env.Config.RingTimeout {
+		return
+	}
+	health.compared = now
+	if own.Starved <= punctualShare {
+		return
+	}
+	peers, alike := p.askReplicas(ctx, slices.Concat(p.storedGroups()...), func(g *kv.Granted) bool {
+		return g.CPU.Starved >= own.Starved-punctualShare
+	})
+	if len(alike) == 0 || 2*len(alike) < len(peers) {
+		health.well = health.well.Add(min(2*elapsed, now.Sub(health.well)))
+	}
 }

@@ -83,12 +83,32 @@ func TestStarvedServerDoesNotFlap(t *testing.T) {
 			signals[0].cpu.Store(measured(0.5, 0.1))
 			time.Sleep(time.Minute)
 			signals[0].cpu.Store(measured(0, 0.1))
-			time.Sleep(wait - time.Second) // checks are less than a second apart
+			time.Sleep(wait - 2*c.cfg.RingTimeout) // comparisons are less far apart
 			if !c.isAside(procs[0]) {
 				c.t.Fatalf("the server has returned before it was punctual for %v", wait)
 			}
-			c.awaitAside(procs[0], false, 2*time.Second)
+			c.awaitAside(procs[0], false, 2*c.cfg.RingTimeout+time.Second)
 			c.converge(time.Minute)
+		}
+	})
+}
+
+// On a busy machine, a server can step aside by chance. It returns although it never becomes punctual.
+func TestServerReturnsAmongStarvedPeers(t *testing.T) {
+	inCluster(t, 613, node.DefaultConfig(), func(c *cluster) {
+		procs, signals := c.withLateness(0)
+		signals[0].cpu.Store(measured(0.9, 0.1))
+		c.awaitAside(procs[0], true, 2*time.Second)
+		signals[0].cpu.Store(measured(0.6, 0.1))
+		for range 4 {
+			for _, starved := range []float64{0.6, 0.5, 0.7, 0.6, 0.1, 0.6, 0.4, 0.8} {
+				signals[1].cpu.Store(measured(starved, 0.1))
+				signals[2].cpu.Store(measured(starved, 0.1))
+				time.Sleep(2 * time.Second)
+			}
+		}
+		if c.isAside(procs[0]) {
+			c.t.Error("the server still stands aside")
 		}
 	})
 }
