@@ -137,7 +137,8 @@ type costRing struct {
 
 // startCosts starts a ring that has nothing to do but what the test asks for.
 func startCosts(t *testing.T) *costRing {
-	r := &costRing{metrics: prometheus.NewRegistry(), ignored: []string{"RingService/Neighbors"}}
+	r := &costRing{metrics: prometheus.NewRegistry()}
+	r.ignored = []string{"RingService/Neighbors", "RingService/Hello", "ReplicaService/Grant", "CheckService/Tell"}
 	cfgs := make([]Config, 3)
 	for i := range cfgs {
 		cfgs[i] = inMemory()
