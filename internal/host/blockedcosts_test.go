@@ -23,7 +23,6 @@ func TestCostOfABlockedWorker(t *testing.T) {
 	} {
 		memnet.Run(t, test.name, func(t *testing.T) {
 			r := startCosts(t)
-			// Probes, anti-entropy and the self-check are not part of a job.
 			door := r.Ring[0].Doors()[0]
 			worker, producer := redisLines(t, door), redisLines(t, door)
 			for _, key := range r.owned { // one for each owner
