@@ -25,7 +25,7 @@ const (
 type Pipeline struct {
 	Client Client
 	Exempt bool // the run has timed out, so the commands that get a reply fail without any cost
-	Held   bool // the client may be gone, so the commands that get a reply are postponed even if there is room
+	Held   bool // the client may be gone, so its writes must wait; see AdmitWrite
 
 	ticket   Ticket
 	spent    Cost // of the ticket's room
@@ -34,6 +34,7 @@ type Pipeline struct {
 	postponed Cost // of the next command; 0 unless it must wait
 	awaited   bool // the client expects a reply to the latest command
 	refused   bool
+	holding   bool
 
 	outage atomic.Bool // see NoteOutage
 }
@@ -44,8 +45,8 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	if p == nil {
 		return Execute
 	}
-	p.postponed = 0
-	if cost == 0 || p.Exempt && awaited {
+	p.postponed, p.holding = 0, false
+	if cost == 0 && !p.refused || p.Exempt && awaited {
 		return Execute
 	}
 	p.awaited = awaited
@@ -55,8 +56,6 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	}
 	ok := true
 	switch missing := p.spent + cost - p.ticket.room; {
-	case p.Held && awaited:
-		ok = false
 	case p.ticket.room == 0:
 		p.ticket, ok = p.Client.TryAcquire(cost)
 	case missing > 0: // taking a little more saves most commands the lock
@@ -69,6 +68,19 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	p.spent += cost
 	return Execute
 }
+
+// AdmitWrite is Admit for a command that can change keys. While Held is set, it postpones a command that gets a reply,
+// even if there is room or the command has no cost.
+func (p *Pipeline) AdmitWrite(cost Cost, awaited bool) Verdict {
+	if p == nil || !p.Held || !awaited || p.Exempt || p.refused {
+		return p.Admit(cost, awaited)
+	}
+	p.postponed, p.awaited, p.holding = max(cost, Write), true, true
+	return Postpone
+}
+
+// Holding reports whether the next command has been postponed because of Held.
+func (p *Pipeline) Holding() bool { return p.holding }
 
 // Postponed reports whether the connection must call Wait, and whether the client expects a reply to its latest command.
 func (p *Pipeline) Postponed() (postponed, awaited bool) { return p.postponed > 0, p.awaited }

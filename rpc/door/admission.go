@@ -44,7 +44,7 @@ func (c *conn) awaitTurn() {
 	if postponed {
 		c.delayed = time.Now()
 	}
-	if postponed && awaited && c.admission.Held {
+	if postponed && c.admission.Holding() {
 		if c.delayed.Before(c.lagEnd) {
 			c.admission.Refuse()
 			c.renewDeadline(c.delayed)
@@ -79,7 +79,7 @@ func (c *conn) awaitTurn() {
 // awaitTurnWithoutReply waits until a command that gets no reply is admitted, because a refusal would lose it unnoticed.
 //
 // The commands behind it wait unseen, and their client may give up. If the connection lags by more than maxSilence,
-// those that get replies are therefore held until the client has acknowledged a reply. If there is no other reply, the
+// the writes that get replies are therefore held until the client has acknowledged a reply. If there is none, the
 // first of them is refused. The lag grows during a wait, and shrinks at the same rate otherwise.
 func (c *conn) awaitTurnWithoutReply() {
 	began := time.Now()

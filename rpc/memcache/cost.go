@@ -22,7 +22,11 @@ func (s *session) admit(in []byte) load.Verdict {
 		return load.Execute
 	}
 	line = bytes.TrimRight(line, " \r")
-	return s.admission.Admit(s.lineCost(line, len(data)), !bytes.HasSuffix(line, []byte(" noreply")))
+	cost, awaited := s.lineCost(line, len(data)), !bytes.HasSuffix(line, []byte(" noreply"))
+	if name, _ := token(line); string(name) == "flush_all" || cost > 0 && !bytes.HasPrefix(name, []byte("get")) { // mg can set a TTL
+		return s.admission.AdmitWrite(cost, awaited)
+	}
+	return s.admission.Admit(cost, awaited)
 }
 
 // lineCost estimates the work of a text command, after whose line so many bytes have arrived. It is 0 for a command that
@@ -73,7 +77,10 @@ func (s *session) packetCost(in []byte) load.Cost {
 }
 
 // refuseOverloaded fails the requests of a command that has not been admitted.
-func refuseOverloaded(requests []request) {
+func (s *session) refuseOverloaded(requests []request) {
+	if s.clearing != nil {
+		s.clearing, requests[len(requests)-1].err = nil, load.ErrOverloaded
+	}
 	for i := range requests {
 		if q := &requests[i]; q.op.Kind != 0 || q.edit != nil {
 			q.op, q.edit, q.err = node.Op{Key: q.op.Key}, nil, load.ErrOverloaded

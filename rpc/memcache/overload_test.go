@@ -25,11 +25,13 @@ func TestOverloadedReplies(t *testing.T) {
 		"delete k\r\nincr k 1\r\n":     refusal + refusal,
 
 		// Nobody would see a refusal of the first command. The client may have given up on the write behind it.
+		"set n 0 0 1 noreply\r\nv\r\nget n\r\n":                     "VALUE n 0 1\r\nv\r\nEND\r\n",
+		"set n 0 0 1 noreply\r\nv\r\nflush_all\r\nget n\r\n":        refusal + "VALUE n 0 1\r\nv\r\nEND\r\n",
 		"set n 0 0 1 noreply\r\nv\r\nset k 0 0 1\r\nv\r\nget n\r\n": refusal + "VALUE n 0 1\r\nv\r\nEND\r\n",
 	} {
 		raced.Bubble(t, func(t *testing.T) {
 			p, admission := doortest.New(t), new(load.Admission)
-			frontend := memcache.New(memcache.Config{Keys: door.NewKeys(p), MaxValue: maxValue})
+			frontend := memcache.New(memcache.Config{Keys: door.NewKeys(p), MaxValue: maxValue, AllowFlush: true})
 			server := door.NewServer(door.Config{Timeout: 400 * time.Millisecond, Open: frontend.Session})
 			server.Internal(contract.InModule{}).ShareAdmission(admission)
 			defer server.Stop(context.Background())

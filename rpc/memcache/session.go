@@ -79,7 +79,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 			break
 		}
 		if verdict == load.Refuse {
-			refuseOverloaded(s.requests[before:])
+			s.refuseOverloaded(s.requests[before:])
 		}
 		taken += n
 	}

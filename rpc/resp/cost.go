@@ -55,6 +55,9 @@ func (s *session) admit(r *door.Run, cmd *command, args [][]byte, size int) load
 	case cmd.Name == "exec" && s.tx.queue != nil:
 		cost = s.tx.queue.cost
 	}
+	if cmd.Name == "exec" || cmd.countsAsWrite() && !s.tx.open {
+		return admission.AdmitWrite(cost, s.silent != never)
+	}
 	return admission.Admit(cost, s.silent != never)
 }
 
