@@ -32,7 +32,7 @@ type data struct {
 }
 
 // open opens the store and returns who the process is. If it starts over, the records that are there are moved away.
-func (d *data) open(e *env, over bool) (node.Identity, error) {
+func (d *data) open(ctx context.Context, e *env, over bool) (node.Identity, error) {
 	d.user = new(atomic.Pointer[env])
 	d.user.Store(e)
 	d.restoredWith = new(atomic.Pointer[[]string])
@@ -55,7 +55,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if !over {
 		dirOpts.Check = e.cfg.checkData
 	}
-	d.dir, err = store.OpenDir(e.cfg.Data, dirOpts)
+	d.dir, err = e.openDirectory(ctx, dirOpts)
 	if err != nil {
 		return node.Identity{}, err
 	}

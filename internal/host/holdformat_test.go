@@ -3,6 +3,9 @@ package host
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +49,7 @@ func TestHoldDataFormat(t *testing.T) {
 					p.crash()
 					cfg := p.cfg
 					cfg.HoldDataFormat = 8
+					wantRefusalsKeepFormat(t, cfg)
 					w.servers[i] = w.start(cfg, byte(i+1))
 					time.Sleep(5 * time.Second)
 				}
@@ -66,6 +70,27 @@ func TestHoldDataFormat(t *testing.T) {
 			want(9, 9)
 		})
 	}
+}
+
+// wantRefusalsKeepFormat starts a stopped server with a wrong flag, and then with a corrupt file.
+func wantRefusalsKeepFormat(t *testing.T, cfg Config) {
+	t.Helper()
+	before, corrupt := upgrade.ReadDirectory(cfg.Data), filepath.Join(cfg.Data, "founders.json")
+	wantRefusal := func(cfg Config, cause string) {
+		t.Helper()
+		if _, err := startProcess(t.Context(), cfg, Options{}, false); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Fatalf("got %v, want a refusal because of %s", err, cause)
+		}
+		if got := upgrade.ReadDirectory(cfg.Data); got != before {
+			t.Fatalf("the refusal because of %s has changed the directory from %+v to %+v", cause, before, got)
+		}
+	}
+	wrong := cfg
+	wrong.VNodes++
+	wantRefusal(wrong, "--vnodes")
+	write(t, corrupt, "corrupt")
+	wantRefusal(cfg, "founders.json")
+	mustSucceed(t, os.Remove(corrupt))
 }
 
 // A new server knows nothing of its ring's switch, so neither a request nor its flag may hold a ring of format 9.
