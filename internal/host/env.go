@@ -55,6 +55,8 @@ type env struct {
 	failed  chan error     // why the process cannot go on
 
 	doorsListen atomic.Bool // the Redis and memcached listeners, which open after the join, accept connections
+
+	identityDeleted atomic.Bool // chord.json is gone, and watchIdentity cannot rewrite it
 }
 
 // serve runs a server; that it ends with an error ends the process.

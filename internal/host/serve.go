@@ -133,6 +133,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	})
 	tasks.Go(func() { p.watchMemory(life) })
 	tasks.Go(func() { p.member.watchDialable(life) })
+	if p.data.dir != nil {
+		tasks.Go(func() { p.watchIdentity(life) })
+	}
 	if p.roamingAt.IsValid() {
 		tasks.Go(func() { p.member.watchAddress(life, p.roamingAt) })
 	}

@@ -243,6 +243,34 @@ func TestLostLogsAreReplaced(t *testing.T) {
 	}
 }
 
+// A compaction can delete a table between the check's listing and its search for the file.
+func TestCompactedTableIsNotReportedAsDeleted(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var checking atomic.Bool
+		var s *store.Pebble
+		opts, records := inMemory(manualOptions()), sampleRecords(20)
+		disk, removed := opts.FS, false
+		opts.FS = errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpStat && strings.HasSuffix(op.Path, ".sst") && checking.Load() {
+				checking.Store(false)
+				noError(t, s.Compact())
+				time.Sleep(time.Minute)
+				removed = !slices.Contains(tablesOf(t, disk), op.Path)
+			}
+			return nil
+		}))
+		s = openPebble(t, "records", opts)
+		apply(t, s, records...)
+		flushOverlapping(t, s, records)
+		flushOverlapping(t, s, records)
+		checking.Store(true)
+		noError(t, s.CheckFiles())
+		if got := s.Internal(contract.InModule{}).DeletedTables(); len(got) > 0 || !removed {
+			t.Errorf("got the deleted tables %v; the compaction has removed a table: %v", got, removed)
+		}
+	})
+}
+
 func TestDeletedDirectoryIsFatal(t *testing.T) {
 	needsDeletableOpenFiles(t)
 	for _, pattern := range []string{"", "MANIFEST-*"} {

@@ -32,7 +32,8 @@ type Pebble struct {
 	syncs  syncs
 	timers sync.Pool // stopped timers of watchDisk
 
-	manifest atomic.Pointer[string] // the path of the current manifest
+	manifest      atomic.Pointer[string]   // the path of the current manifest
+	deletedTables atomic.Pointer[[]string] // see checkTablesExist
 
 	compactions *compactions
 	churn       churn

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,7 +33,7 @@ func (p *Pebble) checkFilesAlways(ctx context.Context) {
 	}
 }
 
-// checkFiles breaks the store if it could not be opened again. If only logs are lost, their writes are still in the
+// checkFiles breaks the store if its manifest is gone. If only logs are lost, their writes are still in the
 // memtables, so a flush makes them durable again. The flush also starts a new log.
 func (p *Pebble) checkFiles(ctx context.Context) error {
 	lost := p.wal.lostLogs(p.dir) // first, because Pebble panics if it cannot create a log in a deleted directory
@@ -40,6 +41,7 @@ func (p *Pebble) checkFiles(ctx context.Context) error {
 		p.fail(err)
 		return nil
 	}
+	p.checkTablesExist()
 	if len(lost) == 0 {
 		return nil
 	}
@@ -84,6 +86,58 @@ func (p *Pebble) checkManifestExists() error {
 		gone = p.dir
 	}
 	return fmt.Errorf("%s was deleted or moved while it was in use", gone)
+}
+
+// checkTablesExist reports deleted tables. The store keeps running, because it can still read the tables that it has
+// open, and that is the last chance to export their records.
+func (p *Pebble) checkTablesExist() {
+	gone, err := p.findDeletedTables()
+	if err != nil {
+		p.damage.failures.note(err)
+		return
+	}
+	if len(gone) > len(fullPebble{p}.DeletedTables()) {
+		p.opts.Log.Error().Int("tables", len(gone)).Str("first", gone[0]).
+			Msg("another program has deleted SSTables, without which this server cannot restart; if no other server has its keys, export them now")
+	}
+	p.deletedTables.Store(&gone)
+}
+
+func (p *Pebble) findDeletedTables() ([]string, error) {
+	before, err := p.tablePaths()
+	gone := slices.DeleteFunc(before, func(path string) bool {
+		_, err := p.fs.Stat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+	if len(gone) == 0 {
+		return nil, err
+	}
+	// A compaction may have ended meanwhile. Pebble deletes a table only after it has stopped listing that table.
+	after, err := p.tablePaths()
+	return slices.DeleteFunc(gone, func(path string) bool {
+		_, needed := slices.BinarySearch(after, path)
+		return !needed
+	}), err
+}
+
+// tablePaths returns the sorted paths of the current tables. Virtual tables can share a file.
+func (p *Pebble) tablePaths() (paths []string, err error) {
+	levels, err := p.db.SSTables()
+	for _, level := range levels {
+		for i := range level {
+			paths = append(paths, p.fs.PathJoin(p.dir, fileOf(&level[i])))
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths), err
+}
+
+// DeletedTables implements contract.DiskStore.
+func (p fullPebble) DeletedTables() []string {
+	if paths := p.deletedTables.Load(); paths != nil {
+		return slices.Clone(*paths)
+	}
+	return nil
 }
 
 // lostLogs returns the logs in dir that another program has deleted or truncated. That includes closed logs, because

@@ -302,6 +302,9 @@ func TestExamine(t *testing.T) {
 		{"a loss to corruption", func(v *View) {
 			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 0.02, SalvagedShare: 0.01, Damaged: []string{"a"}}}
 		}, "One forced election may have lost writes to 2.0% of keys; 1.0% of keys had no intact replica.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "corrupt records on a"},
+		{"deleted tables", func(v *View) {
+			v.Processes[0].Troubles = []Trouble{{Kind: DeletedTrouble, Text: "000009.sst", Count: 3}}
+		}, "10.0.0.1:7400 is missing files that it needs to restart.", "deleted-files now id1: chord export rescued.jsonl --server 10.0.0.1:7400", "000009.sst and 2 other files"},
 		{"a salvaged store", func(v *View) {
 			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 1, Damaged: []string{"a"}}}
 		}, "A salvaged or missing store on a may have lost writes to any key.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "chordd salvage"},

@@ -110,6 +110,12 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "deleted-files", Severity: Now, find: deletedFiles,
+			Means:   "Files of a running server were deleted, so it cannot restart.",
+			Do:      "If no other server has its keys, export them before the server stops.",
+			Section: "operations.md#damaged-disk",
+		},
+		{
 			ID: "corrupt-collection", Severity: Now, find: corruptCollections,
 			Sentence: "Some collections cannot be read.",
 			Means:    "Pages of a large hash, list, set, sorted set or stream are missing or out of date. The dashboard does not check this.",

@@ -226,7 +226,7 @@ const SalvageTrouble = "salvage"
 
 // Trouble is what has failed at a process, of one kind and with one peer.
 type Trouble struct {
-	Kind  string `json:"kind"` // unreachable, clock, violation, compared, salvage, disk, Undialable, CalledByOtherRing or ReachedOtherRing
+	Kind  string `json:"kind"` // unreachable, clock, violation, compared, salvage, disk, deleted, Undialable, CalledByOtherRing or ReachedOtherRing
 	Addr  string `json:"addr"` // of the peer; empty: it has none
 	Text  string `json:"text"` // the last error
 	Count int    `json:"count"`
