@@ -42,7 +42,7 @@ groups:
         for: 5m
         labels: {severity: now}
         annotations:
-          summary: '{{ $labels.instance }} discarded corrupt records that have not been restored'
+          summary: '{{ $labels.instance }} found corrupt records that have not been restored'
           description: 'Start any servers that are down. If keys stay unavailable, chord doctor shows how to recover them. See https://github.com/chordkv/chord/blob/main/docs/operations.md#damaged-disk'
       - alert: ChordWrongAnswer
         expr: 'increase(chord_wrong_answers_total[1h]) > 0'

@@ -305,6 +305,11 @@ func TestExamine(t *testing.T) {
 		{"deleted tables", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: DeletedTrouble, Text: "000009.sst", Count: 3}}
 		}, "10.0.0.1:7400 is missing files that it needs to restart.", "deleted-files now id1: chord export rescued.jsonl --server 10.0.0.1:7400", "000009.sst and 2 other files"},
+		{"a corrupt table that is kept", func(v *View) {
+			p := &v.Processes[0]
+			p.SlowStore, p.Counts = "cannot remove a corrupt block", Counts{LostStretches: 1, CorruptReads: 2}
+			p.Troubles = []Trouble{{Kind: SalvageTrouble, Text: "no other replica", Count: 5}}
+		}, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "unreadable in one key range"},
 		{"a salvaged store", func(v *View) {
 			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 1, Damaged: []string{"a"}}}
 		}, "A salvaged or missing store on a may have lost writes to any key.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "chordd salvage"},

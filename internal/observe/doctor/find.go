@@ -26,7 +26,7 @@ func (x *exam) each(f func(p *Process) (Finding, bool)) (all []Finding) {
 
 func lost(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		why := fmt.Sprintf("the server discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range"))
+		why := "corrupt disk blocks have made records unreadable in " + count(int(p.Counts.LostStretches), "key range")
 		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "compared" }); i >= 0 {
 			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
 		}
@@ -54,7 +54,12 @@ func storeRefuses(x *exam) []Finding {
 func slowStore(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		look := Step{On: p.machine(), Text: "check what else is using the disk; if nothing is, replace the disk"}
-		return p.found("has a slow disk", p.SlowStore+"; other servers handle its writes while their disks are faster", look), p.SlowStore != ""
+		why := p.SlowStore
+		if len(x.members) > 1 {
+			why += "; other servers handle its writes while their disks are faster"
+		}
+		// A store that cannot remove a corrupt block also sets SlowStore. The rule "corrupt" reports that server.
+		return p.found("has a slow disk", why, look), p.SlowStore != "" && !slices.ContainsFunc(p.Troubles, Trouble.isFailingSalvage)
 	})
 }
 
@@ -244,9 +249,13 @@ func stuck(x *exam) []Finding {
 // failedSalvages is the number of consecutive failures that are reported. Fewer are usually transient.
 const failedSalvages = 3
 
+func (t Trouble) isFailingSalvage() bool {
+	return t.Kind == SalvageTrouble && t.Count >= failedSalvages
+}
+
 func corrupt(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == SalvageTrouble && t.Count >= failedSalvages })
+		i := slices.IndexFunc(p.Troubles, Trouble.isFailingSalvage)
 		if i >= 0 {
 			return p.found("cannot repair the corrupt data on its disk",
 				fmt.Sprintf("%d attempts have failed, the last with: %s", p.Troubles[i].Count, p.Troubles[i].Text),

@@ -101,12 +101,12 @@ func Rules() []Rule {
 		{
 			ID: "lost", Severity: Now, find: lost,
 			Sentence: "Some keys cannot be read.",
-			Means:    "A server discarded corrupt records, and no other replica has restored them.",
+			Means:    "A server found corrupt records, and no other replica has restored them.",
 			Do:       "Start any servers that are down. If keys stay unavailable, `chord doctor` shows how to recover them.",
 			Section:  "operations.md#damaged-disk",
 			Alerts: []Alert{{
 				Name: "ChordLostRecords", Expr: "chord_store_lost_stretches > 0", For: "5m",
-				Summary: "{{ $labels.instance }} discarded corrupt records that have not been restored",
+				Summary: "{{ $labels.instance }} found corrupt records that have not been restored",
 			}},
 		},
 		{
