@@ -44,6 +44,7 @@ func (p *process) recallLosses(registry *prometheus.Registry) {
 	p.losses = losses.New(ledgerServer{p}, saved)
 	if err != nil {
 		p.log.Error().Err(err).Str("file", lossesName).Msg("cannot read the record of past losses; reporting that any key may have lost writes")
+		// Package doctor tells this entry from an election by the fields that it leaves empty.
 		p.losses.Add(&chordv1.ForcedElection{AtMs: time.Now().UnixMilli(), Share: 1})
 	}
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -310,6 +310,9 @@ func TestExamine(t *testing.T) {
 			p.SlowStore, p.Counts = "cannot remove a corrupt block", Counts{LostStretches: 1, CorruptReads: 2}
 			p.Troubles = []Trouble{{Kind: SalvageTrouble, Text: "no other replica", Count: 5}}
 		}, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "unreadable in one key range"},
+		{"an unreadable record of losses", func(v *View) {
+			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 1}}
+		}, "A server could not read its record of past losses.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "losses.json"},
 		{"a salvaged store", func(v *View) {
 			v.Processes[0].Forced = []ForcedElection{{ID: 1, At: now, Share: 1, Damaged: []string{"a"}}}
 		}, "A salvaged or missing store on a may have lost writes to any key.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "chordd salvage"},

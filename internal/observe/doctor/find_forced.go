@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // ForcedElections returns the forced elections that the live servers report, each once.
@@ -25,12 +26,17 @@ func (e ForcedElection) isIncompleteStore() bool {
 	return e.Share == 1 && len(e.Damaged) == 1 && len(e.Missed) == 0 && e.EmptyShare == 0 && e.SalvagedShare == 0
 }
 
-// splitLosses separates the elections from the addresses of the servers with a salvaged or missing store.
+// isUnreadableRecord reports whether an entry stands for a record of past losses that a server could not read.
+func (e ForcedElection) isUnreadableRecord() bool {
+	return e.Share == 1 && len(e.Damaged) == 0 && len(e.Missed) == 0 && e.EmptyShare == 0 && e.SalvagedShare == 0
+}
+
+// splitLosses returns the elections, and the addresses of the servers with a salvaged or missing store.
 func splitLosses(all []ForcedElection) (elections []ForcedElection, incomplete []string) {
 	for _, e := range all {
 		if e.isIncompleteStore() {
 			incomplete = append(incomplete, e.Damaged...)
-		} else {
+		} else if !e.isUnreadableRecord() {
 			elections = append(elections, e)
 		}
 	}
@@ -40,14 +46,17 @@ func splitLosses(all []ForcedElection) (elections []ForcedElection, incomplete [
 // DescribeForced says what forced elections, and salvaged or missing stores, may have lost.
 func DescribeForced(all []ForcedElection) string {
 	elections, incomplete := splitLosses(all)
-	if len(incomplete) == 0 {
-		return describeElections(elections)
+	var parts []string
+	if len(incomplete) > 0 {
+		parts = append(parts, "a salvaged or missing store on "+list(incomplete)+" may have lost writes to any key")
 	}
-	text := "a salvaged or missing store on " + list(incomplete) + " may have lost writes to any key"
 	if len(elections) > 0 {
-		text += "; " + describeElections(elections)
+		parts = append(parts, describeElections(elections))
 	}
-	return text
+	if slices.ContainsFunc(all, ForcedElection.isUnreadableRecord) {
+		parts = append(parts, "a server could not read its record of past losses")
+	}
+	return strings.Join(parts, "; ")
 }
 
 func describeElections(all []ForcedElection) string {
@@ -75,8 +84,11 @@ func forcedElections(x *exam) []Finding {
 		Why: `the ring continued with the records that "chordd salvage" could read, or with an empty store in place of a missing one`,
 		Do:  []Step{{Text: "write missing or outdated keys again, or restore a backup"}},
 	}
-	if elections, _ := splitLosses(all); len(elections) > 0 {
+	if elections, incomplete := splitLosses(all); len(elections) > 0 {
 		f = x.explainElections(elections)
+	} else if len(incomplete) == 0 {
+		f.Why = "its losses.json had no intact copy; that destroys no keys, but the file may have listed a loss that nobody has acknowledged"
+		f.Do = []Step{{Text: `search the servers' logs for "losses.json" to find the disk, and for "forced election" and "salvaged" to find earlier losses`}}
 	}
 	f.What = DescribeForced(all)
 	if slices.ContainsFunc(all, ForcedElection.Lasting) {
