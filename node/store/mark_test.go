@@ -90,3 +90,23 @@ func TestBackupOfCorruptLogFails(t *testing.T) {
 		t.Errorf("got %v, want kv.ErrCorrupt", err)
 	}
 }
+
+// Without a mark, a manifest that has lost its last compaction looks like an intact one whose tables were deleted.
+func TestMissingTableMayMeanCorruptManifest(t *testing.T) {
+	opts, records := inMemory(manualOptions()), sampleRecords(20)
+	s := openPebble(t, "records", opts)
+	apply(t, s, records...)
+	noError(t, s.Close())
+	files := imageOf(t, opts.FS, "records")
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return strings.HasSuffix(name, ".sst") })
+	for _, suspected := range []bool{false, true} {
+		if suspected {
+			delete(files, "synced")
+		}
+		opts.FS = files.disk(t)
+		_, err := store.OpenPebble("records", opts)
+		if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), ".sst is missing") || strings.Contains(err.Error(), "MANIFEST-") != suspected {
+			t.Errorf("got %v; want the manifest to be named too: %v", err, suspected)
+		}
+	}
+}

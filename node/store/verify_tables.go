@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -46,11 +47,22 @@ func (f *storeFiles) findBrokenTable() error {
 		for table := range level.All() {
 			name := tableFiles.name(uint64(table.TableBacking.DiskFileNum))
 			if err := f.checkTable(name, func(*sstable.Reader) error { return nil }); err != nil {
-				return err
+				return f.suspectManifest(name, err)
 			}
 		}
 	}
 	return nil
+}
+
+// suspectManifest adds the other possible cause to the error for a missing table. A manifest that has lost its end lists
+// tables that a compaction has since deleted. Only a mark that covers the whole manifest rules that out.
+func (f *storeFiles) suspectManifest(table string, broken error) error {
+	info, err := f.disk.Stat(f.found.ManifestFilename)
+	covered := err == nil && f.mark.manifest == extent{f.manifestNumber(), info.Size()}
+	if covered || slices.Contains(f.names, table) {
+		return broken
+	}
+	return fmt.Errorf("%w, or the manifest %s, which lists that file, is corrupt or truncated", broken, f.found.ManifestFilename)
 }
 
 // options returns Pebble's options for an offline use of the store.
