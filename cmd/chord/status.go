@@ -89,7 +89,7 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 		why = append(why, "its keys are handed off to other servers: it is short of CPU")
 	}
 	if s.GetSlowStore() != "" {
-		why = append(why, "its keys are handed off to other servers: "+s.GetSlowStore())
+		why = append(why, "handing off its keys if other servers can take them: "+s.GetSlowStore())
 	}
 	if s.GetClockError() != "" {
 		why = append(why, "rejecting writes: "+s.GetClockError())

@@ -304,7 +304,7 @@ func TestExamine(t *testing.T) {
 		}, "One forced election may have lost writes to 2.0% of keys; 1.0% of keys had no intact replica.", "forced soon : ; chord recover --acknowledge-loss --server 10.0.0.1:7400", "corrupt records on a"},
 		{"deleted tables", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: DeletedTrouble, Text: "000009.sst", Count: 3}}
-		}, "10.0.0.1:7400 is missing files that it needs to restart.", "deleted-files now id1: chord export rescued.jsonl --server 10.0.0.1:7400", "000009.sst and 2 other files"},
+		}, "10.0.0.1:7400 is missing files that it needs to restart.", "deleted-files now id1: chord export rescued.jsonl --server 10.0.0.1:7400; ", "000009.sst and 2 other files"},
 		{"a corrupt table that is kept", func(v *View) {
 			p := &v.Processes[0]
 			p.SlowStore, p.Counts = "cannot remove a corrupt block", Counts{LostStretches: 1, CorruptReads: 2}

@@ -111,7 +111,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "deleted-files", Severity: Now, find: deletedFiles,
-			Means:   "Files of a running server were deleted, so it cannot restart.",
+			Means:   "Files of a running server were deleted, so its next start may fail.",
 			Do:      "If no other server has its keys, export them before the server stops.",
 			Section: "operations.md#damaged-disk",
 		},
