@@ -51,6 +51,9 @@ type Legacy struct {
 	// those ranges were merged from several backups, so records that belong together (see the Linked field) may be
 	// inconsistent.
 	Merged func([]ring.Arc)
+	// Rejoining is an optional callback. If the ring is still running, the Joiner calls it before the server becomes a
+	// new replica, whose records the ring replaces. After an error, the server does not join.
+	Rejoining func(context.Context) error
 }
 
 // recreateQuiet is how long the known servers wait for further servers before they re-create the ring. Each new arrival
@@ -90,6 +93,11 @@ func (j *Joiner) recreateRing(ctx context.Context) error {
 		return err
 	case exists.Cluster != old.Cluster:
 		return ErrLeftOut
+	}
+	if old.Rejoining != nil {
+		if err := old.Rejoining(ctx); err != nil {
+			return err
+		}
 	}
 	// The ring is still running. The server has lost its promises, so it must join as a new replica. As the old
 	// replica, it could accept a ballot that it had promised to reject (mutant SameAfterLoss).

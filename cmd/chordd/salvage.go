@@ -27,9 +27,9 @@ refuses an intact store. If it is interrupted, run it again.
 Keys can be missing or have older values afterward, deleted keys can reappear, and a transaction can be partly applied.
 If the ring continues with these records, "chord doctor" reports the loss.
 
-If the ring is still running, the server joins it as a new replica, and the other servers refill it. If keys stay
-unavailable, as with --replicas 1, run "chord recover". The server then sets its records of the lost key ranges aside.
-Bring them back with "chord export --set-aside" and "chord import".`,
+If the ring is still running, the server sets all salvaged records aside and joins as a new replica, which the other
+servers refill. If keys stay unavailable, run "chord recover". Then bring the records back with
+"chord export --set-aside" and "chord import", before clients resume, because the import overwrites newer values.`,
 		Example: `  sudo -u chord chordd salvage /var/lib/chord/records`,
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

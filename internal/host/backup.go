@@ -60,11 +60,18 @@ func linked(r *node.Record) bool {
 // recallBackup tells the Joiner what the store, which is a copy, knows about the ring that it was copied from.
 func (m *member) recallBackup(records *store.Pebble) (err error) {
 	m.legacy.WasAt = records.WasAt(m.data.dir.Identity())
+	incomplete := isIncomplete(m.data.dir.RecordsPath())
+	if incomplete && records.Stats().Records > 0 {
+		m.legacy.Rejoining = m.setSalvagedAside
+	}
 	if m.data.dir.Placement() != ring.BySlot { // no other placement keeps linked records in one key range
 		return nil
 	}
 	m.legacy.Linked, m.legacy.Confirmed = linked, records.Confirmed()
 	m.legacy.Merged = func(arcs []ring.Arc) {
+		if incomplete && len(m.data.peers()) == 0 { // nothing was merged, and reportIncomplete logs the loss
+			return
+		}
 		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because the server that owned them has no usable, ` +
 			`up-to-date backup; when the ring is up, run "chord doctor --collections" to find corrupt Redis collections`)
 	}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/input/shell"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 )
 
 // A store is incomplete if it was salvaged, or if it replaces one that is gone. That loses nothing if the ring is still
@@ -52,6 +54,28 @@ func provesStore(file fs.DirEntry) bool {
 	return strings.HasPrefix(name, "marker.manifest.") || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log") || name == "synced"
 }
 
+// setSalvagedAside implements node.Legacy.Rejoining. A salvaged store has no promises, so every election prefers the
+// records of another replica, however outdated, and none can tell that this store has the only copy of a write.
+//
+// Not even a peer replays the records, because they can include deleted keys.
+func (m *member) setSalvagedAside(ctx context.Context) error {
+	m.log.Info().Msg("setting the salvaged records aside before joining the ring")
+	added, err := m.data.aside.Add(ctx, m.data.records, ring.FullArc())
+	if err != nil {
+		return fmt.Errorf("set the salvaged records aside: %w; fix the cause and restart this server, or move the directory %s elsewhere to join without them",
+			err, m.data.dir.RecordsPath())
+	}
+	if added > 0 {
+		m.log.Warn().Int("records", added).Msg(`the ring does not use the salvaged records, so they were set aside; "chord doctor" shows how to export or discard them`)
+	}
+	return nil
+}
+
+func isIncomplete(store string) bool {
+	_, err := os.Stat(filepath.Join(store, incompleteName))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 func clearIncomplete(store string) error {
 	err := os.Remove(filepath.Join(store, incompleteName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +91,7 @@ func (e *env) reportIncomplete(d *data) {
 		return
 	}
 	for _, store := range append(archive.Directories(e.cfg.Data), d.dir.RecordsPath()) {
-		if _, err := os.Stat(filepath.Join(store, incompleteName)); errors.Is(err, fs.ErrNotExist) {
+		if !isIncomplete(store) {
 			continue
 		}
 		e.log.Error().Str("dir", store).Msg("the ring continues with a store that was salvaged or missing, so any key may have lost writes")
