@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -40,13 +43,28 @@ servers refill. If keys stay unavailable, run "chord recover". Then bring the re
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(env.stdout, "Records kept: %s. Keys may be missing or outdated, and deleted keys may have reappeared.\n"+
-				"The original files are in %s, which you can delete when you no longer need them.\n", cli.GroupDigits(s.Records), s.Original)
+			dir, err := filepath.Abs(args[0])
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprint(env.stdout, describeSalvage(dir, s))
 			return err
 		},
 	}
 	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
+}
+
+// describeSalvage returns the command's output for the store at an absolute path.
+func describeSalvage(dir string, s store.Salvaged) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "Records kept: %s. Keys may be missing or outdated, and deleted keys may have reappeared.\n", cli.GroupDigits(s.Records))
+	fmt.Fprintf(&text, "The original files are in %s, which you can delete when you no longer need them.\n", s.Original)
+	data := filepath.Dir(dir)
+	if records := filepath.Join(data, "records"); dir != records && !slices.Contains(archive.Directories(data), dir) {
+		fmt.Fprintf(&text, "The server does not read %s. To use this store, move any new %s elsewhere, and move the store back to that path.\n", dir, records)
+	}
+	return text.String()
 }
 
 // explainCorrupt adds the remedy to the error for a data directory or backup whose store cannot be opened.

@@ -32,6 +32,12 @@ func TestSalvage(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(cli.ExitOther, "chordd salvage", "inspect", data)
+	for moved, code := range map[string]int{filepath.Join(t.TempDir(), "moved"): cli.ExitOther, records + ".old": cli.ExitOK} {
+		if err := os.CopyFS(moved, os.DirFS(records)); err != nil {
+			t.Fatal(err)
+		}
+		want(code, "move the store back", "salvage", moved)
+	}
 	want(cli.ExitOK, "Records kept: 1.", "salvage", records)
 	want(cli.ExitOK, "matches the records", "inspect", data)
 }

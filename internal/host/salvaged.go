@@ -27,8 +27,8 @@ const incompleteName = "incomplete"
 
 // withRemedy adds the operator's choices to the error of a corrupt store.
 func withRemedy(err error, records string) error {
-	return fmt.Errorf(`%w; move the directory %s elsewhere (or its contents, if it is a mount point) and restart this server, so that the other servers can refill its store; `+
-		`if they do not have its keys, restore a backup, or keep the readable records with "chordd salvage %s"`, err, records, shell.Quote(records))
+	return fmt.Errorf(`%w; if other servers have its keys, move the directory %s elsewhere (or its contents, if it is a mount point) and restart this server, so that they can refill its store; `+
+		`otherwise restore a backup, or leave the directory in place and keep the readable records with "chordd salvage %s"`, err, records, shell.Quote(records))
 }
 
 // noteMissingStore marks the store as incomplete if it is gone although the server belongs to a ring.

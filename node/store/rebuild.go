@@ -99,7 +99,8 @@ func prepareSwap(ctx context.Context, files swap, read *atomic.Int64) (int64, er
 	return records, files.move(temp, files.path(rebuiltName))
 }
 
-var errNoStore = fmt.Errorf("it is not a store in a data directory; specify a path such as %s", filepath.Join("DATA", recordsName))
+var errNoStore = fmt.Errorf("it is not a store in a data directory; specify a path such as %[1]s; "+
+	"if you have moved the store out of its data directory, stop the server, move any new %[1]s elsewhere, and move the store back to that path first", filepath.Join("DATA", recordsName))
 
 // requireCorrupt returns nil only if a store is corrupt, or belongs to an incomplete backup.
 func requireCorrupt(ctx context.Context, dir string) error {
