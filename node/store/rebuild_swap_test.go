@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -71,5 +72,71 @@ func TestSalvageOnMountPoint(t *testing.T) {
 			noError(t, err)
 			wantSalvaged(t, dir, s, original)
 		})
+	}
+}
+
+// interruptSalvage runs a salvage up to the first rename whose source contains the given text, and returns that rename.
+func interruptSalvage(t *testing.T, dir, text string) (source, target string) {
+	crash := errors.New("crash")
+	_, err := store.SalvageWith(dir, func(from, to string) error {
+		if source, target = from, to; strings.Contains(filepath.ToSlash(from), text) {
+			return crash
+		}
+		return os.Rename(from, to)
+	})
+	if !errors.Is(err, crash) {
+		t.Fatalf("got %v, want an interruption", err)
+	}
+	return source, target
+}
+
+// An older release creates a store in a half-swapped directory. The salvage then moves nothing, and its remedy works.
+func TestSalvageRefusesMixedStores(t *testing.T) {
+	for step, remedy := range map[string]string{"records/synced": "leave its subdirectories", "salvage-incoming/": "salvage-original back"} {
+		dir, elsewhere := filepath.Join(t.TempDir(), "records"), filepath.Join(t.TempDir(), "moved")
+		refusedStore(t, dir)
+		interruptSalvage(t, dir, step)
+		noError(t, store.UseWithoutMark(vfs.Default, dir))
+		_, err := store.SalvageWith(dir, func(from, _ string) error { return errors.New("moved " + from) })
+		if err == nil || !strings.Contains(err.Error(), remedy) {
+			t.Fatalf("got %v, want a refusal with %q", err, remedy)
+		}
+		noError(t, os.Rename(dir, elsewhere))
+		if step == "salvage-incoming/" {
+			noError(t, os.Rename(filepath.Join(elsewhere, "salvage-original"), dir))
+		} else {
+			for _, name := range []string{"salvage-original", "salvage-rebuilt"} {
+				noError(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(elsewhere, name))))
+			}
+		}
+		_, err = store.Salvage(t.Context(), dir, new(atomic.Int64))
+		noError(t, err)
+		wantTree(t, openPebble(t, dir, manualOptions()), salvagedRecords)
+	}
+}
+
+// A power failure during a rename can leave the file in both directories.
+func TestSalvageFinishesHalfARename(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "records")
+	original := refusedStore(t, dir)
+	noError(t, os.Link(interruptSalvage(t, dir, "records/MANIFEST")))
+	noError(t, os.Link(interruptSalvage(t, dir, "salvage-incoming/")))
+	s, err := store.Salvage(t.Context(), dir, new(atomic.Int64))
+	noError(t, err)
+	wantSalvaged(t, dir, s, original)
+}
+
+func TestRestoreSkipsSalvageLeftovers(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	noError(t, os.WriteFile(filepath.Join(from, "chord.json"), nil, 0o600))
+	copied := map[string]bool{"records-corrupt-20260101T000000.000Z": false, "salvage-rebuilt.tmp": false, "salvage-rebuilt": true}
+	for name := range copied {
+		noError(t, os.MkdirAll(filepath.Join(from, "records", name), 0o700))
+	}
+	noError(t, store.Restore(t.Context(), from, to, new(atomic.Int64)))
+	for name, want := range copied {
+		if _, err := os.Stat(filepath.Join(to, "records", name)); (err == nil) != want {
+			t.Errorf("%s: got %v, want copied: %v", name, err, want)
+		}
 	}
 }

@@ -126,7 +126,7 @@ func chownTree(made string, uid, gid int) error {
 	})
 }
 
-// copyTree copies a directory, durably.
+// copyTree durably copies a store's directory, without what a salvage has left in it.
 func copyTree(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	entries, err := os.ReadDir(from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -141,6 +141,9 @@ func copyTree(ctx context.Context, from, to string, copied *atomic.Int64) error 
 	for _, e := range entries {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if isSalvageLeftover(e.Name()) {
+			continue
 		}
 		a, b := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
 		if e.IsDir() {
