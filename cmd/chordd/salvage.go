@@ -27,6 +27,9 @@ directory or backup, or a subdirectory with records that were set aside. Run the
 original files are moved to a directory beside STORE, or inside it if STORE is on another file system. The command
 refuses an intact store. If it is interrupted, run it again.
 
+The output names each table (*.sst) and log that could not be read completely. A table that is truncated, or whose
+footer or index is corrupt, can lose all its records, which may be most of the store. Prefer a backup in that case.
+
 Keys can be missing or have older values afterward, deleted keys can reappear, and a transaction can be partly applied.
 If the ring continues with these records, "chord doctor" reports the loss.
 
@@ -59,6 +62,9 @@ servers refill. If keys stay unavailable, run "chord recover". Then bring the re
 func describeSalvage(dir string, s store.Salvaged) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Records kept: %s. Keys may be missing or outdated, and deleted keys may have reappeared.\n", cli.GroupDigits(s.Records))
+	for _, file := range s.Skipped {
+		fmt.Fprintln(&text, file)
+	}
 	fmt.Fprintf(&text, "The original files are in %s, which you can delete when you no longer need them.\n", s.Original)
 	data := filepath.Dir(dir)
 	if records := filepath.Join(data, "records"); dir != records && !slices.Contains(archive.Directories(data), dir) {

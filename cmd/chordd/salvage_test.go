@@ -40,4 +40,9 @@ func TestSalvage(t *testing.T) {
 	}
 	want(cli.ExitOK, "Records kept: 1.", "salvage", records)
 	want(cli.ExitOK, "matches the records", "inspect", data)
+	tables, _ := filepath.Glob(filepath.Join(records, "*.sst"))
+	if err := os.Truncate(tables[0], 100); err != nil {
+		t.Fatal(err)
+	}
+	want(cli.ExitOK, filepath.Base(tables[0])+" is unreadable, so the whole file was skipped.", "salvage", records)
 }

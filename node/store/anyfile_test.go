@@ -124,7 +124,8 @@ func (c damageCase) checkRefusal(err error) error {
 
 // checkSalvage follows the refusal's remedy.
 func (c damageCase) checkSalvage(opts store.PebbleOptions) (err error) {
-	if err := store.Rebuild(opts.FS, "records", "rebuilt"); err != nil {
+	skipped, err := store.Rebuild(opts.FS, "records", "rebuilt")
+	if err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}
 	s, err := store.OpenPebble("rebuilt", opts)
@@ -136,6 +137,9 @@ func (c damageCase) checkSalvage(opts store.PebbleOptions) (err error) {
 	isLog := strings.HasSuffix(c.file, ".log")
 	if !isLog { // without the manifest or a table, dropped keys can reappear
 		wrong = slices.DeleteFunc(wrong, func(key string) bool { return c.state.want[key].Version.IsZero() })
+	}
+	if len(wrong) > 0 && !strings.Contains(skipped, c.file) && !c.looksTorn() {
+		return fmt.Errorf("the salvage has lost %d keys, but does not name the file: %q", len(wrong), skipped)
 	}
 	allowed := 0
 	switch {

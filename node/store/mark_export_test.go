@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"io"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -21,10 +22,18 @@ func SyncedBytes(disk vfs.FS, dir string) map[string]int {
 // CopyTo writes the store of a backup.
 func (p *Pebble) CopyTo(dir string) error { return p.copyVerified(dir) }
 
-// Rebuild is the part of Salvage that works on any file system.
-func Rebuild(disk vfs.FS, from, to string) error {
-	_, err := rebuild(context.Background(), disk, from, to, new(atomic.Int64))
-	return err
+// Rebuild is the part of Salvage that works on any file system. It returns the lines of Salvaged.Skipped.
+func Rebuild(disk vfs.FS, from, to string) (string, error) {
+	if _, err := rebuild(context.Background(), disk, from, to, new(atomic.Int64)); err != nil {
+		return "", err
+	}
+	file, err := disk.Open(disk.PathJoin(to, incompleteName))
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	skipped, err := io.ReadAll(file)
+	return string(skipped), err
 }
 
 // SalvageWith is Salvage with another function for renaming.

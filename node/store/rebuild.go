@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -20,13 +21,15 @@ import (
 )
 
 // incompleteName is a file in the directory of a rebuilt store. The server removes it once it has reported the loss, or
-// has found its ring running.
+// has found its ring running. Its lines are Salvaged.Skipped, so that a resumed salvage can report them.
 const incompleteName = "incomplete"
 
 // Salvaged is the result of [Salvage].
 type Salvaged struct {
 	Records  int64  // in the new store, including tombstones
 	Original string // the directory that now holds the unchanged files of the corrupt store
+	// Skipped describes each table or log that could not be read completely, in a sentence that begins with its name.
+	Skipped []string
 }
 
 // Salvage replaces a corrupt store with one that has its readable records. The store must be a subdirectory of a data
@@ -74,7 +77,12 @@ func replaceCorrupt(ctx context.Context, dir string, read *atomic.Int64, rename 
 			return s, err
 		}
 	}
-	if s.Original, err = files.finish(); err != nil || !resumed {
+	if s.Original, err = files.finish(); err != nil {
+		return s, err
+	}
+	skipped, err := os.ReadFile(files.path(incompleteName))
+	s.Skipped = strings.FieldsFunc(string(skipped), func(r rune) bool { return r == '\n' })
+	if err != nil || !resumed {
 		return s, err
 	}
 	r := Inspection{Arcs: make([]NodeRecords, 1)}
@@ -145,7 +153,7 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 		return 0, err
 	}
 	records := p.Stats().Records
-	err = errors.Join(p.Close(), createFile(disk, disk.PathJoin(to, incompleteName), nil))
+	err = errors.Join(p.Close(), createFile(disk, disk.PathJoin(to, incompleteName), []byte(strings.Join(r.skipped, "\n"))))
 	if err == nil && slices.Contains(files.names, copiedName) {
 		err = createFile(disk, disk.PathJoin(to, copiedName), nil)
 	}

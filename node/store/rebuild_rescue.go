@@ -21,6 +21,8 @@ type rescue struct {
 	files *storeFiles
 	to    *pebble.DB
 	read  *atomic.Int64
+
+	skipped []string // see Salvaged.Skipped
 }
 
 // recordKeys contains the disk keys of all records.
@@ -29,6 +31,7 @@ var recordKeys = keySpan{[]byte{recordSpace}, []byte{recordSpace + 1}}
 func (r *rescue) run(ctx context.Context) error {
 	_, firstLog, err := r.files.verifyManifest()
 	if err == nil {
+		r.noteMissing(firstLog)
 		err = r.copyFlushed(ctx)
 	}
 	ordered := err == nil
@@ -47,6 +50,44 @@ func (r *rescue) run(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// noteSkipped records that a file could not be read completely, or not at all.
+func (r *rescue) noteSkipped(name string, readSome bool) {
+	text := name + " is unreadable, so the whole file was skipped."
+	switch {
+	case !slices.Contains(r.files.names, name):
+		text = name + " is missing."
+	case readSome:
+		text = name + " is corrupt or truncated, so only a part of the file was read."
+	}
+	if !slices.Contains(r.skipped, text) { // an ingested table can be read twice
+		r.skipped = append(r.skipped, text)
+	}
+}
+
+// noteMissing records the missing logs and tables of a store whose manifest is intact.
+func (r *rescue) noteMissing(firstLog uint64) {
+	require := func(name string) {
+		if !slices.Contains(r.files.names, name) {
+			r.noteSkipped(name, false)
+		}
+	}
+	for _, log := range r.files.mark.logs {
+		if log.number >= firstLog {
+			require(logFiles.name(log.number))
+		}
+	}
+	db, err := r.files.openTables()
+	if err != nil {
+		return // copyFlushed fails too, so all tables that exist are merged
+	}
+	defer db.Close()
+	for _, level := range db.DebugCurrentVersion().Levels {
+		for table := range level.All() {
+			require(tableFiles.name(uint64(table.TableBacking.DiskFileNum)))
+		}
+	}
 }
 
 // copyFlushed copies the records of the manifest's tables, and fails at the first unreadable block.
@@ -110,21 +151,27 @@ func (r *rescue) mergeTables(ctx context.Context, numbers []uint64) error {
 		name := tableFiles.name(number)
 		from.damage.note(name)
 		var failed error // of the new store
-		err := from.visitFile(&tableFile{name: name, bounds: recordKeys}, func(t *tableFile) error {
-			return t.eachReadable(func(diskKey, raw []byte) error {
+		before, complete := r.read.Load(), false
+		err := from.visitFile(&tableFile{name: name, bounds: recordKeys}, func(t *tableFile) (err error) {
+			complete, err = t.eachReadable(func(diskKey, raw []byte) error {
 				failed = cmp.Or(r.keep(diskKey, raw, false), ctx.Err())
 				return failed
 			})
+			return err
 		})
 		if err := cmp.Or(failed, r.unlessCorrupt(name, err)); err != nil {
 			return err
+		}
+		if !complete {
+			r.noteSkipped(name, r.read.Load() > before)
 		}
 	}
 	return nil
 }
 
-// eachReadable visits all readable entries within the table's bounds.
-func (t *tableFile) eachReadable(visit func(key, value []byte) error) (err error) {
+// eachReadable visits all readable entries within the table's bounds, and reports whether it has skipped none.
+func (t *tableFile) eachReadable(visit func(key, value []byte) error) (complete bool, err error) {
+	complete = t.it != nil
 	// Bound: each iteration advances past a corrupt block.
 	for last := bytes.Clone(t.bounds.start); t.it != nil && less(last, t.bounds.end); {
 		for entry := t.it.SeekGE(bytes.Clone(last), 0); entry != nil; entry = t.it.Next() {
@@ -134,28 +181,37 @@ func (t *tableFile) eachReadable(visit func(key, value []byte) error) (err error
 				err = visit(last, value)
 			}
 			if err != nil && !isCorrupt(err) {
-				return err
+				return false, err
 			}
+			complete = complete && err == nil
 		}
 		if err := t.it.Error(); !isCorrupt(err) {
-			return err
+			return complete && err == nil, err
 		}
+		complete = false
 		if last, err = t.firstAfterGap(last, t.bounds.end); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return complete, nil
 }
 
 func (r *rescue) replayLog(ctx context.Context, number uint64, ordered bool) error {
 	name := logFiles.name(number)
 	var parts assembler
 	var failed error
-	_, err := scanChunks(r.files.disk, r.files.path(name), number, func(c chunk) {
+	before := r.read.Load()
+	scan, err := scanChunks(r.files.disk, r.files.path(name), number, func(c chunk) {
 		if batch := parts.add(c); batch != nil && failed == nil {
 			failed = r.replayBatch(ctx, batch, ordered)
 		}
 	})
+	if err != nil || scan.gaps > 0 || scan.intact < r.files.mark.logBytes(number) {
+		newest := number == slices.Max(logFiles.numbers(r.files.names))
+		if _, refusal := r.files.verifyLog(number, newest); err != nil || refusal != nil { // otherwise only the tail is torn
+			r.noteSkipped(name, scan.intact > 0 || r.read.Load() > before)
+		}
+	}
 	return cmp.Or(failed, r.unlessCorrupt(name, err), ctx.Err())
 }
 

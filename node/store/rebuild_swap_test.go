@@ -31,7 +31,7 @@ func refusedStore(t *testing.T, dir string) map[string][]byte {
 
 func wantSalvaged(t *testing.T, dir string, s store.Salvaged, original map[string][]byte) {
 	t.Helper()
-	if !maps.EqualFunc(original, imageOf(t, vfs.Default, s.Original), bytes.Equal) || s.Records != salvagedRecords {
+	if !maps.EqualFunc(original, imageOf(t, vfs.Default, s.Original), bytes.Equal) || s.Records != salvagedRecords || len(s.Skipped) > 0 {
 		t.Errorf("got %+v, want %d records and the unchanged files", s, salvagedRecords)
 	}
 	wantTree(t, openPebble(t, dir, manualOptions()), salvagedRecords)
