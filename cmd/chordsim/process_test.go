@@ -207,8 +207,15 @@ func TestWireChangesNothing(t *testing.T) {
 	if got := read(t, "wired", "messages.csv"); !strings.Contains(got, "wire_bytes") {
 		t.Errorf("messages.csv: %s", got)
 	}
-	if plain.Dir != "plain" || plain.Kind != "run" || plain.Name != "small" || !plain.Complete || len(plain.Tables) != 3 {
+	if plain.Dir != "plain" || plain.Kind != "run" || plain.Name != "small" || !plain.Complete {
 		t.Errorf("got %+v", plain)
+	}
+	var names []string
+	for _, table := range plain.Tables {
+		names = append(names, table.Name)
+	}
+	if got, want := strings.Join(names, " "), "totals messages parameters entries"; got != want {
+		t.Errorf("got the tables %q, want %q", got, want)
 	}
 }
 

@@ -8,13 +8,15 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
+const entriesTable = "entries"
+
 // This file reports where runs differ from what their scenario asked for.
 
 func addEffects(r *Report, effects []sim.Effect) {
 	if len(effects) == 0 {
 		return
 	}
-	t := r.AddTable("entries", "Events of each entry",
+	t := r.AddTable(entriesTable, "Events of each entry",
 		Column{Name: "entry", Of: Given, Doc: "churn, fault or workload entry of the scenario"},
 		Column{Name: "event", Of: Given, Doc: "what is counted, including the warm-up"},
 		Column{Name: "expected", Digits: 1, Doc: "mean that follows from the entry's rates, or else the events that were due"},

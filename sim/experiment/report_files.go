@@ -238,6 +238,7 @@ type TableJSON struct {
 // JSON returns the report's tables in JSON form. It omits tables that are marked as FileOnly.
 func (r *Report) JSON() []TableJSON {
 	tables := []TableJSON{}
+	var last []TableJSON // scripts may select the other tables by their positions
 	for _, t := range r.Tables {
 		if t.FileOnly {
 			continue
@@ -247,9 +248,13 @@ func (r *Report) JSON() []TableJSON {
 		for line := range bytes.Lines(d.jsonl()) {
 			out.Rows = append(out.Rows, json.RawMessage(bytes.TrimSuffix(line, []byte("\n"))))
 		}
-		tables = append(tables, out)
+		if t.Name == entriesTable {
+			last = append(last, out)
+		} else {
+			tables = append(tables, out)
+		}
 	}
-	return tables
+	return append(tables, last...)
 }
 
 // finite returns x, or nil if JSON cannot say it.
