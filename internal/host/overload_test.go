@@ -15,7 +15,7 @@ import (
 // It runs in real time, because a virtual clock stops while a script computes.
 func TestForwardedScriptEndsAtDeadline(t *testing.T) {
 	testtier.FullOnly(t)
-	const spin = "redis.call('set', KEYS[1], 1) local t = {} t[1e6] = 1 t[1e6] = nil while true do local n = #t end"
+	const spin = "redis.call('set', KEYS[1], 1) local t = {} for i = 1, 5e4 do t[i] = 1 end for i = 1, 5e4 do t[i] = nil end while true do local n = #t end"
 	for _, s := range startLimited(t, 3, 64<<20, "") {
 		s.client.want("nothing was applied", "EVAL", spin, 1, "k")
 		s.client.want(":0", "EXISTS", "k")

@@ -193,7 +193,7 @@ func checkLimits(t *testing.T, s sample) {
 func TestScriptEndsAtDeadline(t *testing.T) {
 	c := start(t).talk(t)
 	c.ask("set", "k", "old")
-	const spin = "local t = {} t[1e6] = 1 t[1e6] = nil while true do local n = #t end"
+	const spin = "local t = {} for i = 1, 5e4 do t[i] = 1 end for i = 1, 5e4 do t[i] = nil end while true do local n = #t end"
 	for _, request := range []string{`eval "redis.call('set', KEYS[1], 'new') ` + spin + `" 1 k`, `eval "` + spin + `" 0`} {
 		if got := c.sendWithin(100*time.Millisecond, request); !hasError(got) || strings.Contains(got, "too many steps") {
 			t.Errorf("%s: got %q", request, got)
