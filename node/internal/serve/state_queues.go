@@ -45,6 +45,7 @@ type queue struct {
 	first   [1]*job // backs waiting, because most queues get only one job
 	listed  bool    // in shard.busy; guarded by shard.mu
 	checks  int     // calls of takeStuck since the last turn began; guarded by shard.mu
+	resumed bool    // the jobs at the front have been put back; guarded by shard.mu
 
 	// Only the current turn uses the remaining fields.
 	alone     int   // the number of jobs at the front that must each have a turn of their own
@@ -115,6 +116,9 @@ func (s *queueShard) create(j *job) *queue {
 
 // take removes the jobs of the next turn. Those are the local reads, and the jobs that are like the first other job.
 // Each kind of job therefore gets its turn, however many jobs of other kinds arrive. A single job is returned in one.
+//
+// Jobs that were put back have already overtaken the other kinds, so no further job joins them past those. A Runner
+// that always stops early would otherwise keep programs at the front forever.
 func (q *queue) take(one *[1]*job) (reads, jobs []*job) {
 	q.shard.mu.Lock()
 	defer q.shard.mu.Unlock()
@@ -124,6 +128,8 @@ func (q *queue) take(one *[1]*job) (reads, jobs []*job) {
 		n = min(n, 1)
 		q.alone = max(q.alone-1, 0)
 	}
+	mayOvertake := !q.resumed
+	q.resumed = false
 	var left []*job
 	jobs = q.waiting[:0:n]
 	if n == 1 { // the list may be q.first, which is reused when the queue is
@@ -133,7 +139,7 @@ func (q *queue) take(one *[1]*job) (reads, jobs []*job) {
 		switch {
 		case j.kind == localRead:
 			reads = append(reads, j)
-		case len(jobs) == 0 || j.joins(jobs[0]):
+		case len(jobs) == 0, j.joins(jobs[0]) && (mayOvertake || len(left) == 0):
 			jobs = append(jobs, j)
 		default:
 			left = append(left, j)
@@ -168,7 +174,7 @@ func (q *queue) putBack(jobs []*job) {
 	if len(jobs) > 0 {
 		q.shard.mu.Lock()
 		defer q.shard.mu.Unlock()
-		q.waiting = slices.Concat(jobs, q.waiting)
+		q.waiting, q.resumed = slices.Concat(jobs, q.waiting), true
 	}
 }
 
