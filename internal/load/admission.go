@@ -15,6 +15,10 @@ const (
 	// lease is how long work occupies its room, up to twice that. Admitted work normally ends much sooner. What remains
 	// is waiting for something, such as an unavailable key, and must not keep other work out.
 	lease = time.Second
+	// thinkTime is the pause between two requests which shows that a client has no backlog.
+	thinkTime = 10 * time.Millisecond
+	// lightWork is what such a client may start in the express lane.
+	lightWork = 2 * Program
 )
 
 // Admission limits the work in flight. The zero value is ready for use, and is safe for concurrent use.
@@ -47,20 +51,32 @@ type Client struct {
 	admission *Admission
 	tolerance time.Duration
 
-	express Cost  // how much work it may have in flight beyond the limit
-	running Cost  // in the express lane
-	waiting int   // requests in the queue
-	served  int64 // see queue
+	express Cost          // how much work it may have in flight beyond the limit
+	running Cost          // in the express lane
+	waiting int           // requests in the queue
+	tickets int           // in both lanes
+	active  time.Duration // when its last request ended
+	served  int64         // see queue
 }
 
 // Tolerance returns how long admitted work may queue, if it has the given timeout. An attempt has only half of the
 // timeout, and the slowest operations take several times the mean.
 func Tolerance(timeout time.Duration) time.Duration {
-	return min(max(timeout/10, 40*time.Millisecond), 200*time.Millisecond)
+	return min(max(timeout/20, 40*time.Millisecond), 200*time.Millisecond)
 }
 
-// SetFloor sets the lowest limit. Call it before the first request.
+// SetFloor sets the lowest limit that latency alone can cause. Call it before the first request.
 func (a *Admission) SetFloor(floor Cost) { a.limiter.floor = floor }
+
+// Throttle lowers the limit to so much less than the work in flight. It is for a caller that has better evidence of
+// overload than the latency. The limit grows again once the calls stop.
+func (c *Client) Throttle(by Cost) {
+	a := c.admission
+	now := a.lock()
+	defer a.mu.Unlock()
+	a.limiter.serve(c.tolerance, now)
+	a.limiter.limit = max(min(a.limiter.limit, a.used().main-by), Write)
+}
 
 // NewClient returns a client whose admitted work may queue for the given time; see [Tolerance].
 func (a *Admission) NewClient(tolerance time.Duration) Client {
@@ -71,7 +87,8 @@ func (a *Admission) NewClient(tolerance time.Duration) Client {
 //
 // Work uses the main lane while that has room. Otherwise, a client whose last work was quick may use the express lane
 // for twice as much. The limit then depends only on the slow work, so the clients of one busy hash tag or of unavailable
-// keys wait for each other, and delay nobody else.
+// keys wait for each other, and delay nobody else. A client that pauses between small requests may use the express lane
+// too, because its equal share among a thousand heavy connections could be less than one request per second.
 type Ticket struct {
 	client  *Client
 	room    Cost
@@ -139,9 +156,12 @@ func (c *Client) tryAcquire(least, most Cost, now time.Duration) (t Ticket, ok b
 		return c.grant(max(least, min(most, a.share())), now), true
 	}
 	a.limiter.round.full = true
+	if c.waiting+c.tickets == 0 && now-c.active >= thinkTime {
+		c.express = max(c.express, lightWork)
+	}
 	if room := c.expressRoom(); least <= room && c.waiting == 0 {
 		t = Ticket{client: c, began: now, express: true}
-		t.resize(min(most, room), 0)
+		t.resize(min(most, room), 1)
 		return t, true
 	}
 	return Ticket{}, false
@@ -158,6 +178,7 @@ func (c *Client) grant(room Cost, now time.Duration) Ticket {
 func (t *Ticket) resize(room Cost, tickets int) {
 	a, change := t.client.admission, min(room, maxCost)-min(t.room, maxCost)
 	t.room = room
+	t.client.tickets += tickets
 	if t.express {
 		t.client.running += change
 	} else {
@@ -214,6 +235,7 @@ func (t *Ticket) release(done Cost) {
 	now := a.lock()
 	defer a.mu.Unlock()
 	t.resize(0, -1)
+	c.active = now
 	if done > 0 {
 		t.measure(min(done, maxCost), now)
 	}
@@ -227,7 +249,7 @@ func (t *Ticket) measure(done Cost, now time.Duration) {
 	bonus := -done
 	c.express = 0
 	if a.limiter.quick(took) {
-		c.express, bonus = max(2*(done+c.running), 2*Program), (done+3)/4
+		c.express, bonus = max(2*(done+c.running), lightWork), (done+3)/4
 	}
 	if a.limiter.round.full && took > a.limiter.base+a.limiter.tolerance/2 { // more work is waiting, perhaps only in sockets
 		a.history.note(now)

@@ -224,3 +224,69 @@ func TestClientsShareEqually(t *testing.T) {
 		}
 	})
 }
+
+// An equal share among a thousand connections is one request in several seconds, which no client would call service.
+func TestLightClientPassesAThousandHeavyOnes(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		at := &bottleneck{perCommand: 4 * time.Millisecond}
+		heavy, light := &crowd{conns: 1000, depth: 1000, at: at}, &crowd{conns: 1, depth: 1, pause: 100 * time.Millisecond, at: at}
+		offer(&a, heavy, light)
+		if light.done == 0 || light.longestWait > redisTolerance/2 { // if the express lane is full, it gets the next room
+			t.Errorf("the light client did %d writes, and waited for up to %v", light.done, light.longestWait)
+		}
+	})
+}
+
+func TestPausingClientsStarveNobody(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		at := &bottleneck{perCommand: time.Millisecond}
+		heavy, pausing := &crowd{conns: 1, depth: 1000, at: at}, &crowd{conns: 500, depth: 1, pause: 2 * thinkTime, at: at}
+		offer(&a, heavy, pausing)
+		// Each of the others has one turn of 1 ms in a round, and the express lane at most doubles that.
+		if limit := 2 * 500 * at.perCommand; heavy.done == 0 || heavy.longestWait > limit {
+			t.Errorf("the pipeline did %d writes, and waited for up to %v, want at most %v", heavy.done, heavy.longestWait, limit)
+		}
+	})
+}
+
+func TestSmallRequestOvertakesACrowdThatArrivedTogether(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		tickets := fill(&a)
+		var waiters []*waiter
+		for _, cost := range []Cost{100 * Write, 100 * Write, lightWork + Write} {
+			c := a.NewClient(redisTolerance)
+			_, w := c.enqueue(cost, cost)
+			waiters = append(waiters, w)
+		}
+		for i := 0; a.Stats().Waiting == len(waiters); i++ {
+			tickets[i].Cancel()
+		}
+		if len(waiters[2].admitted) == 0 || len(waiters[1].admitted) > 0 {
+			t.Error("the small request was not admitted first")
+		}
+	})
+}
+
+func TestThrottleOverridesTheFloor(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		a.SetFloor(100 * Write)
+		c := a.NewClient(redisTolerance)
+		var tickets [10]Ticket
+		for i := range tickets {
+			tickets[i], _ = c.TryAcquire(10 * Write)
+		}
+		c.Throttle(tickets[0].Room())
+		tickets[0].Cancel()
+		if _, ok := c.TryAcquire(10 * Write); ok {
+			t.Error("the room of the throttled ticket was reused")
+		}
+		tickets[1].Cancel()
+		if _, ok := c.TryAcquire(10 * Write); !ok {
+			t.Error("the room of another ticket was not reused")
+		}
+	})
+}

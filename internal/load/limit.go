@@ -116,7 +116,7 @@ func (l *limiter) lower(mean, now time.Duration) {
 		return
 	}
 	bearable := max(l.base+critical, c.inherent*5/4)
-	limit := max(scaled(work, l.target()), min(scaled(work, bearable), ordinary), l.floor, Write)
+	limit := max(scaled(work, l.target()), min(scaled(work, bearable), ordinary), min(l.floor, 2*l.limit), Write)
 	switch {
 	case limit >= min(work, ordinary):
 		c.from = 0

@@ -9,6 +9,10 @@ import (
 // headStart is how much work a client may have before all others, if it has recently used less than its share.
 const headStart = 32 * Write
 
+// maxHandicap limits how far a request's own size moves it back in the queue. Small requests thus overtake a crowd that
+// has arrived together, but cannot keep a large request waiting for many rounds.
+const maxHandicap = 8 * Write
+
 // queue implements start-time fair queueing. Client.served counts the work that a client has queued, and a request's
 // rank is that count when it arrives. A client that has been idle is credited with at most headStart.
 type queue struct {
@@ -81,6 +85,7 @@ func (w *waiter) leave(err error) (Ticket, error) {
 	heap.Remove(&a.queue.waiters, w.index)
 	c.served -= int64(min(w.room, maxCost))
 	c.waiting--
+	c.active = now
 	a.history.waited(w.since, now)
 	if err == ErrOverloaded {
 		a.history.refused++
@@ -125,7 +130,8 @@ type waiters []*waiter
 func (h waiters) Len() int { return len(h) }
 
 func (h waiters) Less(i, j int) bool {
-	return h[i].rank < h[j].rank || h[i].rank == h[j].rank && h[i].arrival < h[j].arrival
+	x, y := h[i].rank+int64(min(h[i].room, maxHandicap)), h[j].rank+int64(min(h[j].room, maxHandicap))
+	return x < y || x == y && h[i].arrival < h[j].arrival
 }
 
 func (h waiters) Swap(i, j int) {

@@ -10,13 +10,13 @@ import (
 
 // Occupy fills an unused Admission and its queue, so that no new client is admitted for 10 s or until free is called.
 func Occupy(a *load.Admission) (free func()) {
-	const huge, waiters = 1 << 20, 60 // two of them get room whenever leases end
+	const waiters = 60 // two of them get room whenever leases end
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	for range waiters + 2 {
 		all.Go(func() {
 			c := a.NewClient(time.Nanosecond) // which leaves no express lane
-			ticket, _ := c.Acquire(ctx, huge, huge, time.Time{})
+			ticket, _ := c.Acquire(ctx, load.Read, load.Read, time.Time{}) // no larger request overtakes it
 			<-ctx.Done()
 			ticket.Cancel()
 		})
