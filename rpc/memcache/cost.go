@@ -3,10 +3,14 @@ package memcache
 import (
 	"bytes"
 	"encoding/binary"
+	"strings"
 
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 )
+
+// editCost is the work of a command that reads its key and then writes it under a condition, on a goroutine of its own.
+const editCost = 4 * load.Write
 
 // admit decides whether the run takes the command at the start of the input. Parsing a command changes the session, so
 // admit looks only at its header.
@@ -37,11 +41,15 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	case "get", "gets":
 		return s.readCost() * load.Cost(bytes.Count(rest, []byte(" ")))
 	case "gat", "gats":
-		return load.Write * load.Cost(bytes.Count(rest, []byte(" ")))
+		return (2*load.Write + s.readCost()) * load.Cost(max(bytes.Count(rest, []byte(" "))-1, 1))
 	case "mg", "me":
-		return s.readCost()
-	case "delete", "incr", "decr", "touch", "md", "ma":
+		return s.readCost() + flagCost(rest, "TNR")
+	case "delete", "touch":
 		return load.Write
+	case "md":
+		return load.Write + flagCost(rest, "CIx")
+	case "incr", "decr", "ma":
+		return editCost
 	}
 	c, known := s.door.commands[string(name)]
 	if !known || c.data == 0 {
@@ -55,7 +63,26 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	if !ok || length < 0 || int(length) > arrived-len("\r\n") {
 		return 0
 	}
-	return load.Write + load.Bytes(int(length))
+	cost := load.Write + load.Bytes(int(length))
+	switch string(name) {
+	case "cas":
+		cost += editCost
+	case "ms":
+		cost += flagCost(rest, "CN")
+	}
+	return cost
+}
+
+// flagCost returns editCost if a meta command has one of the given flags. The first argument is not a flag.
+func flagCost(args []byte, flags string) load.Cost {
+	for _, args = token(args); len(args) > 0; {
+		var flag []byte
+		flag, args = token(args)
+		if len(flag) > 0 && strings.IndexByte(flags, flag[0]) >= 0 {
+			return editCost
+		}
+	}
+	return 0
 }
 
 // readCost expects a value like the previous ones, which is cheaper to read than to replicate.
@@ -71,6 +98,8 @@ func (s *session) packetCost(in []byte) load.Cost {
 		return 0
 	case c.like == "get":
 		return s.readCost()
+	case c.like == "incr", c.like == "decr", binary.BigEndian.Uint64(in[16:]) != 0: // the last is the CAS number
+		return editCost + load.Bytes(int(body))
 	default:
 		return load.Write + load.Bytes(int(body))
 	}
