@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -77,6 +78,39 @@ func TestCrowdOfGoClients(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A refusal must cost less than the work that it avoids. Once the queue is full, the server does not even wait for the
+// request.
+func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{})
+		admission := s.Internal(contract.InModule{}).Admission()
+		defer doortest.Occupy(admission)()
+		conn, err := rpc.NewConn(s.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var waiting sync.WaitGroup
+		defer waiting.Wait()
+		defer conn.Close()
+		for i := range 8 {
+			waiting.Go(func() { _, _ = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: key(i)}) })
+		}
+		time.Sleep(time.Millisecond)
+
+		const timeout = 900 * time.Millisecond // too short to queue behind the others
+		stream, err := conn.NewStream(within(t, timeout), &grpc.StreamDesc{ClientStreams: true}, chordv1.KVService_Put_FullMethodName)
+		if err == nil {
+			err = stream.RecvMsg(new(chordv1.PutResponse))
+		}
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "overloaded") || admission.Stats().Refused != 1 {
+			t.Errorf("got %v and %+v, want one refusal", err, admission.Stats())
+		}
+		if _, err := chordv1.NewRingServiceClient(conn).Hello(within(t, timeout), &chordv1.HelloRequest{}); status.Code(err) == codes.ResourceExhausted {
+			t.Errorf("Hello: %v", err)
+		}
+	})
 }
 
 func TestOverloadRefusesOnlyClients(t *testing.T) {

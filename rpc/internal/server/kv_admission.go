@@ -7,8 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -28,6 +31,14 @@ const (
 	// the rest waiting for a stream of that connection.
 	minTimeLeft = time.Second
 )
+
+// admittedMethods are the RPCs that use executeUnary.
+var admittedMethods = map[string]bool{
+	chordv1.KVService_Get_FullMethodName:    true,
+	chordv1.KVService_Put_FullMethodName:    true,
+	chordv1.KVService_Change_FullMethodName: true,
+	chordv1.KVService_Delete_FullMethodName: true,
+}
 
 // executeUnary is execute for the operation of a unary RPC.
 func (s *Server) executeUnary(ctx context.Context, op node.Op, direct bool) (node.Result, error) {
@@ -49,7 +60,7 @@ func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, er
 		return ticket, nil
 	}
 	left := s.timeout(ctx, 0)
-	if own, all := client.Waiting(); own >= fewRPCs && (all >= maxWaitingRPCs || left < minTimeLeft) {
+	if queueIsFull(client, left) {
 		s.admission.NoteRefused(1)
 		return load.Ticket{}, wire.ErrOverloaded
 	}
@@ -58,6 +69,26 @@ func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, er
 		err = wire.ErrOverloaded
 	}
 	return ticket, err
+}
+
+// queueIsFull reports whether a connection's RPC with so much time left must be refused without waiting.
+func queueIsFull(client *load.Client, left time.Duration) bool {
+	own, all := client.Waiting()
+	return own >= fewRPCs && (all >= maxWaitingRPCs || left < minTimeLeft)
+}
+
+// overloadedStatus is encoded only once, because a server may have to send it several times for each RPC that it serves.
+var overloadedStatus = wire.OwnStatus(wire.ErrOverloaded)
+
+// shed refuses an RPC that awaitTurn would refuse, as soon as its headers have arrived. A later refusal costs a goroutine
+// and a copy of the value, and would leave no CPU time for the admitted RPCs.
+func (s *Server) shed(ctx context.Context, method string) error {
+	if !admittedMethods[method] || !queueIsFull(&ctx.Value(callerKey{}).(*caller).admission, s.timeout(ctx, 0)) {
+		return nil
+	}
+	s.admission.NoteRefused(1)
+	s.count.Request(method, status.Code(overloadedStatus))
+	return overloadedStatus
 }
 
 // admittedCalls is the room that some calls of a stream share. It is nil for the calls of another server.
