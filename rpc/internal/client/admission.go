@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/load"
@@ -27,40 +29,79 @@ func newAdmission() load.Client {
 // cost counts reads like writes, because each operation takes a goroutine, and a read can return a large value.
 func (a *attempts) cost() load.Cost { return load.Program + load.Bytes(len(a.op.Value)/2) }
 
-// attemptInTurn is attempt, after a wait for admission.
-func (a *attempts) attemptInTurn(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
-	if a.c.isBulkWrite(ctx, &a.op) { // Client.writes has admitted it
-		return a.attempt(ctx, s, entry, now)
-	}
-	ticket, ok := s.admission.TryAcquire(a.cost())
-	if !ok {
-		var err error
-		if ticket, err = a.awaitTurn(ctx, s, now); err != nil {
-			return node.Result{}, err
-		}
-		now = time.Now()
-	}
-	result, err := a.attempt(ctx, s, entry, now)
-	ticket.Release()
-	return result, err
+// attemptsPerProcessor limits the attempts of a program that runs late. Each response makes a goroutine runnable, and
+// Go serves the network only after those. More attempts would therefore just make responses wait until they time out.
+const attemptsPerProcessor = 1024
+
+// attemptsInFlight counts the admitted attempts of all clients in this program, because they share its processors.
+var attemptsInFlight atomic.Int64
+
+// crowded reports whether this program has more attempts in flight than it has CPU time for.
+func (c *Client) crowded() bool {
+	n := attemptsInFlight.Load()
+	return n > attemptsPerProcessor && c.lateness.Grace("") > 0 && n > attemptsPerProcessor*int64(runtime.GOMAXPROCS(0))
 }
 
-// awaitTurn waits for half of the operation's remaining time at most.
-func (a *attempts) awaitTurn(ctx context.Context, s *server, began time.Time) (load.Ticket, error) {
+// attemptInTurn chooses a server, waits for admission, and makes an attempt.
+func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server, entry *ownedArc, result node.Result, err error) {
+	s, entry = a.target()
+	if a.c.isBulkWrite(ctx, &a.op) { // Client.writes has admitted it
+		result, err = a.attempt(ctx, s, entry, now)
+		return s, entry, result, err
+	}
+	latest := a.deadline.Add(-a.deadline.Sub(now) / 2)
+	ticket, waited, err := a.awaitTurn(ctx, s, latest)
+	if waited && err == nil && entry == nil && a.report.Attempts == 0 {
+		// Earlier operations have probably found the owner meanwhile, and a direct call costs the ring much less.
+		if owner, cached := a.target(); owner == s {
+			entry = cached
+		} else if cached != nil {
+			ticket.Cancel()
+			s, entry = owner, cached
+			ticket, _, err = a.awaitTurn(ctx, s, latest)
+		}
+	}
+	if err != nil {
+		return s, entry, node.Result{}, err
+	}
+	if waited {
+		now = time.Now()
+	}
+	attemptsInFlight.Add(1)
+	result, err = a.attempt(ctx, s, entry, now)
+	if errors.Is(err, load.ErrOverloaded) || a.c.crowded() {
+		s.admission.Throttle(ticket.Room())
+	}
+	attemptsInFlight.Add(-1)
+	ticket.Release()
+	return s, entry, result, err
+}
+
+// awaitTurn waits for admission to a server, and refuses an operation whose turn comes after latest.
+//
+// It refuses the operation only when that turn comes, or at the deadline. If each of a crowd's operations had a timer for
+// latest, thousands would become runnable together, and would delay the responses to the admitted ones.
+func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (ticket load.Ticket, waited bool, err error) {
+	if a.c.crowded() {
+		s.admission.Throttle(0)
+	}
 	cost, failures := a.cost(), s.failures.Load()
-	until := a.deadline.Add(-a.deadline.Sub(began) / 2)
-	ticket, err := s.admission.Acquire(ctx, cost, cost, until)
+	if ticket, ok := s.admission.TryAcquire(cost); ok {
+		return ticket, false, nil
+	}
+	ticket, err = s.admission.Acquire(ctx, cost, cost, a.deadline)
 	switch {
 	case s.failures.Load() > failures:
-		ticket.Cancel()
-		return load.Ticket{}, wire.Unreachable(s.addr, "earlier operations have failed", false)
-	case errors.Is(err, load.ErrOverloaded), err == nil && time.Now().After(until): // a busy program resumes late
-		ticket.Cancel()
-		return load.Ticket{}, wire.ErrOverloaded
+		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
+	case errors.Is(err, load.ErrOverloaded), err == nil && time.Now().After(latest):
+		err = wire.ErrOverloaded
 	case err != nil:
-		return load.Ticket{}, fmt.Errorf("%w: %w", wire.ErrNotSent, err)
+		err = fmt.Errorf("%w: %w", wire.ErrNotSent, err)
 	}
-	return ticket, nil
+	if err != nil {
+		ticket.Cancel()
+	}
+	return ticket, true, err
 }
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server. A shorter

@@ -12,7 +12,10 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/chordkv/chord/internal/base/inflight"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/contract/retry"
+	"github.com/chordkv/chord/internal/live"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -36,6 +39,8 @@ type Client struct {
 	laterRanges *semaphore.Weighted // see maxLaterRanges
 
 	refresher refresher
+	lateness  lateness.Signal
+	timers    *live.Runtime // of lateness
 
 	hello    atomic.Pointer[node.Hello] // nil until a server has answered
 	watches  atomic.Int64               // number of open watches
@@ -55,12 +60,16 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	servers, err := newServerPool(cfg)
+	timers := live.New()
+	late := load.WatchLateness(timers, func(time.Duration) {}) // no server waits for a client
+	servers, err := newServerPool(cfg, late)
 	if err != nil {
+		timers.Close()
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	c := &Client{
 		cfg: cfg, servers: servers, table: newArcTable(cfg.MaxArcs), budget: newRetryBudget(cfg, time.Now()),
+		timers: timers, lateness: late,
 		scanReads: semaphore.NewWeighted(maxScanReads), laterRanges: semaphore.NewWeighted(maxLaterRanges),
 	}
 	c.refresher.wake, c.refresher.next = make(chan struct{}, 1), make(chan struct{})
@@ -76,6 +85,7 @@ func (c *Client) Close() error {
 		c.mu.Unlock()
 		c.closeErr = c.servers.close()
 		c.tasks.Wait()
+		c.timers.Close()
 	})
 	return c.closeErr
 }

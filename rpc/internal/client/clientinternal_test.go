@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -197,7 +198,7 @@ func TestBackoff(t *testing.T) {
 func TestServerPoolForgetsOnlyWhatIsNotInUse(t *testing.T) {
 	cfg := DefaultClientConfig("configured:1")
 	cfg.MaxServers = 2
-	p, err := newServerPool(cfg)
+	p, err := newServerPool(cfg, lateness.Unmeasured{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +228,7 @@ func TestServerPoolForgetsOnlyWhatIsNotInUse(t *testing.T) {
 }
 
 func TestServerPoolPick(t *testing.T) {
-	p, err := newServerPool(DefaultClientConfig("c1:1", "c2:1"))
+	p, err := newServerPool(DefaultClientConfig("c1:1", "c2:1"), lateness.Unmeasured{})
 	if err != nil {
 		t.Fatal(err)
 	}

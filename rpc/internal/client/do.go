@@ -93,12 +93,14 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		if a.report.Attempts > 0 {
 			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
 		}
-		s, entry := a.target()
-		result, err := a.attemptInTurn(ctx, s, entry, now)
+		s, entry, result, err := a.attemptInTurn(ctx, now)
 		if err == nil {
 			return result, nil
 		}
 		a.report.attempt(s.addr)
+		if err == wire.ErrOverloaded && a.report.Attempts == 1 { // from awaitTurn; a crowd's refusals must be cheap
+			return node.Result{}, a.failed(err, true)
+		}
 		outcome, remedy := diagnose(a.op.Kind, err)
 		final := a.fail(err, outcome)
 		if remedy == tryWithQuorum && entry != nil { // the other servers may have elected another owner

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/contract/progress"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/rpc/internal/frames"
@@ -89,4 +90,28 @@ func TestOverdueCallsAreBounded(t *testing.T) {
 			t.Errorf("%d calls are pending, want %d", got, want)
 		}
 	})
+}
+
+// lateBy is a lateness.Signal with a constant grace.
+type lateBy struct {
+	lateness.Unmeasured
+	grace time.Duration
+}
+
+func (l lateBy) Grace(string) time.Duration { return l.grace }
+
+// A program that runs late may not have read a reply that has arrived in time.
+func TestLatenessExtendsAttempts(t *testing.T) {
+	const timeout, latest = time.Second, 5 * time.Second
+	for grace, want := range map[time.Duration]time.Duration{0: timeout, time.Second: timeout + time.Second, time.Minute: latest} {
+		raced.Bubble(t, func(t *testing.T) {
+			g, began := newBatching(), time.Now()
+			defer g.Close()
+			g.liveness.lateness = lateBy{grace: grace}
+			_, err := g.CallUntil(t.Context(), began.Add(timeout), began.Add(latest), new(wire.OpCall), 1)
+			if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || (took-want).Abs() > expiryInterval {
+				t.Errorf("with a grace of %v: got %v after %v, want a timeout after %v", grace, err, took, want)
+			}
+		})
+	}
 }

@@ -14,7 +14,7 @@ const expiryInterval = 50 * time.Millisecond
 // expireCalls fails the calls whose deadline has passed. It schedules itself again while any pending call has a
 // deadline.
 func (b *batcher[C, R]) expireCalls() {
-	now := time.Now()
+	now, grace := time.Now(), b.liveness.lateness.Grace(b.addr)
 	var late []*waiter[C, R]
 	b.mu.Lock()
 	if b.closed { // Close fails the calls
@@ -28,7 +28,7 @@ func (b *batcher[C, R]) expireCalls() {
 		if w.state == abandoned || !w.expires() {
 			return false
 		}
-		ended := w.context().Err() != nil || (!w.until.IsZero() && !now.Before(w.until))
+		ended := w.context().Err() != nil || w.timedOut(now, grace)
 		if ended {
 			ended = !b.extend(w.context(), w, now)
 		}
@@ -63,6 +63,15 @@ func (b *batcher[C, R]) expireCalls() {
 	for _, w := range late {
 		w.wake()
 	}
+}
+
+// timedOut reports whether the call's own deadline has passed. While this process runs late, the reply may be waiting in
+// the socket, so a call that may wait until latest gets the grace of the failure detectors.
+func (w *waiter[C, R]) timedOut(now time.Time, grace time.Duration) bool {
+	if w.until.IsZero() || now.Before(w.until) {
+		return false
+	}
+	return !now.Before(w.until.Add(grace)) || !now.Before(w.latest)
 }
 
 // expires reports whether expireCalls must watch the call.

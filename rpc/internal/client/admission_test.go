@@ -1,0 +1,44 @@
+package client
+
+import (
+	"errors"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
+	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+type runsLate struct{ lateness.Unmeasured }
+
+func (runsLate) Grace(string) time.Duration { return time.Second }
+
+// A server that has nothing in flight normally gets a whole DoAll at once.
+func TestOnlyALateAndCrowdedProgramHoldsBackAttempts(t *testing.T) {
+	crowd := int64(attemptsPerProcessor*runtime.GOMAXPROCS(0) + 1)
+	for name, test := range map[string]struct {
+		signal  lateness.Signal
+		others  int64
+		refused bool
+	}{
+		"punctual crowd": {lateness.Unmeasured{}, crowd, false},
+		"late":           {runsLate{}, 0, false},
+		"late crowd":     {runsLate{}, crowd, true},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			attemptsInFlight.Add(test.others)
+			defer attemptsInFlight.Add(-test.others)
+			a := attempts{c: &Client{lateness: test.signal}, deadline: time.Now().Add(time.Second)}
+			s, latest := &server{admission: newAdmission()}, time.Now().Add(time.Second/2)
+			var err error
+			for i := 0; i < maxInFlight && err == nil; i++ {
+				_, _, err = a.awaitTurn(t.Context(), s, latest)
+			}
+			if errors.Is(err, wire.ErrOverloaded) != test.refused {
+				t.Errorf("%s: got %v", name, err)
+			}
+		})
+	}
+}
