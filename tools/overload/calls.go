@@ -20,6 +20,22 @@ const (
 	maxCallBytes = 256 << 20
 )
 
+// Dozens of clients send such small batches that 30,000 calls make this process the bottleneck: it then takes the servers'
+// CPU time, while they have room for more work. A crowd of more than manyClients therefore has fewer calls in flight.
+const (
+	manyClients    = 12
+	maxCallsOfMany = 10_000
+)
+
+// callsPerClient returns how many calls each of so many clients may have in flight.
+func callsPerClient(clients, valueBytes int) int {
+	calls := maxCalls
+	if clients > manyClients {
+		calls = maxCallsOfMany
+	}
+	return max(1, min(calls, maxCallBytes/valueBytes)/clients)
+}
+
 // A call is one request of the Go client or of a plain gRPC client.
 type call[C io.Closer] func(ctx context.Context, c C, key string, value []byte) error
 
@@ -31,10 +47,7 @@ var goCases = map[string]call[*chord.Client]{
 	"set": func(ctx context.Context, c *chord.Client, key string, value []byte) error {
 		return c.Put(ctx, key, value)
 	},
-	"delete": func(ctx context.Context, c *chord.Client, key string, value []byte) error {
-		if err := c.Put(ctx, key, value); err != nil {
-			return err
-		}
+	"delete": func(ctx context.Context, c *chord.Client, key string, _ []byte) error {
 		return c.Delete(ctx, key)
 	},
 	"incr": func(ctx context.Context, c *chord.Client, key string, _ []byte) error {
@@ -56,10 +69,7 @@ var grpcCases = map[string]call[*grpc.ClientConn]{
 		return err
 	},
 	"set": grpcPut,
-	"delete": func(ctx context.Context, c *grpc.ClientConn, key string, value []byte) error {
-		if err := grpcPut(ctx, c, key, value); err != nil {
-			return err
-		}
+	"delete": func(ctx context.Context, c *grpc.ClientConn, key string, _ []byte) error {
 		_, err := chordv1.NewKVServiceClient(c).Delete(ctx, &chordv1.DeleteRequest{Key: []byte(key)})
 		return err
 	},
@@ -79,15 +89,21 @@ func dialGRPC(addr string) (*grpc.ClientConn, error) {
 func callWorkload[C io.Closer](dial func(string) (C, error), cases map[string]call[C], d draw, data dataset) workload {
 	w := workload{timeout: 5 * time.Second}
 	if d.command == "get" || d.command == "touch" {
-		w.setup = callDriver(dial, cases["set"], data)
+		w.setup = callDriver(dial, data, cases["set"])
 	} else {
 		data.keys *= unloadedSpread
 	}
-	w.request = callDriver(dial, cases[d.command], data)
+	steps := []call[C]{cases[d.command]}
+	if d.command == "delete" {
+		steps = []call[C]{cases["set"], cases["delete"]}
+	}
+	w.request = callDriver(dial, data, steps...)
 	return w
 }
 
-func callDriver[C io.Closer](dial func(string) (C, error), do call[C], data dataset) driver {
+// callDriver makes each worker apply the steps to one key after another. Each step counts as a request, because it queues
+// separately: a server that is busy with first steps is not idle.
+func callDriver[C io.Closer](dial func(string) (C, error), data dataset, steps ...call[C]) driver {
 	value := []byte(data.value)
 	return func(ctx context.Context, c *client, addr string) error {
 		conn, err := dial(addr)
@@ -101,12 +117,16 @@ func callDriver[C io.Closer](dial func(string) (C, error), do call[C], data data
 		requests := make(chan struct{})
 		defer close(requests)
 		work := func() {
-			for more := true; more; _, more = <-requests {
-				key := data.prefix + strconv.Itoa(int(c.crowd.serial.Add(1))%data.keys)
-				c.finish(outcomeOf(do(ctx, conn, key, value)), 1)
+			var key string
+			for step, more := 0, true; more; _, more = <-requests {
+				if step == 0 {
+					key = data.prefix + strconv.Itoa(int(c.crowd.serial.Add(1))%data.keys)
+				}
+				c.finish(outcomeOf(steps[step](ctx, conn, key, value)), 1)
+				step = (step + 1) % len(steps)
 			}
 		}
-		spare := max(1, min(maxCalls, maxCallBytes/len(value))/len(c.crowd.clients))
+		spare := callsPerClient(len(c.crowd.clients), len(value))
 		for {
 			if n := c.take(ctx, 1); n == 0 {
 				return ctx.Err()

@@ -24,8 +24,8 @@ var lightData = newDataset("light", 1)
 var lightDrivers = map[string]driver{
 	"redis":     redisStream(split("set KEY 1; get KEY", map[string]string{"KEY": lightData.prefix + keyNumber}), lightData.keys).driver(),
 	"memcached": memcachedDriver(memcachedSet+";get KEY", lightData),
-	"go":        callDriver(dialGo, setAndGet(goCases), lightData),
-	"grpc":      callDriver(dialGRPC, setAndGet(grpcCases), lightData),
+	"go":        callDriver(dialGo, lightData, setAndGet(goCases)),
+	"grpc":      callDriver(dialGRPC, lightData, setAndGet(grpcCases)),
 }
 
 func setAndGet[C io.Closer](cases map[string]call[C]) call[C] {

@@ -37,7 +37,7 @@ func TestRepliesAreClassified(t *testing.T) {
 
 func TestEachFloorCanBeMissed(t *testing.T) {
 	d := draw{command: "get @str", wrap: "none", shape: "sustained", factor: 3, fault: "none"}
-	good := result{peak: 100, throughput: 50, recovery: maxRecovery, memoryMiB: 256}
+	good := result{peak: 100, offered: 300, throughput: 50, recovery: maxRecovery, memoryMiB: 256}
 	good.heavy.counts[overloaded] = 1
 	if err := good.judge(d, 256); err != nil {
 		t.Fatal(err)

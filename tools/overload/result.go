@@ -9,6 +9,7 @@ import (
 // A result is the measurements of one draw.
 type result struct {
 	peak, throughput     float64       // successful requests per second
+	offered              float64       // requests per second, in the shape sustained
 	recovery             time.Duration // 0 without a burst
 	takeovers, memoryMiB int
 	heavy, light         tally
@@ -26,7 +27,7 @@ func (r result) judge(d draw, memoryMiB int) error {
 		floor = 0.5
 	}
 	if d.shape == "sustained" {
-		floor *= min(d.factor, 1)
+		floor *= min(r.offered/r.peak, 1)
 	}
 	unexpected := r.heavy.errors() - r.heavy.counts[overloaded]
 	return errors.Join(

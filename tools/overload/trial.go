@@ -46,6 +46,9 @@ func runTrial(ctx context.Context, o *options, d draw, name string) (res result,
 			err := probe.must(ctx, 50) // spread over the key ranges
 			return require(err == nil, "no service after the load: %v", err)
 		})
+		if d.fault == "none" && d.shape != "burst" && loadErr == nil && serviceErr == nil {
+			loadErr = res.measurePeakAgain(ctx, w, pipelineBytes/d.size)
+		}
 		after, err := r.takeovers(ctx)
 		if err == nil {
 			res.takeovers = after - before
@@ -96,6 +99,18 @@ func measurePeak(ctx context.Context, w workload, maxDepth int) (peak float64, t
 	return peak, t, require(peak > 0, "no request has succeeded")
 }
 
+// measurePeakAgain averages the peak from before the load with one from after it. An empty store has nothing to compact,
+// so for large values the first peak is far above the rate that the ring can sustain at any load.
+func (res *result) measurePeakAgain(ctx context.Context, w workload, maxDepth int) error {
+	peak, outcomes, err := measurePeak(ctx, w, maxDepth)
+	if err != nil {
+		return fmt.Errorf("measure the peak after the load: %w", err)
+	}
+	res.heavy.merge(outcomes)
+	res.peak = (res.peak + peak) / 2
+	return nil
+}
+
 // applyLoad runs the heavy clients, the light clients and the fault.
 func (res *result) applyLoad(ctx context.Context, r *ring, w workload, d draw, duration time.Duration) error {
 	addrs := w.addrs
@@ -116,6 +131,7 @@ func (res *result) applyLoad(ctx context.Context, r *ring, w workload, d draw, d
 		sleep(ctx, duration/3)
 		fault <- r.inject(ctx, d.fault)
 	}()
+	res.offered = res.peak * d.factor
 	res.throughput = throughput(ctx, heavy, d, res.peak, duration)
 	if d.shape == "burst" {
 		res.recovery = recovery(ctx, heavy, res.peak/3, d.depth)
