@@ -34,6 +34,8 @@ type Admission struct {
 	// and the lane would only favor those that were lucky.
 	expressBonus Cost
 
+	failing sync.Mutex // see Pipeline.AwaitFailing
+
 	open   int      // tickets of the main lane, even if their leases have ended
 	period int64    // the time in leases
 	usage  [2]usage // of the tickets from the current and the previous period, indexed by its parity
@@ -56,6 +58,7 @@ type Client struct {
 	waiting int           // requests in the queue
 	tickets int           // in both lanes
 	active  time.Duration // when its last request ended
+	backlog bool          // its last ticket was too small, so a pause only shows that the server runs late
 	served  int64         // see queue
 }
 
@@ -126,10 +129,10 @@ func (a *Admission) hasRoom() bool {
 	return u.main < a.limiter.limit || u.tickets < minTickets
 }
 
-// share returns how much room one request gets if room is short. Each client then has a turn within about twice the
-// target latency.
+// share returns how much room one request gets if room is short. Each client then has a turn within about four times the
+// target latency. Smaller shares would spend the server's time on the overhead of runs.
 func (a *Admission) share() Cost {
-	return 2 * a.limiter.limit / Cost(max(len(a.queue.waiters)+a.used().tickets, 4))
+	return 4 * a.limiter.limit / Cost(max(len(a.queue.waiters)+a.used().tickets, 8))
 }
 
 // expressRoom returns how much more work the client may start in the express lane.
@@ -156,7 +159,7 @@ func (c *Client) tryAcquire(least, most Cost, now time.Duration) (t Ticket, ok b
 		return c.grant(max(least, min(most, a.share())), now), true
 	}
 	a.limiter.round.full = true
-	if c.waiting+c.tickets == 0 && now-c.active >= thinkTime {
+	if c.waiting+c.tickets == 0 && !c.backlog && now-c.active >= thinkTime {
 		c.express = max(c.express, lightWork)
 	}
 	if room := c.expressRoom(); least <= room && c.waiting == 0 {
@@ -171,6 +174,7 @@ func (c *Client) tryAcquire(least, most Cost, now time.Duration) (t Ticket, ok b
 func (c *Client) grant(room Cost, now time.Duration) Ticket {
 	t := Ticket{client: c, began: now}
 	t.resize(room, 1)
+	c.backlog = false
 	return t
 }
 
@@ -213,7 +217,7 @@ func (t *Ticket) extend(least, most Cost) (ok bool) {
 		free = a.limiter.limit - used.main
 	}
 	if free < least {
-		a.limiter.round.full = true
+		a.limiter.round.full, t.client.backlog = true, true
 		return false
 	}
 	t.resize(t.room+min(most, free), 0)

@@ -290,3 +290,23 @@ func TestThrottleOverridesTheFloor(t *testing.T) {
 		}
 	})
 }
+
+// A server that runs late returns late to a pipeline, which must not look like a pause of its client.
+func TestLatePipelineIsNotLight(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		p := Pipeline{Client: a.NewClient(redisTolerance)}
+		p.Admit(Write, true)
+		fill(&a)
+		if verdict := p.Admit(Write, true); verdict != Postpone {
+			t.Fatalf("got the verdict %d", verdict)
+		}
+		time.Sleep(redisTolerance)
+		p.End()
+		fill(&a)
+		time.Sleep(2 * thinkTime)
+		if _, ok := p.Client.TryAcquire(Write); ok {
+			t.Error("the pipeline has passed the queue")
+		}
+	})
+}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"runtime"
 	"sync/atomic"
 	"time"
 )
@@ -91,6 +92,16 @@ func (p *Pipeline) Wait(until time.Time) {
 	var err error
 	p.ticket, err = p.Client.Acquire(context.Background(), p.postponed, p.expected, until)
 	p.postponed, p.refused = 0, err != nil
+}
+
+// AwaitFailing precedes a run that is Exempt. Such a run needs no room, but it fails up to a thousand commands, which
+// takes milliseconds. If hundreds of those runs were runnable together, admitted work would time out behind them and
+// cause more of them. They therefore start one at a time, each after the goroutines that are already runnable.
+func (p *Pipeline) AwaitFailing() {
+	a := p.Client.admission
+	a.failing.Lock()
+	defer a.failing.Unlock()
+	runtime.Gosched()
 }
 
 // Refuse replaces Wait, and makes Admit refuse the postponed command.

@@ -242,6 +242,9 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			c.admission.Exempt = !renew
+			if c.admission.Exempt {
+				c.admission.AwaitFailing()
+			}
 			c.beginRun()
 		}
 		in := c.waiting()
