@@ -15,14 +15,15 @@ import (
 
 // attemptTimeout returns the timeout for the next attempt at another server. It is half of the client's remaining time,
 // which leaves time for more attempts, but at least MinTimeout. It never exceeds the time that a healthy owner needs
-// when it has to wait for an unresponsive replica.
+// when it has to wait for an unresponsive replica. A server that runs late waits longer, because a retry would only add
+// to its load.
 func (s *Server) attemptTimeout(ctx context.Context) time.Duration {
 	most := s.Config.ReplicaTimeout + s.Config.RingTimeout
 	end, ok := ctx.Deadline()
 	if !ok {
 		return most
 	}
-	return min(most, max(end.Sub(s.Runtime.Now())/2, s.Config.MinTimeout))
+	return min(most, max(end.Sub(s.Runtime.Now())/2, s.Config.MinTimeout)+s.Lateness.Grace(""))
 }
 
 // probe checks in the background whether a server that has missed an attempt is alive. If the server misses the first
