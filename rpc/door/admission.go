@@ -3,6 +3,7 @@ package door
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
@@ -25,11 +26,25 @@ func (i serverInternals) ShareAdmission(a *load.Admission) { i.s.admission = a }
 
 // noteOutage keeps a run from lowering the limit, if err shows that it waits for a failover.
 func noteOutage(ctx context.Context, err error) {
-	outage := errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrKeysClosed) ||
-		errors.Is(err, node.ErrNotSent) || errors.Is(err, node.ErrNotOwner)
-	if c, ok := ctx.Value(connKey{}).(*conn); ok && outage {
+	if c, ok := ctx.Value(connKey{}).(*conn); ok && isOutage(err) {
 		c.admission.NoteOutage()
 	}
+}
+
+func isOutage(err error) bool {
+	return errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrKeysClosed) ||
+		errors.Is(err, node.ErrNotSent) || errors.Is(err, node.ErrNotOwner)
+}
+
+// blameOverload makes the error of an operation name overload, if the operation has timed out without any effect while
+// other clients were waiting for admission. The reply would otherwise blame the ring.
+func blameOverload(ctx context.Context, err error) error {
+	c, ok := ctx.Value(connKey{}).(*conn)
+	timedOut := errors.Is(err, context.DeadlineExceeded) && FailureOf(err) == Unavailable && !isOutage(err)
+	if !ok || !timedOut || c.server.admission.Stats().Waiting == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %w", load.ErrOverloaded, err)
 }
 
 // awaitTurn waits until the next command is admitted or refused, and sets the deadline of its run.

@@ -122,6 +122,27 @@ func TestWaitCountsTowardTimeout(t *testing.T) {
 	})
 }
 
+// The commands behind one that has timed out are not applied. Their error names overload only if there is one.
+func TestTimeoutUnderOverloadNamesIt(t *testing.T) {
+	for _, overloaded := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			p := doortest.New(t)
+			hangs := &doortest.Limited{Core: p.Core, PerOp: time.Hour}
+			server, admission := admittingServer(t, newDoor(t, p, Config{Keys: door.NewLocalKeys(p, hangs)}))
+			replies := make(chan string)
+			go func() { replies <- pipeThrough(server, "set k v\r\nselect 1\r\nset other v\r\n") }()
+			time.Sleep(defaultRespTimeout - time.Second)
+			if overloaded {
+				defer doortest.Occupy(admission)()
+			}
+			got := <-replies
+			if !strings.HasPrefix(got, "-UNKNOWN") || strings.Contains(got, string(errOverloaded)) != overloaded {
+				t.Errorf("overloaded is %t, but got %q", overloaded, got)
+			}
+		})
+	}
+}
+
 func TestBlockedClientsHoldNoRoom(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		server, _ := admittingServer(t, start(t))
