@@ -30,7 +30,8 @@ type client struct {
 
 	mu               sync.Mutex
 	unsent, inFlight int
-	refill           int // how many requests to offer whenever the client becomes idle
+	refill           int  // how many requests to offer whenever the client becomes idle
+	pipelined        bool // requests wait in one socket, in order
 	tally            tally
 }
 
@@ -82,8 +83,18 @@ func (cr *crowd) offer(n int) {
 	cr.turn++
 	c.mu.Lock()
 	c.unsent += n
+	due := c.due()
 	c.mu.Unlock()
-	notify(c.work)
+	if due {
+		notify(c.work)
+	}
+}
+
+// due reports whether the client should send now. Behind a long backlog in its socket, it gathers requests. The server
+// sees no difference, and a system call for each request would take a quarter of the CPU time. The caller holds mu.
+func (c *client) due() bool {
+	const longBacklog = 64
+	return c.unsent > 0 && (!c.pipelined || c.inFlight < longBacklog || c.unsent >= c.inFlight/2)
 }
 
 // pace offers requests at a rate per second, whether or not the servers keep up.
@@ -170,6 +181,8 @@ func (c *client) finish(o outcome, n int) {
 	c.tally.add(o, n)
 	c.inFlight -= n
 	switch {
+	case c.pipelined && c.due():
+		notify(c.work)
 	case c.unsent+c.inFlight > 0:
 	case c.refill > 0:
 		c.unsent = c.refill

@@ -29,6 +29,9 @@ func (s stream) driver() driver {
 		}
 		// Without a limit, a thousand blocked connections would exhaust the kernel's memory for TCP, which the servers need.
 		_ = conn.(*net.TCPConn).SetWriteBuffer(128 << 10) // fails only on a closed connection
+		c.mu.Lock()
+		c.pipelined = true
+		c.mu.Unlock()
 		var writer sync.WaitGroup
 		defer writer.Wait()
 		ctx, cancel := context.WithCancel(ctx)
