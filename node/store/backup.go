@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,7 +70,8 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 func (p *Pebble) copyTo(dir string) error {
 	p.fence.turn.Lock()
 	defer p.fence.turn.Unlock()
-	return p.db.Checkpoint(dir, pebble.WithFlushedWAL())
+	err := p.db.Checkpoint(dir, pebble.WithFlushedWAL())
+	return cmp.Or(p.usable(), err)
 }
 
 // copyVerified is like copyTo, and gives the copy a sync mark. It fails if the copy lacks synced data, which happens if

@@ -106,6 +106,7 @@
 //   - pebble_readahead.go: concurrent reads of uncached keys.
 //   - pebble_scrub.go, pebble_lost.go, damagefs.go, badsector.go, pebble_mismatch.go: finding and recording corruption.
 //   - pebble_deleted.go, pebble_failures.go: noticing deleted files and recurring errors.
+//   - haltfs.go: stopping without a panic when a log or the manifest cannot be written.
 //   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.
 //   - space.go, spacefs.go, pebble_reclaim.go: full disks.
 //   - disksize.go: small disks.

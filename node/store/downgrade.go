@@ -89,13 +89,17 @@ func checkOwner(info fs.FileInfo) error {
 
 // convert prepares the store of a directory for the previous format.
 func convert(ctx context.Context, dir string, id *identity, read *atomic.Int64) (err error) {
-	p := &Pebble{opts: DefaultPebbleOptions(), dir: dir}
-	o := p.pebbleOptions()
-	o.FS, o.ErrorIfNotExists = vfs.Default, true
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	p, o := newOfflineWriter(vfs.Default, dir, stop)
+	o.ErrorIfNotExists = true
 	if p.db, err = openVerified(dir, o); err != nil {
-		return storeError("open "+dir, err)
+		return storeError("open "+dir, cmp.Or(p.fatalError(), err))
 	}
-	defer func() { err = errors.Join(err, p.db.Close()) }()
+	defer func() {
+		err = errors.Join(err, p.db.Close())
+		err = cmp.Or(p.usable(), err)
+	}()
 	if err := p.convertRecords(ctx, id, read); err != nil {
 		return err
 	}

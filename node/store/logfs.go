@@ -55,7 +55,7 @@ func (f *logFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCat
 	f.created.Delete(oldname)
 	if !f.retiring {
 		file, err := f.FS.ReuseForWrite(oldname, newname, category)
-		if errors.Is(err, fs.ErrNotExist) { // another program has deleted the obsolete log, and Pebble would panic
+		if errors.Is(err, fs.ErrNotExist) { // another program has deleted the obsolete log, which is no reason to stop
 			return f.Create(newname, category)
 		}
 		return f.padded(newname, file, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -47,7 +48,8 @@ type PebbleOptions struct {
 	Log zerolog.Logger
 	// Fatal is called when the store cannot continue, for example after a sync of the write-ahead log has failed. A failed
 	// sync cannot be retried, because the operating system may have discarded the data. The server should exit and reopen
-	// the store. If Fatal returns, all later calls to the store fail. If Fatal is nil, the store panics.
+	// the store. If Fatal returns, all later calls to the store fail, except Close. Fatal must not wait for Close. If Fatal
+	// is nil, the store panics.
 	Fatal func(err error)
 	// BeforeReceipts is called before every write that includes a record with kv.Receipts or a kv.Stream. If it returns
 	// an error, the write fails. For the store of a data directory, set it to [Dir.AllowReceipts]. It may be nil.
@@ -131,7 +133,7 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 && !p.space.low() }
 	o := &pebble.Options{
-		FS:                          newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, p.sublevels),
+		FS:                          newHaltFS(newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, p.sublevels), p),
 		CacheSize:                   p.opts.blockCacheBytes() + usualMemTables*p.opts.MemTableBytes, // Pebble subtracts its memtables
 		MemTableSize:                uint64(p.opts.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
@@ -186,7 +188,7 @@ func (l *logger) Infof(format string, args ...any) { l.log.Debug().Msgf(format, 
 
 func (l *logger) Errorf(format string, args ...any) { l.log.Error().Msgf(format, args...) }
 
-// Fatalf must not return, because Pebble assumes that it does not.
+// Fatalf must not return, because Pebble assumes that it does not. A failing disk does not lead here; see haltFS.
 func (l *logger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	l.fail(err)
@@ -198,7 +200,7 @@ func (p *Pebble) listener() *pebble.EventListener {
 	log := p.opts.Log
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
-			if errors.Is(err, pebble.ErrCancelledCompaction) {
+			if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, errHalted) {
 				return
 			}
 			if isCorrupt(err) && pebble.ExtractDataCorruptionInfo(err) == nil {
@@ -210,6 +212,9 @@ func (p *Pebble) listener() *pebble.EventListener {
 			pauseTableStats()
 		},
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
+			if p.usable() != nil { // the manifest on the disk is still the old one
+				return
+			}
 			if info.Err == nil {
 				p.manifest.Store(&info.Path)
 			}
@@ -217,7 +222,14 @@ func (p *Pebble) listener() *pebble.EventListener {
 				p.marks.manifestCreated(info)
 			}
 		},
-		FlushEnd: func(pebble.FlushInfo) { wake(p.fence.flushed) },
+		FlushEnd: func(info pebble.FlushInfo) {
+			// Pebble retries a failed flush forever, which would hang a start or an offline tool without a message.
+			_, diskFailed := errors.AsType[syscall.Errno](info.Err)
+			if diskFailed && (p.space == nil || p.space.opening.Load()) {
+				p.fail(info.Err)
+			}
+			wake(p.fence.flushed)
+		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			if (isCorrupt(info.Err) || isFailure(info.Err)) && p.compactions != nil { // offline tools use Pebble's scheduler
 				p.compactions.backOff()

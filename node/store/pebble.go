@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,8 @@ type Pebble struct {
 	stripes [stripeCount]stripe
 	fence   fence
 	unsynced
-	broken atomic.Pointer[error] // the fatal error, once one has occurred
+	broken  atomic.Pointer[error] // the fatal error, once one has occurred
+	running atomic.Bool           // false while the store opens or closes, when the caller gets that error instead of Fatal
 
 	tree     treeState
 	lost     lost
@@ -132,6 +134,7 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	}
 	if err := p.open(); err != nil {
 		p.marks.close()
+		err = cmp.Or(p.fatalError(), err) // other errors are its consequences
 		return nil, storeError(fmt.Sprintf("open %s", dir), errors.Join(err, p.cache.close()))
 	}
 	return p, nil
@@ -156,6 +159,10 @@ func (p *Pebble) open() error {
 		}
 	}
 	p.loadVersions()
+	p.running.Store(true)
+	if err := p.fatalError(); err != nil {
+		return errors.Join(err, db.Close())
+	}
 	p.churn.replaced.Store(p.db.Metrics().Total().TablesSize) // the previous run may have deleted everything
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
@@ -191,21 +198,24 @@ func (p *Pebble) openDB() (*pebble.DB, error) {
 	if _, err := files.verify(); err != nil {
 		return nil, err
 	}
+	options := func() *pebble.Options {
+		o := p.pebbleOptions()
+		p.compactions = new(compactions)
+		o.Experimental.CompactionScheduler = p.compactions
+		return o
+	}
 	if files.found.Exists {
 		p.marks.mark = files.mark // it applies until the old logs have been flushed
 	} else {
-		db, err := pebble.Open(p.dir, p.pebbleOptions())
+		db, err := pebble.Open(p.dir, options())
 		if err != nil {
 			return nil, err
 		}
-		if err := db.Close(); err != nil {
+		if err := cmp.Or(db.Close(), p.fatalError()); err != nil {
 			return nil, err
 		}
 	}
-	o := p.pebbleOptions()
-	p.compactions = new(compactions)
-	o.Experimental.CompactionScheduler = p.compactions
-	return files.open(o)
+	return files.open(options())
 }
 
 // syncEvery syncs the log at the end of every interval in which there was a commit.
@@ -226,7 +236,7 @@ func (p *Pebble) syncEvery(ctx context.Context, interval time.Duration) {
 }
 
 // syncLog waits until all earlier commits are synced. Calls that arrive during a sync share the next one. A failed sync
-// is fatal, unless the store is closing.
+// is fatal.
 func (p *Pebble) syncLog() error { return p.syncBatch(nil) }
 
 // syncBatch waits for the sync that a batch has started, and releases the batch. If b is nil, it uses an empty batch.
@@ -237,7 +247,6 @@ func (p *Pebble) syncBatch(b *pebble.Batch) (err error) {
 		p.timers.Put(timer)
 	}()
 	if b == nil {
-		// DB.LogData would panic if the sync failed, whereas SyncWait returns the error.
 		b = p.db.NewBatch()
 		if err = b.LogData(nil, nil); err == nil {
 			err = p.db.ApplyNoSyncWait(b, pebble.Sync)
@@ -247,16 +256,15 @@ func (p *Pebble) syncBatch(b *pebble.Batch) (err error) {
 		err = b.SyncWait()
 	}
 	if err != nil {
-		return p.syncFailed(err)
+		p.fail(err)
+		return err
 	}
-	return b.Close()
+	return cmp.Or(b.Close(), p.usable())
 }
 
-func (p *Pebble) syncFailed(err error) error {
-	if !p.space.closing.Load() {
-		p.fail(err)
-	}
-	return err
+// commitSynced commits a batch, and waits until it is durable.
+func (p *Pebble) commitSynced(b *pebble.Batch) error {
+	return cmp.Or(b.Commit(pebble.Sync), p.usable())
 }
 
 // watchDisk starts a timer that reports a slow disk. The caller must stop the timer when its wait for the disk
@@ -273,9 +281,10 @@ func (p *Pebble) watchDisk() *time.Timer {
 	})
 }
 
-// fail permanently marks the store as broken, and reports the first such error to PebbleOptions.Fatal.
+// fail permanently marks the store as broken, which ends all changes of its files; see haltFS. A running store reports
+// the first such error to PebbleOptions.Fatal.
 func (p *Pebble) fail(err error) {
-	if !p.broken.CompareAndSwap(nil, &err) {
+	if !p.broken.CompareAndSwap(nil, &err) || !p.running.Load() {
 		return
 	}
 	p.opts.Log.WithLevel(zerolog.FatalLevel).Err(err).Str("dir", p.dir).Msg("fatal storage error")
@@ -285,10 +294,18 @@ func (p *Pebble) fail(err error) {
 	p.opts.Fatal(err)
 }
 
+// fatalError returns the error that has broken the store, or nil.
+func (p *Pebble) fatalError() error {
+	if err := p.broken.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // usable returns an error if the store is broken.
 func (p *Pebble) usable() error {
-	if err := p.broken.Load(); err != nil {
-		return fmt.Errorf("%w: fatal error: %w", kv.ErrStore, *err)
+	if err := p.fatalError(); err != nil {
+		return fmt.Errorf("%w: fatal error: %w", kv.ErrStore, err)
 	}
 	return nil
 }
@@ -354,6 +371,8 @@ func (p *Pebble) Close() error {
 		return nil
 	}
 	p.closed = true
+	reported := p.fatalError() != nil
+	p.running.Store(false)
 	p.stop()
 	p.helpers.Wait()
 	var err error
@@ -364,7 +383,11 @@ func (p *Pebble) Close() error {
 	p.space.close()
 	p.flushForClose()
 	defer p.marks.close()
-	if err = errors.Join(err, p.cache.close(), p.db.Close()); err != nil {
+	err = errors.Join(err, p.cache.close(), p.db.Close())
+	if !reported {
+		err = cmp.Or(p.fatalError(), err)
+	}
+	if err != nil {
 		return storeError("close "+p.dir, err)
 	}
 	return nil

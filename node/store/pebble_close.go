@@ -21,7 +21,7 @@ func (p *Pebble) flushForClose() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeFlushTimeout)
 	defer cancel()
-	// A flush closes the log and creates another, and Pebble panics if either fails.
+	// A flush closes the log and creates another, and a failure of either would be fatal.
 	err := p.probeDirectory()
 	if err == nil {
 		err = p.flush(ctx)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Writes and syncs of a deleted file succeed for as long as it is open. A store whose files a cleanup job has deleted
@@ -36,12 +37,12 @@ func (p *Pebble) checkFilesAlways(ctx context.Context) {
 // checkFiles breaks the store if its manifest is gone. If only logs are lost, their writes are still in the
 // memtables, so a flush makes them durable again. The flush also starts a new log.
 func (p *Pebble) checkFiles(ctx context.Context) error {
-	lost := p.wal.lostLogs(p.dir) // first, because Pebble panics if it cannot create a log in a deleted directory
-	if err := p.checkManifestExists(); err != nil {
+	if err := p.checkManifestExists(p.fs); err != nil {
 		p.fail(err)
 		return nil
 	}
 	p.checkTablesExist()
+	lost := p.wal.lostLogs(p.dir)
 	if len(lost) == 0 {
 		return nil
 	}
@@ -72,17 +73,17 @@ func (p *Pebble) findManifest() error {
 }
 
 // checkManifestExists returns an error if the current manifest is certainly gone, alone or with its directory.
-func (p *Pebble) checkManifestExists() error {
+func (p *Pebble) checkManifestExists(disk vfs.FS) error {
 	path := p.manifest.Load()
 	if path == nil {
 		return nil
 	}
-	_, err := p.fs.Stat(*path)
+	_, err := disk.Stat(*path)
 	if !errors.Is(err, fs.ErrNotExist) || path != p.manifest.Load() {
 		return nil
 	}
 	gone := *path
-	if _, err := p.fs.Stat(p.dir); errors.Is(err, fs.ErrNotExist) {
+	if _, err := disk.Stat(p.dir); errors.Is(err, fs.ErrNotExist) {
 		gone = p.dir
 	}
 	return fmt.Errorf("%s was deleted or moved while it was in use", gone)

@@ -158,7 +158,7 @@ func (p *Pebble) invalidateMeta() error {
 		err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
 	}
 	if err == nil {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	return errors.Join(err, b.Close())
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -143,7 +144,7 @@ func (p *Pebble) commitTables(c *change, fenced span, records []*kv.Record) (err
 	} else {
 		err = p.db.Ingest(context.Background(), paths)
 	}
-	if err != nil {
+	if err = cmp.Or(err, p.usable()); err != nil {
 		p.cache.clear()
 		return uncertain(err)
 	}

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -132,7 +130,7 @@ func (p *Pebble) recordLost(s span) error {
 	p.lost.spans.Store(&spans)
 	err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
 	if err == nil && !p.space.full.Load() {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	return errors.Join(err, b.Close())
 }

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Older builds store a hash tree of at most 15 levels, without the counters of the time index:
@@ -71,7 +69,7 @@ func (p *Pebble) writeOldTree() error {
 		writePages(b, generation, stored),
 	)
 	if err == nil {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	return errors.Join(err, b.Close())
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -71,7 +72,7 @@ func (p *Pebble) openPromises() error {
 
 // clearBirth durably resets the birth to 0. Unlike SetBirth, it keeps the promises, for WasAt and Followed.
 func (p *Pebble) clearBirth() error {
-	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
+	if err := cmp.Or(p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync), p.usable()); err != nil {
 		return storeError("reset the election state of a data directory that was copied or restored", err)
 	}
 	p.promises.birth.Store(0)
@@ -161,7 +162,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	err := errors.Join(b.DeleteRange([]byte{metaSpace, promiseSpace}, []byte{metaSpace, syncedSpace + 1}, nil),
 		b.Set(birthKey, binary.BigEndian.AppendUint64(nil, birth), nil))
 	if err == nil {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
 		return storeError("save the replica ID", err)

@@ -212,7 +212,7 @@ func (p *Pebble) syncSeen() error {
 			return p.syncLog()
 		}
 	}
-	return nil
+	return p.usable() // the caller may have seen a failed ingestion
 }
 
 // diskBounds returns the iterator bounds for the records between a start cursor and an inclusive end position. The

@@ -101,7 +101,7 @@ func (p *Pebble) dropCorrupt(diskKey []byte) error {
 		}
 	}
 	if err == nil {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	return errors.Join(err, b.Close())
 }
@@ -163,7 +163,7 @@ func (p *Pebble) replaceLost(left []span) error {
 		err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
 	}
 	if err == nil {
-		err = b.Commit(pebble.Sync)
+		err = p.commitSynced(b)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
 		return storeError("save the list of key ranges that await repair", err)

@@ -63,7 +63,7 @@ func (p *Pebble) flush(ctx context.Context) error {
 	}
 	select {
 	case <-flushed:
-		return nil
+		return p.usable()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -197,7 +198,7 @@ func (p *Pebble) buildIndex() error {
 			failed = b.Set(entry, nil, nil)
 		}
 		if failed == nil && b.Len() >= indexBatchBytes {
-			failed = b.Commit(pebble.NoSync)
+			failed = cmp.Or(b.Commit(pebble.NoSync), p.usable())
 			b.Reset()
 		}
 		return failed == nil

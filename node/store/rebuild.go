@@ -137,12 +137,16 @@ func rebuild(ctx context.Context, disk vfs.FS, from, to string, read *atomic.Int
 	if err := files.checkSpaceForCopy(); err != nil {
 		return 0, err
 	}
-	db, err := pebble.Open(to, files.options())
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	writer, o := newOfflineWriter(disk, to, stop)
+	db, err := pebble.Open(to, o)
 	if err != nil {
-		return 0, err
+		return 0, cmp.Or(writer.fatalError(), err)
 	}
 	r := rescue{files: files, to: db, read: read}
-	if err := errors.Join(r.run(ctx), db.Close()); err != nil {
+	err = errors.Join(r.run(ctx), db.Close())
+	if err = cmp.Or(writer.fatalError(), err); err != nil {
 		return 0, err
 	}
 	// Opening the store builds its hash tree and its time index.
