@@ -59,6 +59,8 @@ type storeState struct {
 	want  map[string]kv.Record // a dropped key has no version
 	// tails is set if the store has no sync mark. It has the offset at which the last syncs of a file begin.
 	tails map[string]int
+	// laterLogs has the unflushed logs other than the oldest.
+	laterLogs map[string]bool
 }
 
 // workload writes, overwrites, deletes and drops keys.
@@ -129,7 +131,7 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 		if tails != nil {
 			delete(files, "synced")
 		}
-		states = append(states, storeState{fmt.Sprintf("%s (large writes: %v)", name, large), files, maps.Clone(w.want), tails})
+		states = append(states, storeState{fmt.Sprintf("%s (large writes: %v)", name, large), files, maps.Clone(w.want), tails, store.LaterLogs(files.disk(t), "records")})
 	}
 	s := openPebble(t, "records", opts)
 	write := func() {
@@ -168,7 +170,7 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 	noError(t, s.Abandon())
 	s = openPebble(t, "records", opts)
 	add("restarted without a mark", "records", map[string]int{})
-	withoutLogs(states[len(states)-1].files) // the new log is empty, and Pebble is about to delete the others
+	withoutOldLogs(states[len(states)-1].files) // Pebble is about to delete them
 	if large {
 		write()
 		opens := make(chan struct{})

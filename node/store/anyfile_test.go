@@ -100,19 +100,24 @@ func (c damageCase) run(t *testing.T) (outcome string, err error) {
 // mark, that part is empty after a kill, and at most a second long after a power failure; see TestMarkSurvivesPowerCut.
 func (c damageCase) looksTorn() bool {
 	tail, hasTail := c.state.tails[c.file]
-	isCut := c.damage.Kind == spoil.Truncate || c.damage.Kind == spoil.Delete
+	// Pebble's other files show that the oldest unflushed log has existed, but not that an ingestion has followed it.
+	isCut := c.damage.Kind == spoil.Truncate || c.damage.Kind == spoil.Delete && c.state.laterLogs[c.file]
 	if hasTail {
-		return isCut || c.damage.End() > tail
+		return isCut || c.damage.Kind != spoil.Delete && c.damage.End() > tail
 	}
 	return c.state.tails != nil && isCut && strings.HasSuffix(c.file, ".log")
 }
 
+// isNamedIn accepts a pattern for a deleted file, whose number may be unknown.
+func (c damageCase) isNamedIn(text string) bool {
+	return strings.Contains(text, c.file) || c.damage.Kind == spoil.Delete && strings.Contains(text, spoil.Pattern(c.file))
+}
+
 func (c damageCase) checkRefusal(err error) error {
-	named := strings.Contains(err.Error(), c.file) || strings.Contains(err.Error(), spoil.Pattern(c.file))
 	switch {
 	case !errors.Is(err, kv.ErrCorrupt):
 		return fmt.Errorf("the server would offer no remedy for: %w", err)
-	case !named && !c.looksTorn():
+	case !c.isNamedIn(err.Error()) && !c.looksTorn():
 		return fmt.Errorf("the refusal does not name the file: %w", err)
 	case c.file == "synced":
 		return fmt.Errorf("the mark alone has caused a refusal: %w", err)
@@ -138,7 +143,7 @@ func (c damageCase) checkSalvage(opts store.PebbleOptions) (err error) {
 	if !isLog { // without the manifest or a table, dropped keys can reappear
 		wrong = slices.DeleteFunc(wrong, func(key string) bool { return c.state.want[key].Version.IsZero() })
 	}
-	if len(wrong) > 0 && !strings.Contains(skipped, c.file) && !c.looksTorn() {
+	if len(wrong) > 0 && !c.isNamedIn(skipped) && !c.looksTorn() {
 		return fmt.Errorf("the salvage has lost %d keys, but does not name the file: %q", len(wrong), skipped)
 	}
 	allowed := 0

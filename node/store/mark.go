@@ -21,16 +21,17 @@ import (
 // store in between. Synced bytes never change and file numbers never repeat, so an old mark stays true for every file
 // that the database still needs.
 //
-//	manifest (16) | logs (16 each) | zeros | CRC-32C (4)
+//	manifest (16) | logs (16 each) | zeros | number of the options file (8) | CRC-32C (4)
 //
-// Each entry is a file number and a length, in big endian.
+// Each entry of 16 bytes is a file number and a length. All integers are big endian.
 const (
 	markName = "synced"
 	// markBytes is the size of a sector, which most disks write atomically.
 	markBytes   = 512
 	extentBytes = 16
+	optionsAt   = markBytes - checksumBytes - 8
 	// maxMarkedLogs is far more than the logs that can await their flush before Pebble stalls writes.
-	maxMarkedLogs = (markBytes-checksumBytes)/extentBytes - 1
+	maxMarkedLogs = optionsAt/extentBytes - 1
 )
 
 // extent is the beginning of a numbered file.
@@ -43,6 +44,7 @@ type extent struct {
 type syncMark struct {
 	manifest extent
 	logs     []extent // oldest first; those that have been flushed mean nothing
+	options  uint64   // identifies the run that wrote the mark, because Pebble creates an options file at each start
 }
 
 // noteLog records the synced part of the newest log. It omits a log without records, on which nothing depends.
@@ -81,7 +83,7 @@ func (m *syncMark) encode(buffer *[markBytes]byte) []byte {
 	for _, log := range m.logs {
 		raw = log.append(raw)
 	}
-	raw = raw[:markBytes-checksumBytes]
+	raw = binary.BigEndian.AppendUint64(raw[:optionsAt], m.options)
 	return binary.BigEndian.AppendUint32(raw, crc32.Checksum(raw, castagnoli))
 }
 
@@ -93,7 +95,7 @@ func readMark(disk vfs.FS, dir string) (m syncMark) {
 	if err != nil || len(raw) < markBytes || crc32.Checksum(raw[:end], castagnoli) != binary.BigEndian.Uint32(raw[end:]) {
 		return m
 	}
-	m.manifest = decodeExtent(raw)
+	m.manifest, m.options = decodeExtent(raw), binary.BigEndian.Uint64(raw[optionsAt:])
 	for i := range maxMarkedLogs {
 		m.noteLog(decodeExtent(raw[(1+i)*extentBytes:]))
 	}

@@ -2,7 +2,9 @@ package store
 
 import (
 	"context"
+	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -54,4 +56,25 @@ func UseWithoutMark(disk vfs.FS, dir string) error {
 		return err
 	}
 	return db.Close()
+}
+
+// LaterLogs returns the names of the unflushed logs of an intact store, except for the oldest.
+func LaterLogs(disk vfs.FS, dir string) map[string]bool {
+	files, _ := listStore(disk, dir)
+	_, firstLog, _ := files.verifyManifest()
+	unflushed := slices.DeleteFunc(logFiles.numbers(files.names), func(number uint64) bool { return number < firstLog })
+	later := make(map[string]bool)
+	for _, number := range unflushed[1:] {
+		later[logFiles.name(number)] = true
+	}
+	return later
+}
+
+// WriteWithoutMark is like UseWithoutMark, and leaves a write in the log.
+func WriteWithoutMark(disk vfs.FS, dir string) error {
+	db, err := pebble.Open(dir, (&storeFiles{disk: disk, dir: dir}).options())
+	if err != nil {
+		return err
+	}
+	return errors.Join(db.Delete(checkDueKey, pebble.Sync), db.Close())
 }

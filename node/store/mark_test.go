@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,32 @@ func TestMarkSurvivesPowerCut(t *testing.T) {
 func withoutLogs(files image) image {
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return strings.HasSuffix(name, ".log") })
 	return files
+}
+
+func withoutOldLogs(files image) {
+	logs := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return !strings.HasSuffix(name, ".log") })
+	for _, name := range logs[:len(logs)-1] {
+		delete(files, name)
+	}
+}
+
+// An older release leaves its last writes in a log that the mark does not know. If that release has found no log, it
+// does not even change the manifest.
+func TestDeletedLogOfOlderRelease(t *testing.T) {
+	for _, foundLog := range []bool{true, false} {
+		opts := inMemory(manualOptions())
+		noError(t, openPebble(t, "records", opts).Close())
+		if !foundLog {
+			opts.FS = withoutLogs(imageOf(t, opts.FS, "records")).disk(t)
+		}
+		noError(t, store.WriteWithoutMark(opts.FS, "records"))
+		files := imageOf(t, opts.FS, "records")
+		openPebble(t, "records", opts)
+		opts.FS = withoutLogs(files).disk(t)
+		if _, err := store.OpenPebble("records", opts); !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), ".log is missing") {
+			t.Errorf("the release has found a log: %v; got %v, want a refusal", foundLog, err)
+		}
+	}
 }
 
 // A closed store needs no log, not even for its next backup.

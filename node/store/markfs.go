@@ -109,6 +109,15 @@ func (f *markFS) markManifest() {
 	f.sync()
 }
 
+// opened notes the options file of this run.
+func (f *markFS) opened(options uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mark.options = options
+	f.report(f.write())
+	wake(f.changed)
+}
+
 // write overwrites the file. The caller holds mu.
 func (f *markFS) write() error {
 	if f.file == nil {
@@ -160,7 +169,7 @@ func (f *markFS) report(err error) {
 func (f *markFS) current() syncMark {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return syncMark{f.mark.manifest, slices.Clone(f.mark.logs)}
+	return syncMark{f.mark.manifest, slices.Clone(f.mark.logs), f.mark.options}
 }
 
 // hasNewManifest reports whether Pebble has created a manifest through this file system.

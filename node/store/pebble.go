@@ -146,7 +146,7 @@ func (p *Pebble) open() error {
 		return err
 	}
 	p.db = db
-	if err := errors.Join(p.findManifest(), p.removeUningested(), p.space.opened()); err != nil {
+	if err := errors.Join(p.noteCurrentFiles(), p.removeUningested(), p.space.opened()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree()); err != nil {

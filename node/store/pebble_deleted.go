@@ -63,11 +63,13 @@ func (p *Pebble) checkFiles(ctx context.Context) error {
 	return nil
 }
 
-// findManifest sets p.manifest, unless Pebble has already reported a new manifest.
-func (p *Pebble) findManifest() error {
+// noteCurrentFiles sets p.manifest, unless Pebble has already reported a new manifest. It also ties the sync mark to
+// this run.
+func (p *Pebble) noteCurrentFiles() error {
 	found, err := pebble.Peek(p.dir, p.fs)
 	if err == nil && found.Exists {
 		p.manifest.CompareAndSwap(nil, &found.ManifestFilename)
+		p.marks.opened(optionsFiles.number(p.fs.PathBase(found.OptionsFilename)))
 	}
 	return err
 }

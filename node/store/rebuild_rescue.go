@@ -29,9 +29,9 @@ type rescue struct {
 var recordKeys = keySpan{[]byte{recordSpace}, []byte{recordSpace + 1}}
 
 func (r *rescue) run(ctx context.Context) error {
-	_, firstLog, err := r.files.verifyManifest()
+	manifest, firstLog, err := r.files.verifyManifest()
 	if err == nil {
-		r.noteMissing(firstLog)
+		r.noteMissing(manifest, firstLog)
 		err = r.copyFlushed(ctx)
 	}
 	ordered := err == nil
@@ -67,16 +67,9 @@ func (r *rescue) noteSkipped(name string, readSome bool) {
 }
 
 // noteMissing records the missing logs and tables of a store whose manifest is intact.
-func (r *rescue) noteMissing(firstLog uint64) {
-	require := func(name string) {
-		if !slices.Contains(r.files.names, name) {
-			r.noteSkipped(name, false)
-		}
-	}
-	for _, log := range r.files.mark.logs {
-		if log.number >= firstLog {
-			require(logFiles.name(log.number))
-		}
+func (r *rescue) noteMissing(manifest extent, firstLog uint64) {
+	for _, name := range r.files.missingLogs(manifest, firstLog) {
+		r.noteSkipped(name, false)
 	}
 	db, err := r.files.openTables()
 	if err != nil {
@@ -85,7 +78,9 @@ func (r *rescue) noteMissing(firstLog uint64) {
 	defer db.Close()
 	for _, level := range db.DebugCurrentVersion().Levels {
 		for table := range level.All() {
-			require(tableFiles.name(uint64(table.TableBacking.DiskFileNum)))
+			if name := tableFiles.name(uint64(table.TableBacking.DiskFileNum)); !slices.Contains(r.files.names, name) {
+				r.noteSkipped(name, false)
+			}
 		}
 	}
 }

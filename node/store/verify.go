@@ -45,6 +45,10 @@ func (f *storeFiles) manifestNumber() uint64 {
 	return manifestFiles.number(f.disk.PathBase(f.found.ManifestFilename))
 }
 
+func (f *storeFiles) optionsNumber() uint64 {
+	return optionsFiles.number(f.disk.PathBase(f.found.OptionsFilename))
+}
+
 // corrupt returns the error for a file without which the store would lack data.
 func (f *storeFiles) corrupt(name, format string, args ...any) error {
 	return fmt.Errorf("%w: the file %s %w", kv.ErrCorrupt, f.path(name), fmt.Errorf(format, args...))
@@ -81,10 +85,9 @@ func (f *storeFiles) verify() (intact syncMark, err error) {
 	if intact.manifest, firstLog, err = f.verifyManifest(); err != nil {
 		return intact, err
 	}
-	for _, log := range f.mark.logs {
-		if log.number >= firstLog && !slices.Contains(logs, log.number) {
-			return intact, f.corrupt(logFiles.name(log.number), "is missing")
-		}
+	intact.options = f.optionsNumber()
+	if missing := f.missingLogs(intact.manifest, firstLog); len(missing) > 0 {
+		return intact, f.corrupt(missing[0], "is missing")
 	}
 	logs = slices.DeleteFunc(logs, func(number uint64) bool { return number < firstLog })
 	for i, number := range logs {
@@ -136,6 +139,31 @@ func firstLogIn(edit []byte) uint64 {
 	}
 	number, _ := binary.Uvarint(edit[1:])
 	return number
+}
+
+// missingLogs returns the names of the unflushed logs that are gone, unless the mark shows that they had no records.
+// Its arguments are the results of verifyManifest.
+func (f *storeFiles) missingLogs(manifest extent, firstLog uint64) (names []string) {
+	logs, options := logFiles.numbers(f.names), f.optionsNumber()
+	for _, log := range f.mark.logs {
+		if log.number >= firstLog && !slices.Contains(logs, log.number) {
+			names = append(names, logFiles.name(log.number))
+		}
+	}
+	if upToDate := f.mark.manifest == manifest && f.mark.options == options; upToDate || len(names) > 0 {
+		return names
+	}
+	// Without the mark, the order of the file numbers shows that a log has existed. A start first reserves a log number
+	// that never gets a file, and records it in a new manifest. It then creates a log, and last an options file. If
+	// firstLog lies between the options file and the manifest, a crash may thus have interrupted a start.
+	fromLastStart := func(log uint64) bool { return firstLog <= log && log < options }
+	switch {
+	case firstLog > max(manifest.number, options) && !slices.Contains(logs, firstLog):
+		return []string{logFiles.name(firstLog)}
+	case firstLog < options && !slices.ContainsFunc(logs, fromLastStart):
+		return []string{"*" + logFiles.suffix}
+	}
+	return nil
 }
 
 // verifyLog checks a log that has not been flushed, and returns the length of its intact part.
