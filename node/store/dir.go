@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -9,13 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/base/platform"
-	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -163,31 +160,6 @@ func checkContents(path string) error {
 	return nil
 }
 
-// lockDir takes the directory's exclusive lock, which is held until the returned file is closed.
-func lockDir(path string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(path, lockName), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("it is not writable: %w", err)
-	}
-	if err := lockFile(f, platform.Exclusive); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
-}
-
-// lockFile locks f until f is closed, and fails instead of waiting. Pass Exclusive to use the directory, or Shared to
-// prevent changes while reading it.
-func lockFile(f *os.File, mode platform.LockMode) error {
-	err := platform.Lock(f, mode)
-	if errors.Is(err, platform.ErrLocked) {
-		err = errors.New("it is in use by another process")
-		if pid, readErr := io.ReadAll(io.LimitReader(f, 20)); readErr == nil && len(pid) > 0 {
-			err = fmt.Errorf("it is in use by process %s", strings.TrimSpace(string(pid)))
-		}
-	}
-	return err
-}
-
 // load reads chord.json, or creates a new identity if the file is missing. It then increments the incarnation number
 // and saves the file.
 func (d *Dir) load(opts DirOptions) error {
@@ -229,110 +201,8 @@ func (d *Dir) load(opts DirOptions) error {
 	return d.notePID()
 }
 
-// notePID writes the process ID to the lock file, so that another process can name the lock's holder in its error
-// message. The ID is only informational, so notePID ignores a full disk.
-func (d *Dir) notePID() error {
-	pid := fmt.Appendf(nil, "%-19d\n", os.Getpid())
-	if _, err := d.lock.WriteAt(pid, 0); err != nil && !isNoSpace(err) {
-		return err
-	}
-	return nil
-}
-
-// save replaces chord.json atomically and durably.
-func (d *Dir) save(id identity) error {
-	name := filepath.Join(d.path, identityName)
-	if err := replaceFile(name, id.encode()); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return nil
-}
-
-// update changes the identity on disk and then in memory.
-func (d *Dir) update(change func(*identity)) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	id := d.id
-	change(&id)
-	if err := d.save(id); err != nil {
-		return err
-	}
-	d.id = id
-	return nil
-}
-
 // RecordsPath returns the path of the directory's Pebble store.
 func (d *Dir) RecordsPath() string { return filepath.Join(d.path, recordsName) }
-
-// Identity returns the server's identity.
-func (d *Dir) Identity() kv.Identity {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.id.node()
-}
-
-// Cluster returns the server's cluster ID, and false if it has not joined a cluster yet.
-func (d *Dir) Cluster() ([16]byte, bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return [16]byte(d.id.Cluster), d.id.Cluster != hexID{}
-}
-
-// Placement returns the rule by which the cluster maps keys to ring positions.
-func (d *Dir) Placement() ring.Placement {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.id.Placement
-}
-
-// SetCluster permanently stores the server's cluster ID. It is equivalent to SetRing(cluster, ring.BySHA256).
-func (d *Dir) SetCluster(cluster [16]byte) error { return d.SetRing(cluster, ring.BySHA256) }
-
-// SetRing permanently stores the server's cluster ID, and the rule by which the cluster maps keys to ring positions.
-func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
-	was, ok := d.Cluster()
-	if ok && was == cluster {
-		return nil
-	}
-	if ok {
-		return fmt.Errorf("data directory %s belongs to cluster %x, not %x", d.path, was, cluster)
-	}
-	return d.update(func(id *identity) {
-		id.Cluster = cluster
-		id.Placement = placement
-		id.Format = max(id.Format, identityFormat)
-	})
-}
-
-// Peers returns the addresses saved by SetPeers, through which the server can rejoin its ring.
-func (d *Dir) Peers() []string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Clone(d.id.Peers)
-}
-
-// SetPeers saves the addresses of other servers. It writes to disk only if they have changed.
-func (d *Dir) SetPeers(addrs []string) error {
-	if slices.Equal(addrs, d.Peers()) {
-		return nil
-	}
-	return d.update(func(id *identity) { id.Peers = slices.Clone(addrs) })
-}
-
-// LastAlive returns the last time at which the server was known to be running before its current start. Use it to find
-// out how long the server was down. [Dir.Touch] saves this time. It is zero for a new directory.
-func (d *Dir) LastAlive() time.Time { return d.alive }
-
-// Contact returns the same time as [Dir.LastAlive], wrapped in a kv.Contact.
-//
-// Deprecated: a server may be down for any length of time, so it no longer needs this information to rejoin its ring.
-func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
-
-// Touch saves the given time as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk
-// syncs. The kv.Contact parameter is ignored.
-func (d *Dir) Touch(now time.Time, _ kv.Contact) error {
-	return d.update(func(id *identity) { id.LastAlive, id.Contact = now.UTC(), nil })
-}
 
 // SetAside lets the server start over with an empty store. It renames the existing Pebble store, clears the server's
 // cluster ID, and returns the path of the renamed store. The store must not be open. Use SetAside when the ring was
@@ -359,53 +229,3 @@ func (d *Dir) Keep(name string, content []byte) error {
 
 // Close unlocks the directory.
 func (d *Dir) Close() error { return errors.Join(d.clock.close(), d.lock.Close()) }
-
-const tempSuffix = ".tmp"
-
-// replaceFile writes a file atomically and durably. After a power failure, the file has either its old or its new
-// contents.
-func replaceFile(name string, content []byte) error {
-	// A file that was left behind would pass its permissions on.
-	if info, err := os.Lstat(name + tempSuffix); err == nil && !info.IsDir() {
-		_ = os.Remove(name + tempSuffix) // otherwise the next call fails
-	}
-	temp, err := platform.OpenFile(name+tempSuffix, os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = temp.Write(content)
-	if err == nil {
-		err = temp.Sync()
-	}
-	if err = errors.Join(err, temp.Close()); err == nil {
-		err = platform.Rename(temp.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(temp.Name()))
-	}
-	return platform.SyncDir(filepath.Dir(name))
-}
-
-// hexID is a 16-byte ID. Its text form is 32 hexadecimal digits, or the empty string if the ID is zero.
-type hexID [16]byte
-
-// MarshalText implements encoding.TextMarshaler.
-func (h hexID) MarshalText() ([]byte, error) {
-	if h == (hexID{}) {
-		return nil, nil
-	}
-	return hex.AppendEncode(nil, h[:]), nil
-}
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (h *hexID) UnmarshalText(text []byte) error {
-	*h = hexID{}
-	if len(text) == 0 {
-		return nil
-	}
-	if len(text) != hex.EncodedLen(len(h)) {
-		return fmt.Errorf("the ID %q must have %d hexadecimal digits", text, hex.EncodedLen(len(h)))
-	}
-	_, err := hex.Decode(h[:], text)
-	return err
-}

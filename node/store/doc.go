@@ -116,7 +116,8 @@
 //
 // The data directory:
 //
-//   - dir.go, identity.go, serverid.go, founders.go, clock.go: the directory and its small files.
+//   - dir.go, dir_lock.go: opening and locking the directory.
+//   - identity.go, dir_identity.go, serverid.go, founders.go, clock.go, replacefile.go: its small files.
 //   - backup.go, backup_files.go, restore.go, inspect.go, readonly.go: backups, restores and offline checks.
 //   - rebuild.go, rebuild_rescue.go: replacing a corrupt store with its readable records.
 //   - format.go, downgrade.go: raising and lowering the data format.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -145,4 +146,28 @@ func (id identity) check(opts DirOptions) error {
 		return fmt.Errorf("it was created with --vnodes %d, but the server was started with --vnodes %d. Restart with --vnodes %d. To change the number of vnodes, remove the server from the ring, and then start the server with an empty data directory", id.VNodes, opts.VNodes, id.VNodes)
 	}
 	return nil
+}
+
+// hexID is a 16-byte ID. Its text form is 32 hexadecimal digits, or the empty string if the ID is zero.
+type hexID [16]byte
+
+// MarshalText implements encoding.TextMarshaler.
+func (h hexID) MarshalText() ([]byte, error) {
+	if h == (hexID{}) {
+		return nil, nil
+	}
+	return hex.AppendEncode(nil, h[:]), nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (h *hexID) UnmarshalText(text []byte) error {
+	*h = hexID{}
+	if len(text) == 0 {
+		return nil
+	}
+	if len(text) != hex.EncodedLen(len(h)) {
+		return fmt.Errorf("the ID %q must have %d hexadecimal digits", text, hex.EncodedLen(len(h)))
+	}
+	_, err := hex.Decode(h[:], text)
+	return err
 }
