@@ -74,13 +74,6 @@ func (d *drill) deleteLogs(m *machine) bool {
 		return false
 	}
 	d.logf("INCIDENT: a cleanup job deletes the logs of %v", m)
-	d.removeLogs(m)
-	d.crashOne(m)
-	return true
-}
-
-// removeLogs returns after the server has noticed the deletion, and has flushed its memtables.
-func (d *drill) removeLogs(m *machine) {
 	synctest.Wait()
 	logs, err := filepath.Glob(filepath.Join(m.data, "records", "*.log"))
 	d.must(err)
@@ -88,17 +81,19 @@ func (d *drill) removeLogs(m *machine) {
 		d.must(os.Remove(log))
 	}
 	time.Sleep(noticeDeletion)
+	d.crashOne(m)
+	return true
 }
 
-// deleteDirectory needs a ring that is at rest, and an empty memtable. If a write filled the memtable, Pebble would end
-// the process because it cannot start a new log, and here that process is the test's.
 func (d *drill) deleteDirectory(m *machine) bool {
 	if !canDeleteOpenFiles || d.hasLastDisk(m) {
 		return false
 	}
-	d.removeLogs(m)
 	d.logf("INCIDENT: the data directory of %v is deleted", m)
-	d.damage(func() { d.must(os.RemoveAll(m.data)) })
+	d.damage(func() {
+		synctest.Wait() // a new file would make RemoveAll fail
+		d.must(os.RemoveAll(m.data))
+	})
 	select {
 	case <-m.done:
 	case <-time.After(noticeDeletion + 2*d.config(m).StopTimeout):
