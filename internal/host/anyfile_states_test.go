@@ -63,7 +63,7 @@ func loneStates(t *testing.T) (states []dirState) {
 		killed := want.with("killed", readDirFiles(t, dir))
 		stop()
 		stopped := want.with("stopped", readDirFiles(t, dir))
-		for _, name := range []string{lossesName, restoreName, upgradeName, access.FileName, dataformat.SizesFile} {
+		for _, name := range []string{lossesName, restoreName, upgradeName, formerAddrName, access.FileName, dataformat.SizesFile} {
 			if stopped.files[name] == nil {
 				t.Fatalf("the directory has no %s", name)
 			}

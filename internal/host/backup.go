@@ -61,6 +61,9 @@ func linked(r *node.Record) bool {
 func (m *member) recallBackup(records *store.Pebble) (err error) {
 	m.legacy.WasAt = records.WasAt(m.data.dir.Identity())
 	incomplete := isIncomplete(m.data.dir.RecordsPath())
+	if incomplete && m.legacy.WasAt == "" { // a salvage keeps no promises
+		m.legacy.WasAt = m.formerAddr()
+	}
 	if incomplete && records.Stats().Records > 0 {
 		m.legacy.Rejoining = m.setSalvagedAside
 	}

@@ -61,8 +61,13 @@ func (m *member) enterUnlessDuplicate(ctx context.Context, joiner *node.Joiner) 
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	joiner.Around = duplicateWatch{m, abort}
-	err := joiner.Enter(ctx)
+	watch := duplicateWatch{m, abort}
+	joiner.Around = watch
+	watch.greetFormerAddr(ctx)
+	err := ctx.Err()
+	if err == nil {
+		err = joiner.Enter(ctx)
+	}
 	var found *duplicateError
 	if !errors.As(context.Cause(ctx), &found) {
 		return err
@@ -93,12 +98,46 @@ func (w duplicateWatch) Look(ctx context.Context) node.Lookout {
 // Hello implements node.Surroundings.
 func (w duplicateWatch) Hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	h, err := w.member.Hello(ctx, addr)
+	if err == nil {
+		w.judge(addr, h)
+	}
+	return h, err
+}
+
+// formerAddrTimeout limits how long a lone server that has moved waits for its former address, which may drop packets.
+const formerAddrTimeout = 2 * time.Second
+
+// greetFormerAddr looks for the original of a lone server, which has no peers that could lead to it. It calls as a
+// client, because another ring may have the address by now, and would report a server's handshake as a second ring.
+func (w duplicateWatch) greetFormerAddr(ctx context.Context) {
+	addr := w.formerAddr()
+	if addr == "" || addr == w.local.Addr || len(w.data.peers()) > 0 {
+		return
+	}
+	cfg := rpc.DefaultClientConfig(addr)
+	cfg.BackoffMin, cfg.BackoffMax = time.Millisecond, time.Millisecond // a refused connection must not delay the start
+	if guard := w.encryption.guard; guard != nil {
+		cfg.Access = guard.Certificates().Pass()
+	}
+	client, err := rpc.NewClient(cfg)
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, formerAddrTimeout)
+	defer cancel()
+	if h, err := client.Hello(ctx); err == nil {
+		w.judge(addr, h)
+	}
+}
+
+// judge aborts the start if the response from addr comes from another process with this server's identity.
+func (w duplicateWatch) judge(addr string, h rpc.Hello) {
 	cluster, known := w.data.dir.Cluster()
-	sameIdentity := err == nil && known && h.Cluster == cluster && h.Process.Process == w.local.Identity.Process
+	sameIdentity := known && h.Cluster == cluster && h.Process.Process == w.local.Identity.Process
 	// A seed can be another name of this server, and a copy can advertise the address of its original.
 	otherProcess := h.Addr != w.local.Addr || h.Member
 	if sameIdentity && otherProcess && !w.core.Ready() {
 		w.abort(&duplicateError{w.cfg.Data, fmt.Sprintf("it responded from %s at %s", addr, time.Now().UTC().Format(time.RFC3339))})
 	}
-	return h, err
 }
