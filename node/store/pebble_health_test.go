@@ -26,7 +26,10 @@ func strainedStore(t *testing.T, takes *atomic.Int64) *store.Pebble {
 		}
 		return nil
 	}))
-	return openPebble(t, "store", opts)
+	p := openPebble(t, "store", opts)
+	// Pebble's Close syncs the log while it holds a mutex, and virtual time stops if a goroutine waits for that mutex.
+	t.Cleanup(func() { takes.Store(0) })
+	return p
 }
 
 // A store reports itself as strained while its syncs are slow, and for some time afterward. One slow sync does not

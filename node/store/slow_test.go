@@ -1,14 +1,10 @@
 package store_test
 
 import (
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
 )
@@ -18,14 +14,7 @@ import (
 func TestSlowWritesAreCounted(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var takes atomic.Int64
-		opts := smallOptions()
-		opts.FS = errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if filepath.Ext(op.Path) == ".log" {
-				time.Sleep(time.Duration(takes.Load()))
-			}
-			return nil
-		}))
-		p := openPebble(t, "store", opts)
+		p := strainedStore(t, &takes)
 		takes.Store(int64(100 * time.Millisecond))
 		apply(t, p, put("key", "value", 1))
 		if got := p.Metrics().SlowWrites; got != 0 {
