@@ -163,6 +163,30 @@ func TestDoctorReportsFailingDisks(t *testing.T) {
 	})
 }
 
+// The server needs a new log before it has noticed that its directory is gone. It runs in the test's process, as it
+// would in a program that embeds it.
+func TestDoctorLearnsOfFailedLogRotation(t *testing.T) {
+	testtier.FullOnly(t)
+	if !canDeleteOpenFiles {
+		t.Skip("Windows does not let another program delete the store's open files")
+	}
+	memnet.Bubble(t, func(t *testing.T) {
+		d := newDrill(t, 1)
+		d.build(3, true)
+		m := d.machines[0]
+		synctest.Wait()
+		d.must(os.RemoveAll(m.data))
+		var err error
+		for i := 0; i < 100 && err == nil; i++ { // more than any memtable holds
+			_, err = m.records.Apply([]node.Record{{Key: fmt.Append(nil, i), Value: make([]byte, 1<<20), Version: node.Version{Time: 1, Origin: 1}}})
+		}
+		wantContains(t, fmt.Sprint(err), "records was deleted")
+		<-m.done
+		time.Sleep(5 * time.Second)
+		wantContains(t, fmt.Sprint(d.doctor(d.machines[1]).Findings), m.addr+" has exited after a fatal error", "records was deleted")
+	})
+}
+
 // A ring repairs a bad sector by itself. A lone server needs chord recover.
 func TestDrillOfBadSector(t *testing.T) {
 	testtier.FullOnly(t)

@@ -139,7 +139,14 @@ func deleteDirectory(e *engagement) {
 	if code := d.wait(time.Minute); code == 0 {
 		e.Errorf("%s has exited with code 0 without its data directory", d.name)
 	}
+	e.wantNoPanic(d)
 	e.back(d)
+}
+
+func (e *engagement) wantNoPanic(d *chordd) {
+	if log := d.tail(1 << 20); strings.Contains(log, "panic: ") {
+		e.Errorf("%s has panicked:\n%s", d.name, log)
+	}
 }
 
 func (e *engagement) withoutClients(f func()) {

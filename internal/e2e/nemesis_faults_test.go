@@ -108,6 +108,7 @@ func failing(e *engagement, what string, most int) {
 		if code := d.wait(20 * time.Second); code == 0 {
 			e.Errorf("%s ended with exit code 0 after a failed %s", d.name, what)
 		}
+		e.wantNoPanic(d)
 		d.suffer()
 		e.back(d)
 	}

@@ -15,7 +15,7 @@ func TestNoPacingWhenSpaceIsLow(t *testing.T) {
 	p.waiting.Add(1)
 	for free, want := range map[uint64]bool{unknownSpace: true, 300 << 20: true, 200 << 20: false} {
 		p.space.free.Store(free)
-		if got := p.pebbleOptions().FS.(*paceFS).busy(); got != want {
+		if got := p.pebbleOptions().FS.Unwrap().(*paceFS).busy(); got != want {
 			t.Errorf("with %d bytes free, paced is %v, want %v", free, got, want)
 		}
 	}
