@@ -137,3 +137,20 @@ func TestMissingTableMayMeanCorruptManifest(t *testing.T) {
 		}
 	}
 }
+
+// A stop would otherwise take as long as the compaction of level 0.
+func TestFlushAtCloseStartsNoCompaction(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		opts := inMemory(smallOptions())
+		for i := range 3 {
+			s := openPebble(t, "records", opts)
+			apply(t, s, put("key", "value", i+1))
+			time.Sleep(time.Second) // the compactions of the start end
+			before := tablesOf(t, opts.FS)
+			noError(t, s.Close())
+			if after := tablesOf(t, opts.FS); len(after) <= len(before) || !slices.Equal(after[:len(before)], before) {
+				t.Errorf("stop %d has changed the tables from %v to %v", i+1, before, after)
+			}
+		}
+	})
+}

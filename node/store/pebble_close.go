@@ -19,6 +19,7 @@ func (p *Pebble) flushForClose() {
 	if p.db.Metrics().WAL.Size == 0 || !p.mayFlush() {
 		return
 	}
+	p.compactions.Unregister() // closing would wait for a compaction that the flush starts
 	ctx, cancel := context.WithTimeout(context.Background(), closeFlushTimeout)
 	defer cancel()
 	// A flush closes the log and creates another, and a failure of either would be fatal.

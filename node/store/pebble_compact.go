@@ -33,7 +33,7 @@ var (
 // Register implements pebble.CompactionScheduler; it is called before anything else.
 func (c *compactions) Register(_ int, db pebble.DBForCompaction) { c.db = db }
 
-// Unregister waits until the scheduler has stopped calling the database.
+// Unregister waits until the scheduler has stopped calling the database. It may be called twice.
 func (c *compactions) Unregister() {
 	c.mu.Lock()
 	c.closed = true
