@@ -46,7 +46,7 @@ func newOfflineWriter(disk vfs.FS, dir string, stop func(error)) (*Pebble, *pebb
 // Unwrap implements vfs.FS.
 func (f *haltFS) Unwrap() vfs.FS { return f.FS }
 
-func (f *haltFS) halted() bool { return f.store.broken.Load() != nil }
+func (f *haltFS) halted() bool { return f.store.halted.Load() }
 
 // isStoreDir excludes the directory of a backup, whose errors Pebble returns.
 func (f *haltFS) isStoreDir(dir string) bool { return f.PathJoin(dir) == f.PathJoin(f.store.dir) }

@@ -212,7 +212,7 @@ func (p *Pebble) listener() *pebble.EventListener {
 			pauseTableStats()
 		},
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
-			if p.usable() != nil { // the manifest on the disk is still the old one
+			if p.halted.Load() { // the manifest on the disk is still the old one
 				return
 			}
 			if info.Err == nil {

@@ -43,6 +43,7 @@ type Pebble struct {
 	fence   fence
 	unsynced
 	broken  atomic.Pointer[error] // the fatal error, once one has occurred
+	halted  atomic.Bool           // set after broken, except by Kill, which lets Close write the log's buffer; see haltFS
 	running atomic.Bool           // false while the store opens or closes, when the caller gets that error instead of Fatal
 
 	tree     treeState
@@ -284,7 +285,9 @@ func (p *Pebble) watchDisk() *time.Timer {
 // fail permanently marks the store as broken, which ends all changes of its files; see haltFS. A running store reports
 // the first such error to PebbleOptions.Fatal.
 func (p *Pebble) fail(err error) {
-	if !p.broken.CompareAndSwap(nil, &err) || !p.running.Load() {
+	first := p.broken.CompareAndSwap(nil, &err)
+	p.halted.Store(true)
+	if !first || !p.running.Load() {
 		return
 	}
 	p.opts.Log.WithLevel(zerolog.FatalLevel).Err(err).Str("dir", p.dir).Msg("fatal storage error")
