@@ -154,3 +154,27 @@ func TestFlushAtCloseStartsNoCompaction(t *testing.T) {
 		}
 	})
 }
+
+// Without a mark, a manifest that has lost its last flush asks for a log that is gone. The table has that log's writes.
+func TestMissingLogMayMeanCorruptManifest(t *testing.T) {
+	opts, record := inMemory(manualOptions()), put("key", "value", 1)
+	s := openPebble(t, "records", opts)
+	beforeFlush := store.SyncedBytes(opts.FS, "records")
+	apply(t, s, record)
+	noError(t, s.Close())
+	files := imageOf(t, opts.FS, "records")
+	delete(files, "synced")
+	withoutOldLogs(files)
+	for name, length := range beforeFlush {
+		if strings.HasPrefix(name, "MANIFEST-") {
+			files[name] = files[name][:length]
+		}
+	}
+	opts.FS = files.disk(t)
+	if _, err := store.OpenPebble("records", opts); !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "MANIFEST-") {
+		t.Fatalf("got %v, want a refusal that names the manifest", err)
+	}
+	_, err := store.Rebuild(opts.FS, "records", "rebuilt")
+	noError(t, err)
+	wantRecord(t, openPebble(t, "rebuilt", opts), record)
+}

@@ -30,11 +30,16 @@ var recordKeys = keySpan{[]byte{recordSpace}, []byte{recordSpace + 1}}
 
 func (r *rescue) run(ctx context.Context) error {
 	manifest, firstLog, err := r.files.verifyManifest()
-	if err == nil {
-		r.noteMissing(manifest, firstLog)
-		err = r.copyFlushed(ctx)
-	}
 	ordered := err == nil
+	if ordered {
+		missingLogs := r.files.missingLogs(manifest, firstLog)
+		r.noteMissing(missingLogs)
+		// If the manifest has lost its end, the missing log was flushed to a table that the manifest does not list.
+		ordered = len(missingLogs) == 0 || r.files.mark.manifest == manifest
+	}
+	if ordered {
+		ordered = r.copyFlushed(ctx) == nil
+	}
 	if !ordered { // an error that is not due to corruption occurs again below
 		firstLog = 0
 		if err := r.mergeTables(ctx, tableFiles.numbers(r.files.names)); err != nil {
@@ -67,8 +72,8 @@ func (r *rescue) noteSkipped(name string, readSome bool) {
 }
 
 // noteMissing records the missing logs and tables of a store whose manifest is intact.
-func (r *rescue) noteMissing(manifest extent, firstLog uint64) {
-	for _, name := range r.files.missingLogs(manifest, firstLog) {
+func (r *rescue) noteMissing(logs []string) {
+	for _, name := range logs {
 		r.noteSkipped(name, false)
 	}
 	db, err := r.files.openTables()

@@ -87,7 +87,7 @@ func (f *storeFiles) verify() (intact syncMark, err error) {
 	}
 	intact.options = f.optionsNumber()
 	if missing := f.missingLogs(intact.manifest, firstLog); len(missing) > 0 {
-		return intact, f.corrupt(missing[0], "is missing")
+		return intact, f.suspectManifest(missing[0], f.corrupt(missing[0], "is missing"))
 	}
 	logs = slices.DeleteFunc(logs, func(number uint64) bool { return number < firstLog })
 	for i, number := range logs {

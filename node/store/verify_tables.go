@@ -54,12 +54,12 @@ func (f *storeFiles) findBrokenTable() error {
 	return nil
 }
 
-// suspectManifest adds the other possible cause to the error for a missing table. A manifest that has lost its end lists
-// tables that a compaction has since deleted. Only a mark that covers the whole manifest rules that out.
-func (f *storeFiles) suspectManifest(table string, broken error) error {
+// suspectManifest adds the other possible cause to the error for a missing table or log. A manifest that has lost its
+// end lists files that Pebble has since deleted. Only a mark that covers the whole manifest rules that out.
+func (f *storeFiles) suspectManifest(name string, broken error) error {
 	info, err := f.disk.Stat(f.found.ManifestFilename)
 	covered := err == nil && f.mark.manifest == extent{f.manifestNumber(), info.Size()}
-	if covered || slices.Contains(f.names, table) {
+	if covered || slices.Contains(f.names, name) {
 		return broken
 	}
 	return fmt.Errorf("%w, or the manifest %s, which lists that file, is corrupt or truncated", broken, f.found.ManifestFilename)
