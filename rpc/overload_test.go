@@ -80,6 +80,40 @@ func TestCrowdOfGoClients(t *testing.T) {
 	}
 }
 
+// The owner recognizes a retry only if it knows when the first attempt was sent.
+func TestRetryAgesWhileItWaitsInTheClient(t *testing.T) {
+	const crowd, perOp = 1100, 300 * time.Millisecond // more than the client sends at once
+	bubble(t, func(t *testing.T) {
+		var first time.Time
+		s := serve(t, placedStub{&stub{do: func(_ context.Context, op node.Op) (node.Result, error) {
+			switch {
+			case string(op.Key) != "retried":
+				time.Sleep(perOp)
+			case !op.Retry:
+				first = time.Now()
+				time.Sleep(perOp / 10)
+				return node.Result{}, node.ErrUnknown
+			case op.Age < perOp:
+				t.Errorf("the retry claims the age %v after %v", op.Age, time.Since(first))
+			}
+			return node.Result{}, nil
+		}}}, rpc.ServerOptions{})
+		c := defaultClient(t, s.addr)
+		var all sync.WaitGroup
+		put := func(key []byte) {
+			if _, err := c.Put(t.Context(), key, nil, node.LevelQuorum); err != nil {
+				t.Error(err)
+			}
+		}
+		all.Go(func() { put([]byte("retried")) })
+		time.Sleep(perOp / 20)
+		for i := range crowd {
+			all.Go(func() { put(key(i)) })
+		}
+		all.Wait()
+	})
+}
+
 // A refusal must cost less than the work that it avoids. Once the queue is full, the server does not even wait for the
 // request.
 func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {

@@ -71,14 +71,14 @@ func Tolerance(timeout time.Duration) time.Duration {
 // SetFloor sets the lowest limit that latency alone can cause. Call it before the first request.
 func (a *Admission) SetFloor(floor Cost) { a.limiter.floor = floor }
 
-// Throttle lowers the limit to so much less than the work in flight. It is for a caller that has better evidence of
-// overload than the latency. The limit grows again once the calls stop.
+// Throttle lowers the limit to so much less than the work in flight, but at most halves it. It is for a caller that has
+// better evidence of overload than the latency. The limit grows again once the calls stop.
 func (c *Client) Throttle(by Cost) {
 	a := c.admission
 	now := a.lock()
 	defer a.mu.Unlock()
 	a.limiter.serve(c.tolerance, now)
-	a.limiter.limit = max(min(a.limiter.limit, a.used().main-by), Write)
+	a.limiter.limit = max(min(a.limiter.limit, a.used().main-by), a.limiter.limit/2, Write)
 }
 
 // NewClient returns a client whose admitted work may queue for the given time; see [Tolerance].

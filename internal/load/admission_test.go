@@ -279,7 +279,9 @@ func TestThrottleOverridesTheFloor(t *testing.T) {
 		for i := range tickets {
 			tickets[i], _ = c.TryAcquire(10 * Write)
 		}
-		c.Throttle(tickets[0].Room())
+		for range 10 { // each call at most halves the limit
+			c.Throttle(tickets[0].Room())
+		}
 		tickets[0].Cancel()
 		if _, ok := c.TryAcquire(10 * Write); ok {
 			t.Error("the room of the throttled ticket was reused")

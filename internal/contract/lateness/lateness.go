@@ -23,7 +23,7 @@ type Signal interface {
 	CPU() kv.CPU
 }
 
-// Unmeasured is the Signal of clients, of simulated servers, and of servers that an application assembles itself.
+// Unmeasured is the Signal of simulated servers, and of servers that an application assembles itself.
 type Unmeasured struct{}
 
 // Grace implements Signal.

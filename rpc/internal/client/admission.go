@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -19,7 +20,8 @@ import (
 // tolerance covers a long link and the queueing that a server tolerates, so the server decides how clients share it.
 const tolerance = 600 * time.Millisecond
 
-// newAdmission returns the admission for the attempts at one server. However long the link is, one DoAll fits.
+// newAdmission returns the admission for the attempts at one server. However long the link is, one DoAll fits,
+// unless the server refuses operations or this program is crowded.
 func newAdmission() load.Client {
 	a := new(load.Admission)
 	a.SetFloor(maxInFlight * load.Program)
@@ -40,6 +42,18 @@ var attemptsInFlight atomic.Int64
 func (c *Client) crowded() bool {
 	n := attemptsInFlight.Load()
 	return n > attemptsPerProcessor && c.lateness.Grace("") > 0 && n > attemptsPerProcessor*int64(runtime.GOMAXPROCS(0))
+}
+
+// crowdLateness is the signal for a client's connections. It gives grace only while more than one DoAll is in flight,
+// because grace delays the failover from a server that hangs.
+type crowdLateness struct{ lateness.Signal }
+
+// Grace implements lateness.Signal.
+func (l crowdLateness) Grace(peer string) time.Duration {
+	if attemptsInFlight.Load() <= maxInFlight {
+		return 0
+	}
+	return l.Signal.Grace(peer)
 }
 
 // attemptInTurn chooses a server, waits for admission, and makes an attempt.
@@ -65,7 +79,11 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		return s, entry, node.Result{}, err
 	}
 	if waited {
+		before := now
 		now = time.Now()
+		if a.op.Retry && a.report.Attempts > 0 { // a retry that understates its age could be applied twice
+			a.op.Again(a.op.Age + node.Elapsed(before, now))
+		}
 	}
 	attemptsInFlight.Add(1)
 	result, err = a.attempt(ctx, s, entry, now)
@@ -95,6 +113,8 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (
 		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
 	case errors.Is(err, load.ErrOverloaded), err == nil && time.Now().After(latest):
 		err = wire.ErrOverloaded
+	case errors.Is(err, context.DeadlineExceeded):
+		err = fmt.Errorf("%w: %w: %w", wire.ErrNotSent, wire.ErrOverloaded, err)
 	case err != nil:
 		err = fmt.Errorf("%w: %w", wire.ErrNotSent, err)
 	}

@@ -42,3 +42,15 @@ func TestOnlyALateAndCrowdedProgramHoldsBackAttempts(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyACrowdDelaysTheFailover(t *testing.T) {
+	signal := crowdLateness{runsLate{}}
+	if grace := signal.Grace(""); grace != 0 {
+		t.Errorf("an idle program got a grace of %v", grace)
+	}
+	attemptsInFlight.Add(maxInFlight + 1)
+	defer attemptsInFlight.Add(-maxInFlight - 1)
+	if signal.Grace("") == 0 {
+		t.Error("a crowd got no grace")
+	}
+}

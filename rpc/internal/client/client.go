@@ -62,7 +62,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	timers := live.New()
 	late := load.WatchLateness(timers, func(time.Duration) {}) // no server waits for a client
-	servers, err := newServerPool(cfg, late)
+	servers, err := newServerPool(cfg, crowdLateness{late})
 	if err != nil {
 		timers.Close()
 		return nil, fmt.Errorf("client: %w", err)
