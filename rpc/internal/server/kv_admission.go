@@ -30,6 +30,8 @@ const (
 	// minTimeLeft is the time that an RPC must have left to queue behind others of its connection. It has probably spent
 	// the rest waiting for a stream of that connection.
 	minTimeLeft = time.Second
+	// maxShedTimeout limits the timers of the RPCs that shed refuses, because gRPC keeps each until its deadline.
+	maxShedTimeout = 5 * time.Second
 )
 
 // admittedMethods are the RPCs that use executeUnary.
@@ -83,7 +85,11 @@ var overloadedStatus = wire.OwnStatus(wire.ErrOverloaded)
 // shed refuses an RPC that awaitTurn would refuse, as soon as its headers have arrived. A later refusal costs a goroutine
 // and a copy of the value, and would leave no CPU time for the admitted RPCs.
 func (s *Server) shed(ctx context.Context, method string) error {
-	if !admittedMethods[method] || !queueIsFull(&ctx.Value(callerKey{}).(*caller).admission, s.timeout(ctx, 0)) {
+	deadline, timed := ctx.Deadline()
+	if !admittedMethods[method] || timed && time.Until(deadline) > maxShedTimeout {
+		return nil
+	}
+	if !queueIsFull(&ctx.Value(callerKey{}).(*caller).admission, s.timeout(ctx, 0)) {
 		return nil
 	}
 	s.admission.NoteRefused(1)
