@@ -43,11 +43,13 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	case "gat", "gats":
 		return (2*load.Write + s.readCost()) * load.Cost(max(bytes.Count(rest, []byte(" "))-1, 1))
 	case "mg", "me":
-		return s.readCost() + flagCost(rest, "TNR")
+		_, flags := token(rest)
+		return s.readCost() + flagCost(flags, "TNR")
 	case "delete", "touch":
 		return load.Write
 	case "md":
-		return load.Write + flagCost(rest, "CIx")
+		_, flags := token(rest)
+		return load.Write + flagCost(flags, "CIx")
 	case "incr", "decr", "ma":
 		return editCost
 	}
@@ -73,12 +75,12 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	return cost
 }
 
-// flagCost returns editCost if a meta command has one of the given flags. The first argument is not a flag.
-func flagCost(args []byte, flags string) load.Cost {
-	for _, args = token(args); len(args) > 0; {
+// flagCost returns editCost if one of a meta command's flags is among the given letters.
+func flagCost(flags []byte, letters string) load.Cost {
+	for len(flags) > 0 {
 		var flag []byte
-		flag, args = token(args)
-		if len(flag) > 0 && strings.IndexByte(flags, flag[0]) >= 0 {
+		flag, flags = token(flags)
+		if len(flag) > 0 && strings.IndexByte(letters, flag[0]) >= 0 {
 			return editCost
 		}
 	}
