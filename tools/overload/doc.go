@@ -18,8 +18,8 @@
 // Without a fault, a draw must meet these floors:
 //
 //   - The throughput is at least half of the peak for GET and SET, and 0.33 of it for other commands. If less than the
-//     peak is offered, the shares apply to the offered rate. The peak is the mean of a measurement before the load and
-//     one after it. A burst is too short for this floor.
+//     peak is offered, the shares apply to the offered rate. With values of 10 KB or more, the peak is the mean of a
+//     measurement before the load and one after it. A burst is too short for this floor.
 //   - Service is normal within 30 s of a burst: no request fails, and less than a second of load is waiting.
 //   - There is no takeover, and a light client gets no error. Heavy clients get only refusals that say "overloaded".
 //

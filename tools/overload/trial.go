@@ -10,6 +10,7 @@ import (
 const (
 	burstDuration = 2 * time.Second
 	maxRecovery   = 30 * time.Second
+	largeValue    = 10_000 // bytes; see measurePeakAgain
 )
 
 // errSlow means that the floors do not apply to a draw.
@@ -46,7 +47,7 @@ func runTrial(ctx context.Context, o *options, d draw, name string) (res result,
 			err := probe.must(ctx, 50) // spread over the key ranges
 			return require(err == nil, "no service after the load: %v", err)
 		})
-		if d.fault == "none" && d.shape != "burst" && loadErr == nil && serviceErr == nil {
+		if d.fault == "none" && d.shape != "burst" && d.size >= largeValue && loadErr == nil && serviceErr == nil {
 			loadErr = res.measurePeakAgain(ctx, w, pipelineBytes/d.size)
 		}
 		after, err := r.takeovers(ctx)
@@ -107,8 +108,9 @@ func (res *result) measurePeakAgain(ctx context.Context, w workload, maxDepth in
 		return fmt.Errorf("measure the peak after the load: %w", err)
 	}
 	res.heavy.merge(outcomes)
-	res.peak = (res.peak + peak) / 2
-	return nil
+	before := res.peak
+	res.peak = (before + peak) / 2
+	return require(peak >= before/3, "after the load, the peak is only %.2f of what it was", peak/before)
 }
 
 // applyLoad runs the heavy clients, the light clients and the fault.
