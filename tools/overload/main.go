@@ -94,8 +94,10 @@ func require(ok bool, format string, args ...any) error {
 }
 
 func run(o *options) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+	// A closed standard output must not leave servers behind, and a closed socket must not end the run.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	// The clients share the processors with the servers, so they collect garbage rarely.
 	debug.SetGCPercent(400)
 	debug.SetMemoryLimit(2<<30 - 1)
