@@ -103,6 +103,7 @@ func measurePeak(ctx context.Context, w workload, maxDepth int) (peak float64, t
 // measurePeakAgain averages the peak from before the load with one from after it. An empty store has nothing to compact,
 // so for large values the first peak is far above the rate that the ring can sustain at any load.
 func (res *result) measurePeakAgain(ctx context.Context, w workload, maxDepth int) error {
+	sleep(ctx, w.timeout+time.Second) // the pipelines of closed connections continue for that long
 	peak, outcomes, err := measurePeak(ctx, w, maxDepth)
 	if err != nil {
 		return fmt.Errorf("measure the peak after the load: %w", err)
