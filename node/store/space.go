@@ -303,6 +303,9 @@ func (s *space) createBallast() error {
 		chunk = chunk[:min(uint64(len(chunk)), s.ballast-written)]
 		_, err = f.Write(chunk)
 	}
+	if err == nil {
+		err = f.SyncData() // the kernel would otherwise write it all at once later, and stall the syncs of clients' writes
+	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, s.deleteBallast())
 	}
