@@ -375,10 +375,9 @@ func (c *client) lookup(ctx context.Context, p *node.Process, op *Operation) Out
 	return Wrong
 }
 
-// mayOwn reports whether a node that the oracle has not as the owner is the right one all the same, from where the
-// lookup was made: it is a member, and all nodes before it are out of reach. Or it is about to be one, because its
-// successor has accepted it already; until it knows what is before it, it refuses whoever comes there. It sets
-// op.Skipped in the first case.
+// mayOwn reports whether a lookup's result is correct although the oracle names another owner. That is the case if the
+// result is a joining node that its successor has already accepted, or if every node before it has left the ring or is
+// unreachable from the lookup's origin. mayOwn sets op.Skipped if it passes over an unreachable node.
 func (r *runner) mayOwn(op *Operation) bool {
 	n, ok := numberOf(op.Owner.Addr)
 	if !ok || int(n) >= len(r.hosts) || r.hosts[n].phase == phaseAway || !slices.Contains(r.w.Host(int(n)).Process().Nodes(), op.Owner) {
@@ -394,6 +393,10 @@ func (r *runner) mayOwn(op *Operation) bool {
 		}
 		if n, ok := numberOf(m.Addr); ok {
 			h := r.w.Host(int(n))
+			// A leaving server gives up its positions first, but stays in the oracle until it has handed over its data.
+			if r.hosts[n].phase == phaseLeaving && !h.Ready() {
+				return true
+			}
 			right = h.Paused() || !r.w.Net().CanCall(from, h) || !r.w.Net().CanCall(h, from)
 			op.Skipped = right
 		}

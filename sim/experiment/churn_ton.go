@@ -40,8 +40,9 @@ func churnToN() *Experiment {
 			"Differences from the paper: its RPCs time out after 500 ms, which one round trip in 2,000 exceeds. " +
 			"Our stabilization runs every 22.5 to 37.5 s and fetches the whole successor " +
 			"list. The paper's runs every 15 to 45 s and updates one successor or finger at a time. We refresh one " +
-			"finger every 30 s, and pause for 300 s when all are correct. In the paper, a leaving node notifies its " +
-			"neighbors. Here it does not, and the neighbors notice at their next RPC. Nodes join by Pamela Zave's " +
+			"finger every 30 s, and pause for 300 s when all are correct. In the paper, a leaving node sends " +
+			"replacement pointers to its two neighbors. Here it asks its predecessor and all nodes in its successor " +
+			"list to stabilize. Nodes join by Pamela Zave's " +
 			"corrected version of the protocol: a node waits until its successor has accepted it, and stabilizes " +
 			"immediately when a neighbor changes. To detect a split ring, nodes contact known peers every 15 s. The " +
 			"other detection mechanism, in which a node periodically looks up its own identifier, is disabled.",

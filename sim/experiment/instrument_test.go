@@ -136,6 +136,20 @@ func wantFormulas(t *testing.T, text string, formulas ...formula) *sim.Result {
 	return res
 }
 
+// A graceful leave hands the node's range to its successor, so a lookup that returns the successor is correct.
+func TestInstrumentGracefulLeaves(t *testing.T) {
+	res := resultOf(t, scenarioOf(t, `nodes: 12
+duration: 10s
+node: {replicas: 1}
+network: {latency: {model: constant, mean: 200ms}} # so that many lookups meet a handover
+churn: [{kind: poisson, leaves: 0.5}]
+workload: [{op: lookup, rate: 50}]`), sim.Observer{})
+	if res.Totals.Leaves == 0 {
+		t.Fatal("no server left")
+	}
+	wantNear(t, "lookups_strict", metricOf(res, "lookups_strict"), 1, 0)
+}
+
 func TestInstrumentOutages(t *testing.T) {
 	const ring = "nodes: 3\nduration: 20s\nseries: 2s\nworkload: [{op: put, rate: 20, keys: 300, preload: 2s, timeout: 200ms}]\n"
 	for _, fault := range []string{"crash, count: 2", "crash, count: 3", "pause, count: 3", "partition, shares: [0.4, 0.3, 0.3]"} {
