@@ -21,7 +21,8 @@ func availability() *Experiment {
 			"The share of keys with no live replica is compared with two models. The first model assumes N replicas " +
 			"and no repair, so the share is the fraction of servers that are down, raised to the power of N. The " +
 			"second is the durability experiment's birth-death model, in which replicas fail and are repaired at " +
-			"constant rates.",
+			"constant rates. The first model is in its steady state, whereas a run starts with all replicas up, so a " +
+			"run should last many times the mean downtime.",
 		Params: []Param{
 			{"departures", "distributions of uptime and downtime: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
 			{"downs", "mean downtimes of a server", []time.Duration{time.Hour, 4 * time.Hour, 12 * time.Hour}, []time.Duration{4 * time.Hour}},
@@ -34,6 +35,7 @@ func availability() *Experiment {
 			{"look", "interval between inspections of all disks", 3 * time.Hour, time.Hour},
 			{"reads", "total reads per second", 0.2, 0.02},
 			{"duration", "virtual time with churn", 7 * 24 * time.Hour, 48 * time.Hour},
+			{"seeds", "independent runs", 1, 1},
 		},
 		Run: runAvailability,
 	}
@@ -52,7 +54,7 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 			return nil, err
 		}
 	}
-	points, err := Points(ctx, p, progress, "run", len(names)*len(downs)*len(replicas), func(ctx context.Context, i int, at *Point) (storagePoint, error) {
+	settings, err := seeded(ctx, p, progress, "run", len(names)*len(downs)*len(replicas), func(ctx context.Context, p Params, i int, at *Point) (storagePoint, error) {
 		name, s, err := setting(i)
 		if err != nil {
 			return storagePoint{}, err
@@ -60,32 +62,34 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 		present, changes := s.trace(p.Seed)
 		pt, err := s.run(ctx, at, p.Seed, present, changes)
 		if err != nil {
-			err = fmt.Errorf("%s, downtime %v, %d replicas: %w", name, s.Down, s.Replicas, err)
+			err = fmt.Errorf("%s, downtime %v, %d replicas, seed %d: %w", name, s.Down, s.Replicas, p.Seed, err)
 		}
 		return pt, err
 	})
-	if len(finished(points)) == 0 {
+	if settings == nil {
 		return nil, err
 	}
 	r := &Report{}
 	t := addAvailabilityTable(r)
+	t.intervalsLast = true
 	f := r.AddFigure("away", "Keys with no live replica",
 		Axis{Label: "mean downtime [h]", Log: true}, Axis{Label: "share of keys and time [%]", Log: true})
 	lines := map[string]*Line{}
-	for i, pt := range points {
-		if pt == nil {
+	for i, runs := range settings {
+		if len(runs) == 0 {
 			continue
 		}
 		name, s, _ := setting(i)
-		addAvailabilityRow(t, name, s, *pt)
+		theory := across(runs, func(pt storagePoint) float64 { return 100 * s.theory(pt).Hidden })
+		addAvailabilityRow(t, name, s, runs, theory)
 		label := fmt.Sprintf("%s, N = %d", name, s.Replicas)
 		if lines[label] == nil {
 			lines[label], lines[label+" theory"] = f.AddLine(label, Ours, Dots), f.AddLine(label, Theory, Curve)
 		}
-		lines[label].Add(s.Down.Hours(), pt.hidden())
-		lines[label+" theory"].Add(s.Down.Hours(), 100*s.theory(*pt).Hidden)
+		lines[label].Add(s.Down.Hours(), across(runs, storagePoint.hidden).Mean)
+		lines[label+" theory"].Add(s.Down.Hours(), theory.Mean)
 	}
-	configs := make([]node.Config, len(points))
+	configs := make([]node.Config, len(settings))
 	for i := range configs {
 		_, s, _ := setting(i)
 		configs[i] = s.config()
@@ -96,7 +100,7 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 }
 
 // hidden returns the share, in percent, of the keys and looks in which no copy of a key was up though one was away.
-func (pt *storagePoint) hidden() float64 { return 100 * float64(pt.Hidden) / float64(max(1, pt.Seen)) }
+func (pt storagePoint) hidden() float64 { return 100 * float64(pt.Hidden) / float64(max(1, pt.Seen)) }
 
 // share returns a part of the reads in percent.
 func (of readsOf) share(part int) float64 { return 100 * float64(part) / float64(max(1, of.sum())) }
@@ -109,7 +113,7 @@ func addAvailabilityTable(r *Report) *Table {
 		Column{Name: "down", Head: "mean downtime", Unit: "h", Digits: 1, Of: Given},
 		Column{Name: "replicas", Head: "N", Of: Given},
 		Column{Name: "absent", Head: "servers down", Unit: "%", Digits: 1},
-		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time to replace a missing replica"},
+		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time until a missing replica is replaced or returns"},
 		Column{Name: "hidden", Head: "no live replica", Unit: "%", Digits: 4, Doc: "share of keys, averaged over all inspections"},
 		Column{Name: "theory", Head: "birth-death", Of: Theory, Unit: "%", Digits: 4},
 		Column{Name: "static", Head: "without repair", Of: Theory, Unit: "%", Digits: 4},
@@ -119,15 +123,27 @@ func addAvailabilityTable(r *Report) *Table {
 		Column{Name: "quorum", Head: "quorum reads"},
 		Column{Name: "missed_quorum", Head: "not found", Unit: "%", Digits: 3},
 		Column{Name: "failed_quorum", Head: "failed", Unit: "%", Digits: 3},
-		Column{Name: "lost", Doc: "keys lost by the end"},
+		Column{Name: "lost", Doc: "keys with no replica left on any disk at the end, over all runs"},
 		Column{Name: "verdict", Doc: "no key is lost, and fewer keys lack a live replica than without repair"},
+		Column{Name: "unserved", Head: "failed or not found", Unit: "%", Digits: 3, Doc: "quorum reads that did not return their key's value"},
 	)
 }
 
-func addAvailabilityRow(t *Table, name string, s storage, pt storagePoint) {
+func addAvailabilityRow(t *Table, name string, s storage, runs []storagePoint, theory Estimate) {
 	static := 100 * math.Pow(float64(s.Down)/float64(s.Up+s.Down), float64(s.Replicas))
-	one, quorum := pt.Reads[0], pt.Reads[1]
-	t.Add(name, s.Down, s.Replicas, 100*pt.Absent, s.restored(pt).Minutes(), pt.hidden(), 100*s.theory(pt).Hidden, static,
-		one.sum(), one.share(one.Missed), one.share(one.Failed), quorum.sum(), quorum.share(quorum.Missed), quorum.share(quorum.Failed), pt.Lost,
-		Demand(pt.Lost == 0 && pt.Acked == s.Keys && pt.hidden() < static, "%d of %d keys lost, %.4f%% with no live replica, %.4f%% without repair", pt.Lost, s.Keys, pt.hidden(), static))
+	hidden := across(runs, storagePoint.hidden)
+	cells := []any{
+		name, s.Down, s.Replicas, meanCell(runs, func(pt storagePoint) float64 { return 100 * pt.Absent }),
+		meanCell(runs, func(pt storagePoint) float64 { return s.restored(pt).Minutes() }), hidden.cell(), theory.cell(), static,
+	}
+	for level := range runs[0].Reads {
+		cells = append(cells, total(runs, func(pt storagePoint) int { return pt.Reads[level].sum() }),
+			meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Missed) }),
+			meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Failed) }))
+	}
+	keys, acked := s.Keys*len(runs), total(runs, func(pt storagePoint) int { return pt.Acked })
+	lost := total(runs, func(pt storagePoint) int { return pt.Lost })
+	t.Add(append(cells, lost,
+		Demand(lost == 0 && acked == keys && hidden.Mean < static, "%d of %d keys lost, %.4f%% with no live replica, %.4f%% without repair", lost, keys, hidden.Mean, static),
+		meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[1].share(pt.Reads[1].Missed + pt.Reads[1].Failed) }))...)
 }

@@ -21,6 +21,25 @@ type birthDeath struct {
 type fate struct {
 	Lost   float64 // probability that no copy is left, on any disk
 	Hidden float64 // share of the time in which no copy is up, but some will be
+
+	Missing float64 // mean number of the N copies that are not up, while the key is not lost
+}
+
+// fitted returns the model with the repair rate at which the given mean number of copies is missing. A measurement
+// cannot give that rate directly, because a copy also stops missing when its server returns, and the model has its own
+// rate for returns. b.Repair is the upper limit of the search.
+func (b birthDeath) fitted(missing, seconds float64) birthDeath {
+	low, high := 0.0, b.Repair
+	for range 10 {
+		b.Repair = (low + high) / 2
+		if b.over(seconds).Missing > missing {
+			low = b.Repair
+		} else {
+			high = b.Repair
+		}
+	}
+	b.Repair = (low + high) / 2
+	return b
 }
 
 // over returns what becomes within so many seconds of a key that has N copies up at first.
@@ -36,6 +55,7 @@ func (b birthDeath) over(seconds float64) (f fate) {
 	p := make([]float64, (b.N+1)*(most+1))
 	p[at(b.N, 0)] = 1
 	next := slices.Clone(p)
+	kept := 0.0 // sum over the steps of the probability that the key is not lost
 	for range steps {
 		copy(next, p)
 		for up := range b.N + 1 {
@@ -43,6 +63,10 @@ func (b birthDeath) over(seconds float64) (f fate) {
 				here := p[at(up, away)]
 				if here == 0 {
 					continue
+				}
+				if up+away > 0 {
+					kept += here
+					f.Missing += here * float64(b.N-up)
 				}
 				move := func(rate float64, up2, away2 int) {
 					flow := here * rate * dt
@@ -65,6 +89,6 @@ func (b birthDeath) over(seconds float64) (f fate) {
 		}
 		p, next = next, p
 	}
-	f.Lost = p[at(0, 0)]
+	f.Lost, f.Missing = p[at(0, 0)], f.Missing/kept
 	return f
 }

@@ -84,18 +84,17 @@ func measured(p Params, name string) sim.Scenario {
 func grid(ctx context.Context, p Params, progress *Progress, label string, settings int,
 	scenario func(setting int) sim.Scenario, tell func(r *Report, runs [][]churnPoint),
 ) (*Report, error) {
-	seeds := p.Int("seeds")
-	points, err := Points(ctx, p, progress, label, settings*seeds, func(ctx context.Context, i int, at *Point) (churnPoint, error) {
-		s := scenario(i / seeds)
-		s.Seed = p.Seed + uint64(i%seeds)
+	runs, err := seeded(ctx, p, progress, label, settings, func(ctx context.Context, p Params, i int, at *Point) (churnPoint, error) {
+		s := scenario(i)
+		s.Seed = p.Seed
 		return runLookups(ctx, s, at)
 	})
-	if len(finished(points)) == 0 {
+	if runs == nil {
 		return nil, err
 	}
-	runs, configs := make([][]churnPoint, settings), make([]node.Config, settings)
-	for i := range runs {
-		runs[i], configs[i] = finished(points[i*seeds:(i+1)*seeds]), scenario(i).Node
+	configs := make([]node.Config, settings)
+	for i := range configs {
+		configs[i] = scenario(i).Node
 	}
 	r := &Report{}
 	tell(r, runs)
@@ -110,14 +109,6 @@ func pooled(runs []churnPoint, of func(churnPoint) Counts) (all Counts) {
 		all.Merge(of(run))
 	}
 	return all
-}
-
-// total adds up numbers over runs.
-func total(runs []churnPoint, of func(churnPoint) int) (n int) {
-	for _, run := range runs {
-		n += of(run)
-	}
-	return n
 }
 
 func hopsOf(pt churnPoint) Counts     { return pt.Hops }

@@ -59,13 +59,9 @@ func runChurnKeys(ctx context.Context, p Params, progress *Progress) (*Report, e
 			}
 		}
 	}
-	seeds := p.Int("seeds")
-	if seeds < 1 {
-		return nil, fmt.Errorf("parameter seeds: the value is %d, but must be at least 1", seeds)
-	}
-	points, err := Points(ctx, p, progress, "run", len(scenarios)*seeds, func(ctx context.Context, i int, at *Point) (keysPoint, error) {
-		s := scenarios[i/seeds]
-		s.Seed = p.Seed + uint64(i%seeds)
+	runs, err := seeded(ctx, p, progress, "run", len(scenarios), func(ctx context.Context, p Params, i int, at *Point) (keysPoint, error) {
+		s := scenarios[i]
+		s.Seed = p.Seed
 		res, err := Simulate(ctx, s, at, nil)
 		if err != nil {
 			return keysPoint{}, fmt.Errorf("%s, %d replicas, sessions of %v, seed %d: %w", settingsName(s.Node), s.Node.Replicas, s.Churn[0].On.Mean, s.Seed, err)
@@ -78,11 +74,11 @@ func runChurnKeys(ctx context.Context, p Params, progress *Progress) (*Report, e
 		written := float64(max(1, res.Keys.Written))
 		return keysPoint{float64(succeeded) / float64(max(1, all)), float64(res.Keys.Unavailable) / written, float64(lost) / written}, nil
 	})
-	if len(finished(points)) == 0 {
+	if runs == nil {
 		return nil, err
 	}
 	r := &Report{}
-	reportChurnKeys(r, scenarios, func(i int) []keysPoint { return finished(points[i*seeds : (i+1)*seeds]) })
+	reportChurnKeys(r, scenarios, runs)
 	addParameters(r, configs...)
 	r.Summary = summarize(r)
 	return r, err
@@ -113,7 +109,7 @@ func settingsName(c node.Config) string {
 	return "default"
 }
 
-func reportChurnKeys(r *Report, scenarios []sim.Scenario, runsOf func(scenario int) []keysPoint) {
+func reportChurnKeys(r *Report, scenarios []sim.Scenario, byScenario [][]keysPoint) {
 	t := r.AddTable("keys", "Operations and keys by session length",
 		Column{Name: "settings", Of: Given},
 		Column{Name: "replicas", Of: Given},
@@ -131,7 +127,7 @@ func reportChurnKeys(r *Report, scenarios []sim.Scenario, runsOf func(scenario i
 	}
 	lines := map[string][]*Line{}
 	for i, s := range scenarios {
-		runs, session := runsOf(i), s.Churn[0].On.Mean.Minutes()
+		runs, session := byScenario[i], s.Churn[0].On.Mean.Minutes()
 		if len(runs) == 0 {
 			continue
 		}

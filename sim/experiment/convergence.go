@@ -18,7 +18,8 @@ func convergence() *Experiment {
 			"The experiment measures the time until there is one ideal ring again. The wrong states have six shapes: " +
 			"eight segments that have each closed into a ring, four interleaved rings, two sides as after a partition, " +
 			"one cycle that winds around twice, only dead neighbors, and random neighbors. In the first four shapes, all " +
-			"neighbors agree with each other, so stabilization finds nothing to correct.\n\n" + protocolNote,
+			"neighbors agree with each other, so stabilization finds nothing to correct. The ring is inspected every " +
+			"250 ms, so each time is rounded up to a multiple of that.\n\n" + protocolNote,
 		Params: []Param{
 			{"nodes", "servers in the ring", []int{4, 16, 64, 256}, []int{4, 16, 64}},
 			{"vnodes", "virtual nodes per server", 1, 1},
@@ -93,6 +94,7 @@ func reportConvergence(r *Report, p Params, points []*convergencePoint) {
 		Column{Name: "slowest", Unit: "s", Digits: 1, Doc: "of the runs that converged"},
 		Column{Name: "verdict", Doc: "with our protocol, every run converges within 30 s"},
 	)
+	t.intervalsLast = true
 	servers := Axis{Label: "servers", Log2: true}
 	times := r.AddFigure("time", "Time to converge from scrambled lists, in the runs that converge", servers, Axis{Label: "mean time [s]", Log: true})
 	times.Caption = "Only the runs that converged are counted. The next figure shows their share."
@@ -107,7 +109,7 @@ func reportConvergence(r *Report, p Params, points []*convergencePoint) {
 			}
 			var mean, slowest, verdict any
 			if len(pt.Seconds) > 0 {
-				mean, slowest = Mean(pt.Seconds), slices.Max(pt.Seconds)
+				mean, slowest = EstimateOf(pt.Seconds).cell(), slices.Max(pt.Seconds)
 				took.Add(float64(size), Mean(pt.Seconds))
 			}
 			if !proto.paper {

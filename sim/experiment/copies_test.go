@@ -108,3 +108,19 @@ func TestBirthDeath(t *testing.T) {
 		t.Errorf("no repair, all come back: got %+v, want hidden 1/16", got)
 	}
 }
+
+// A ring that never repairs misses N × q replicas of each key, where q is the share of servers that are down. Given
+// that measurement, the model must find that nothing is repaired, so that all replicas are down q^N of the time.
+func TestTheoryCountsReturnsOnce(t *testing.T) {
+	s := storage{departures: departures{Up: 3 * time.Hour, Down: time.Hour, Duration: 100 * time.Hour}, Replicas: 2}
+	if got := s.theory(storagePoint{Seen: 1000, Missing: 500}).Hidden; math.Abs(got-1.0/16) > 0.003 {
+		t.Errorf("all replicas are down %.4f of the time, want 1/16", got)
+	}
+	// With repair, the fit must find the rate that caused the measurement.
+	b := birthDeath{N: 3, Leave: 1, Return: 3, Permanent: 0.1, Repair: 2}
+	missing := b.over(10).Missing
+	b.Repair = 10
+	if got := b.fitted(missing, 10).Repair; math.Abs(got-2) > 0.05 {
+		t.Errorf("got the repair rate %.2f, want 2", got)
+	}
+}

@@ -18,10 +18,11 @@ func durability() *Experiment {
 			"replaces the crashed one. Repair bandwidth is limited, so sending one server's worth of data takes six " +
 			"hours. A key is lost if no disk has a replica at the end.\n\n" +
 			"Losses are compared with a birth-death model of a key's replicas, which uses the configured failure and " +
-			"return rates and the measured repair rate. Repair traffic is compared with three policies, replayed on " +
+			"return rates. Its repair rate is chosen so that it misses as many replicas as the run did. Repair traffic is compared with three policies, replayed on " +
 			"the same failures without a network or protocol. The oracle policy knows which failures are permanent, " +
 			"and creates a replica only when a disk is permanently lost. The paper's policy, Carbonite, creates a " +
-			"replica when fewer than the configured N replicas are up, and reuses replicas that return. The ring " +
+			"replica when fewer than the configured N replicas are up, and reuses replicas that return. In " +
+			"place of a bandwidth limit, its replay waits for the measured time to restore a replica. The ring " +
 			"policy, which chordd follows, keeps each key on the first N servers after the key's ring position. The " +
 			"ring policy is also replayed with several grace periods, during which a server that is down stays in its " +
 			"replica sets.\n\n" +
@@ -101,6 +102,7 @@ func runDurability(ctx context.Context, p Params, progress *Progress) (*Report, 
 	}
 	r := &Report{}
 	t, costs := addDurabilityTable(r), addCostTable(r, p.Durations("patience"))
+	t.intervalsLast, costs.intervalsLast = true, true
 	f := r.AddFigure("cost", "Repair traffic relative to the oracle", Axis{Label: "grace period [h]", Log: true}, Axis{Label: "replicas created / oracle", FromZero: true})
 	for i := 0; i < len(points); i += seeds {
 		name, s, _ := setting(i)
@@ -160,7 +162,7 @@ func addDurabilityTable(r *Report) *Table {
 		Column{Name: "gone", Head: "crashes", Doc: "total over all runs"},
 		Column{Name: "permanent", Head: "disks lost", Doc: "crashes that destroyed the disk"},
 		Column{Name: "keys", Doc: "acknowledged keys, over all runs"},
-		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time to replace a missing replica"},
+		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time until a missing replica is replaced or returns"},
 		Column{Name: "hidden", Head: "no live replica", Unit: "%", Digits: 4, Doc: "share of keys and time in which all replicas are down, excluding lost keys"},
 		Column{Name: "theory_hidden", Head: "birth-death", Of: Theory, Unit: "%", Digits: 4},
 		Column{Name: "lost", Doc: "keys with no replica left on any disk"},
@@ -175,13 +177,13 @@ func addDurabilityRow(t *Table, name string, s storage, runs []durabilityPoint) 
 	var hidden, lost float64
 	for _, pt := range runs {
 		sum.Departures, sum.Permanent, sum.Acked = sum.Departures+pt.Departures, sum.Permanent+pt.Permanent, sum.Acked+pt.Acked
-		sum.Seen, sum.Hidden, sum.Missing = sum.Seen+pt.Seen, sum.Hidden+pt.Hidden, sum.Missing+pt.Missing
+		sum.Seen, sum.Missing = sum.Seen+pt.Seen, sum.Missing+pt.Missing
 		sum.Lost, sum.Unexplained = sum.Lost+pt.Lost, sum.Unexplained+pt.Unexplained
 		f := s.theory(pt.storagePoint)
 		hidden, lost = hidden+100*f.Hidden/float64(len(runs)), lost+f.Lost*float64(pt.Acked)
 	}
 	t.Add(name, s.Replicas, sum.Departures, sum.Permanent, sum.Acked, s.restored(sum).Minutes(),
-		100*float64(sum.Hidden)/float64(max(1, sum.Seen)), hidden, sum.Lost, lost, s.load()/float64(s.Replicas),
+		meanCell(runs, durabilityPoint.hidden), hidden, sum.Lost, lost, s.load()/float64(s.Replicas),
 		Demand(sum.Unexplained == 0 && sum.Acked == s.Keys*len(runs), "%d of %d keys written, %d lost without cause", sum.Acked, s.Keys*len(runs), sum.Unexplained))
 }
 
@@ -209,27 +211,35 @@ func addCostTable(r *Report, patience []time.Duration) *Table {
 }
 
 func addCostRow(t *Table, f *Figure, name string, s storage, patience []time.Duration, runs []durabilityPoint) {
-	mean := func(of func(pt durabilityPoint) float64) float64 { return across(runs, of).Mean }
-	moved := mean(func(pt durabilityPoint) float64 { return float64(pt.Moved) / float64(max(1, pt.Acked)) })
-	oracle := mean(func(pt durabilityPoint) float64 { return pt.Oracle })
-	rule := mean(func(pt durabilityPoint) float64 { return pt.Rule })
-	atOnce := mean(func(pt durabilityPoint) float64 { return pt.AtOnce })
-	carbonite := mean(func(pt durabilityPoint) float64 { return pt.Carbonite })
-	perProcess := func(bytes float64) float64 {
-		return bytes / (float64(s.Slots) * float64(s.Up) / float64(s.Up+s.Down) * s.Duration.Seconds())
+	// The ratios divide by the oracle's mean over all runs, because a short run may lose no disk. Their intervals come
+	// from each run's deviation from the common ratio (the delta method).
+	oracle := across(runs, func(pt durabilityPoint) float64 { return pt.Oracle })
+	toOracle := func(of func(pt durabilityPoint) float64) Estimate {
+		ratio := across(runs, of).Mean / oracle.Mean
+		e := across(runs, func(pt durabilityPoint) float64 { return (of(pt) - ratio*pt.Oracle) / oracle.Mean })
+		e.Mean = ratio
+		return e
 	}
+	movedPerKey := func(pt durabilityPoint) float64 { return float64(pt.Moved) / float64(max(1, pt.Acked)) }
+	moved, ratio := across(runs, movedPerKey), toOracle(movedPerKey)
+	atOnce := across(runs, func(pt durabilityPoint) float64 { return pt.AtOnce })
+	serverSeconds := float64(s.Slots) * float64(s.Up) / float64(s.Up+s.Down) * s.Duration.Seconds()
 	cells := []any{
-		name, s.Replicas, moved, perProcess(mean(func(pt durabilityPoint) float64 { return float64(pt.Bytes) })),
-		perProcess(mean(func(pt durabilityPoint) float64 { return float64(pt.Compared) })), rule, atOnce, oracle, moved / oracle, carbonite / oracle,
-		mean(func(pt durabilityPoint) float64 { return pt.Foreknowing }) / oracle,
+		name, s.Replicas, moved.cell(),
+		meanCell(runs, func(pt durabilityPoint) float64 { return float64(pt.Bytes) / serverSeconds }),
+		meanCell(runs, func(pt durabilityPoint) float64 { return float64(pt.Compared) / serverSeconds }),
+		meanCell(runs, func(pt durabilityPoint) float64 { return pt.Rule }), atOnce.cell(), oracle.cell(), ratio.cell(),
+		toOracle(func(pt durabilityPoint) float64 { return pt.Carbonite }).cell(),
+		toOracle(func(pt durabilityPoint) float64 { return pt.Foreknowing }).cell(),
 	}
 	line := f.AddLine(fmt.Sprintf("ring policy, %s, N = %d", name, s.Replicas), Theory, Curve)
 	for i, d := range patience {
-		ratio := mean(func(pt durabilityPoint) float64 { return pt.Patient[i] }) / oracle
-		cells = append(cells, ratio)
-		line.Add(d.Hours(), ratio)
+		patient := toOracle(func(pt durabilityPoint) float64 { return pt.Patient[i] })
+		cells = append(cells, patient.cell())
+		line.AddEstimate(d.Hours(), patient)
 	}
-	restored := mean(func(pt durabilityPoint) float64 { return s.restored(pt.storagePoint).Hours() })
-	f.AddLine(line.Name, Ours, Dots).Add(restored, moved/oracle)
-	t.Add(append(cells, Demand(moved > oracle && moved < 1.1*atOnce, "%.1f is not between %.1f and %.1f", moved, oracle, atOnce))...)
+	restored := across(runs, func(pt durabilityPoint) float64 { return s.restored(pt.storagePoint).Hours() })
+	f.AddLine(line.Name, Ours, Dots).AddEstimate(restored.Mean, ratio)
+	within := moved.Mean > oracle.Mean && moved.Mean < 1.1*atOnce.Mean
+	t.Add(append(cells, Demand(within, "%.1f, expected between %.1f and %.1f", moved.Mean, oracle.Mean, 1.1*atOnce.Mean))...)
 }

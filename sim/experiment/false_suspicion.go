@@ -26,6 +26,8 @@ func falseSuspicion() *Experiment {
 			{"matrix", "file of round-trip times to use instead of the Internet model", "", ""},
 			{"duration", "measured virtual time", 20 * time.Minute, 4 * time.Minute},
 			{"lookups", "lookups per node per second", 1.0 / 60, 1.0 / 10},
+			hopsWarmup,
+			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runFalseSuspicion,
 	}
@@ -41,11 +43,10 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		}
 	}
 	kinds = append(kinds, sim.DefaultGossip()) // off
-	points, err := Points(ctx, p, progress, "gossip", len(kinds), func(ctx context.Context, i int, at *Point) (hopPoint, error) {
+	settings, err := seeded(ctx, p, progress, "gossip", len(kinds), func(ctx context.Context, p Params, i int, at *Point) (hopPoint, error) {
 		return measureHops(ctx, p, p.Int("nodes"), p.Duration("session"), kinds[i], 0, paperNode(16).RoutingPeers, at)
 	})
-	done := finished(points)
-	if len(done) == 0 {
+	if settings == nil {
 		return nil, err
 	}
 	r := &Report{}
@@ -53,20 +54,24 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		Column{Name: "gossip", Of: Given},
 		Column{Name: "wrong_reports", Head: "false alarms", Unit: "%", Of: Given, Doc: "share of membership changes that also cause a false report"},
 		Column{Name: "late", Unit: "%", Of: Given, Doc: "share of updates that arrive late"},
-		Column{Name: "lookups"},
+		Column{Name: "lookups", Doc: "total over all runs"},
 		Column{Name: "failed"},
-		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took one RPC"},
+		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took at most one RPC"},
 		Column{Name: "hops", Head: "calls", Digits: 3},
 		Column{Name: "timeouts", Digits: 4},
-		Column{Name: "p50", Head: "median", Unit: "ms"},
-		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
+		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "of the correct lookups"},
+		Column{Name: "p95", Head: "95th percentile", Unit: "ms", Doc: "of the correct lookups"},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "traffic, excluding gossip"},
 		Column{Name: "wrong", Head: "wrong node"},
 		Column{Name: "verdict", Doc: "no lookup returned a wrong node"},
 	)
-	for _, pt := range done {
-		t.Add(yesNo(pt.Gossip.On), 100*pt.Gossip.Wrong, 100*pt.Gossip.Late, pt.Right+pt.Wrong+pt.Failed, pt.Failed, 100*pt.AtOnce, pt.Hops, pt.Timeouts,
-			milli(pt.P50), milli(pt.P95), pt.Bytes, pt.Wrong, Demand(pt.Wrong == 0, "%d of %d", pt.Wrong, pt.Right+pt.Wrong+pt.Failed))
+	t.intervalsLast = true
+	for _, runs := range started(settings) {
+		g, lookups, wrong := runs[0].Gossip, total(runs, hopPoint.lookups), total(runs, hopPoint.wrong)
+		t.Add(yesNo(g.On), 100*g.Wrong, 100*g.Late, lookups, total(runs, hopPoint.failed),
+			meanCell(runs, hopPoint.once), meanCell(runs, hopPoint.calls), meanCell(runs, hopPoint.silent),
+			meanCell(runs, hopPoint.median), meanCell(runs, hopPoint.p95), meanCell(runs, hopPoint.traffic),
+			wrong, Demand(wrong == 0, "%d of %d", wrong, lookups))
 	}
 	addParameters(r, hopsConfig(0, paperNode(16).RoutingPeers))
 	r.Summary = summarize(r)

@@ -17,7 +17,8 @@ func nearReads() *Experiment {
 		About: "Every key has three replicas, and random servers read random existing keys. Message delays come from the " +
 			"simulator's model of Internet latencies. With gossip, the reading server knows the replicas and contacts " +
 			"them directly: the nearest replica at consistency level one, and a majority at level quorum. Without " +
-			"gossip, the server looks up the key's owner, and the owner performs the read.\n\n" +
+			"gossip, the server looks up the key's owner, and the owner performs the read. That lookup is iterative, " +
+			"and its fingers ignore latency.\n\n" +
 			"A server learns its distance to the peers that have answered its RPCs or gossip probes, so it knows most " +
 			"distances after the warm-up. A quorum is two of three replicas.",
 		Params: []Param{
@@ -27,6 +28,7 @@ func nearReads() *Experiment {
 			{"warmup", "virtual time before the measurement", 25 * time.Minute, 6 * time.Minute},
 			{"duration", "measured virtual time", 2 * time.Minute, time.Minute},
 			{"gets", "gets per server per second during the measurement", 1.0 / 5, 1.0 / 5},
+			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runNearReads,
 	}
@@ -46,17 +48,16 @@ type readPoint struct {
 func runNearReads(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	sessions := p.Durations("sessions")
 	levels := []node.Level{node.LevelOne, node.LevelQuorum, node.LevelAll}
-	points, err := Points(ctx, p, progress, "ring", len(sessions)*2*len(levels), func(ctx context.Context, i int, at *Point) (readPoint, error) {
+	runs, err := seeded(ctx, p, progress, "ring", len(sessions)*2*len(levels), func(ctx context.Context, p Params, i int, at *Point) (readPoint, error) {
 		pt := readPoint{Level: levels[i%len(levels)], Gossip: i/len(levels)%2 == 0, Session: sessions[i/len(levels)/2]}
 		err := pt.measure(ctx, p, at)
 		return pt, err
 	})
-	done := finished(points)
-	if len(done) == 0 {
+	if runs == nil {
 		return nil, err
 	}
 	r := &Report{}
-	reportReads(r, done)
+	reportReads(r, started(runs))
 	addParameters(r, sim.DefaultScenario().Node)
 	r.Summary = summarize(r)
 	return r, err
@@ -130,30 +131,37 @@ func medianRoundTrip(l sim.Latency, processes int) time.Duration {
 	return time.Duration(Quantile(trips, 0.5))
 }
 
-func reportReads(r *Report, done []readPoint) {
+func reportReads(r *Report, settings [][]readPoint) {
 	t := r.AddTable("gets", "Reads with and without gossip",
 		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean session length; 0 means no churn"},
 		Column{Name: "level", Of: Given},
 		Column{Name: "gossip", Of: Given},
-		Column{Name: "gets"},
+		Column{Name: "gets", Doc: "total over all runs"},
 		Column{Name: "failed"},
 		Column{Name: "missed", Doc: "gets that did not find an existing key"},
-		Column{Name: "p50", Head: "median", Unit: "ms"},
-		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
-		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
+		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "of the gets that found their key"},
+		Column{Name: "p95", Head: "95th percentile", Unit: "ms", Doc: "of the gets that found their key"},
+		Column{Name: "p99", Head: "99th percentile", Unit: "ms", Doc: "of the gets that found their key"},
 		Column{Name: "rtt", Head: "median round trip", Unit: "ms", Of: Given, Doc: "between two servers"},
 		Column{Name: "ratio", Digits: 2, Doc: "median latency / median round trip"},
 		Column{Name: "calls", Digits: 2, Doc: "data RPCs per get"},
 		Column{Name: "verdict", Doc: "with gossip: no get misses, and the ratio is below 1 at level one and below 1.4 at level quorum"},
 	)
 	limits := map[node.Level]float64{node.LevelOne: 1, node.LevelQuorum: 1.4}
-	for _, pt := range done {
-		ratio := float64(pt.P50) / float64(pt.RTT50)
+	t.intervalsLast = true
+	for _, runs := range settings {
+		pt, missed := runs[0], total(runs, func(pt readPoint) int { return pt.Missed })
+		ratio := across(runs, func(pt readPoint) float64 { return float64(pt.P50) / float64(pt.RTT50) })
 		var verdict any
 		if limit, ok := limits[pt.Level]; ok && pt.Gossip {
-			verdict = Demand(pt.Missed == 0 && ratio < limit, "%d gets missed, and the latency is %.2f times the median round trip; the limit is %.2f", pt.Missed, ratio, limit)
+			verdict = Demand(missed == 0 && ratio.Mean < limit, "%d gets missed, and the latency is %.2f times the median round trip; the limit is %.2f", missed, ratio.Mean, limit)
 		}
-		t.Add(pt.Session.Minutes(), pt.Level.String(), yesNo(pt.Gossip), pt.Gets, pt.Failed, pt.Missed,
-			milli(pt.P50), milli(pt.P95), milli(pt.P99), milli(pt.RTT50), ratio, pt.Calls, verdict)
+		t.Add(pt.Session.Minutes(), pt.Level.String(), yesNo(pt.Gossip),
+			total(runs, func(pt readPoint) int { return pt.Gets }), total(runs, func(pt readPoint) int { return pt.Failed }), missed,
+			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P50) }),
+			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P95) }),
+			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P99) }),
+			meanCell(runs, func(pt readPoint) float64 { return milli(pt.RTT50) }), ratio.cell(),
+			meanCell(runs, func(pt readPoint) float64 { return pt.Calls }), verdict)
 	}
 }

@@ -20,6 +20,10 @@ const (
 	oneHopMedian = 160 * time.Millisecond // where the median round trip is 156 ms
 )
 
+// hopsWarmup outlasts a pass over the fingers and the pause after it, about eight minutes. The ring starts without a
+// stale finger, so a shorter warm-up makes the lookups without gossip look too fast.
+var hopsWarmup = Param{"warmup", "virtual time before the measurement", 10 * time.Minute, 10 * time.Minute}
+
 func oneHop() *Experiment {
 	return &Experiment{
 		Name:   "one-hop",
@@ -34,7 +38,8 @@ func oneHop() *Experiment {
 			"nodes. Our gossip library, memberlist, retransmits each update about a dozen times per member. Gossip " +
 			"messages are not simulated. The table estimates the cost of probes, responses, updates and full state " +
 			"syncs as 20 bytes per message plus 4 for each node that the message names. A slower gossip pace costs " +
-			"less but spreads updates later.",
+			"less but spreads updates later. The lookups without gossip are iterative, and their fingers ignore latency. " +
+			"Latencies count only the correct lookups.",
 		Params: []Param{
 			{"nodes", "ring sizes", []int{1024, 4096}, []int{256}},
 			{"sessions", "mean session lengths", []time.Duration{20 * time.Minute, time.Hour, 3 * time.Hour}, []time.Duration{time.Hour}},
@@ -44,6 +49,8 @@ func oneHop() *Experiment {
 			{"matrix", "file of round-trip times to use instead of the Internet model", "", ""},
 			{"duration", "measured virtual time", 20 * time.Minute, 4 * time.Minute},
 			{"lookups", "lookups per node per second", 1.0 / 60, 1.0 / 10},
+			hopsWarmup,
+			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runOneHop,
 	}
@@ -55,16 +62,26 @@ type hopPoint struct {
 	Session              time.Duration
 	Gossip               sim.Gossip
 	Right, Wrong, Failed int
-	AtOnce               float64 // share of the right lookups that took one call
+	AtOnce               float64 // share of the right lookups that took at most one call
 	P50, P95, P99        time.Duration
 	Stretch50, Stretch95 float64
 	Timeouts, Hops       float64
 	Bytes, Spent         float64 // sent per live process and second, without gossip; what gossip comes to
 }
 
+func (pt hopPoint) lookups() int     { return pt.Right + pt.Wrong + pt.Failed }
+func (pt hopPoint) wrong() int       { return pt.Wrong }
+func (pt hopPoint) failed() int      { return pt.Failed }
+func (pt hopPoint) once() float64    { return 100 * pt.AtOnce }
+func (pt hopPoint) calls() float64   { return pt.Hops }
+func (pt hopPoint) silent() float64  { return pt.Timeouts }
+func (pt hopPoint) median() float64  { return milli(pt.P50) }
+func (pt hopPoint) p95() float64     { return milli(pt.P95) }
+func (pt hopPoint) traffic() float64 { return pt.Bytes }
+
 func runOneHop(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	sizes, sessions, paces := p.Ints("nodes"), p.Durations("sessions"), p.Durations("paces")
-	points, err := Points(ctx, p, progress, "ring", len(sizes)*len(sessions)*(len(paces)+1), func(ctx context.Context, i int, at *Point) (hopPoint, error) {
+	runs, err := seeded(ctx, p, progress, "ring", len(sizes)*len(sessions)*(len(paces)+1), func(ctx context.Context, p Params, i int, at *Point) (hopPoint, error) {
 		gossip := sim.DefaultGossip()
 		if at := i % (len(paces) + 1); at < len(paces) {
 			gossip = sim.PacedGossip(paces[at])
@@ -73,12 +90,11 @@ func runOneHop(ctx context.Context, p Params, progress *Progress) (*Report, erro
 		i /= len(paces) + 1
 		return measureHops(ctx, p, sizes[i/len(sessions)], sessions[i%len(sessions)], gossip, p.Duration("quiet"), p.Int("routing-peers"), at)
 	})
-	done := finished(points)
-	if len(done) == 0 {
+	if runs == nil {
 		return nil, err
 	}
 	r := &Report{}
-	reportHops(r, p, done)
+	reportHops(r, p, started(runs))
 	addParameters(r, hopsConfig(p.Duration("quiet"), p.Int("routing-peers")))
 	r.Summary = summarize(r)
 	return r, err
@@ -94,7 +110,7 @@ func hopsConfig(quiet time.Duration, peers int) node.Config {
 func measureHops(ctx context.Context, p Params, nodes int, session time.Duration, gossip sim.Gossip, quiet time.Duration, peers int, at *Point) (hopPoint, error) {
 	s := sim.DefaultScenario()
 	s.Seed, s.Nodes = p.Seed, nodes
-	s.Warmup = 2 * time.Minute
+	s.Warmup = p.Duration("warmup")
 	s.Duration = s.Warmup + p.Duration("duration")
 	s.Node = hopsConfig(quiet, peers)
 	s.Gossip = gossip
@@ -113,7 +129,7 @@ func measureHops(ctx context.Context, p Params, nodes int, session time.Duration
 			if op.Outcome != sim.Done || op.Begin < s.Warmup {
 				return
 			}
-			if op.Hops+op.Timeouts == 1 {
+			if op.Hops+op.Timeouts <= 1 { // an origin that owns the identifier needs no RPC
 				once++
 			}
 			took = append(took, float64(op.Latency()))
@@ -161,15 +177,15 @@ func hostOf(n ring.Ref) int {
 	return number
 }
 
-func reportHops(r *Report, p Params, done []hopPoint) {
+func reportHops(r *Report, p Params, settings [][]hopPoint) {
 	t := r.AddTable("lookups", "Lookups with and without gossip",
 		Column{Name: "nodes", Of: Given},
 		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean session length"},
 		Column{Name: "gossip", Of: Given, Doc: "gossip pace"},
-		Column{Name: "lookups"},
+		Column{Name: "lookups", Doc: "total over all runs"},
 		Column{Name: "wrong", Doc: "lookups that returned a wrong node"},
 		Column{Name: "failed"},
-		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took one RPC"},
+		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took at most one RPC"},
 		Column{Name: "hops", Head: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 4},
 		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "of the correct lookups"},
@@ -183,6 +199,7 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 		Column{Name: "verdict", Doc: "with a gossip pace of 1 s or less: median stretch at most 1.05, 95th percentile at most 1.5, and no wrong lookup. " +
 			"Wrong lookups are allowed with a matrix file, because a live node whose round trip exceeds the RPC timeout is treated as dead"},
 	)
+	t.intervalsLast = true
 	f := r.AddFigure("latency", "Median lookup latency", Axis{Label: "nodes", Log2: true}, Axis{Label: "ms", FromZero: true})
 	lines := map[bool]*Line{true: f.AddLine("by gossip", Ours, Curve), false: f.AddLine("by fingers", Ours, Curve)}
 	if p.Text("matrix") == "" {
@@ -190,20 +207,27 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 	}
 	longest, paces := slices.Max(p.Durations("sessions")), p.Durations("paces")
 	f.Caption = fmt.Sprintf("Our mean sessions last %v. Those of OneHop last an hour, on a network with a median round trip of 156 ms.", longest)
-	for _, pt := range done {
+	for _, runs := range settings {
+		pt, wrong := runs[0], total(runs, hopPoint.wrong)
+		stretch50 := across(runs, func(pt hopPoint) float64 { return pt.Stretch50 })
+		stretch95 := across(runs, func(pt hopPoint) float64 { return pt.Stretch95 })
 		var verdict any
 		pace := "no"
 		if pt.Gossip.On {
 			pace = pt.Gossip.Probe.String()
 		}
 		if pt.Gossip.On && pt.Gossip.Probe <= time.Second {
-			ok := pt.Wrong == 0 || p.Text("matrix") != ""
-			verdict = Demand(ok && pt.Stretch50 <= 1.05 && pt.Stretch95 <= 1.5, "%d wrong, stretch %.3f and %.3f", pt.Wrong, pt.Stretch50, pt.Stretch95)
+			ok := wrong == 0 || p.Text("matrix") != ""
+			verdict = Demand(ok && stretch50.Mean <= 1.05 && stretch95.Mean <= 1.5, "%d wrong, stretch %.3f and %.3f", wrong, stretch50.Mean, stretch95.Mean)
 		}
-		t.Add(pt.Nodes, pt.Session.Minutes(), pace, pt.Right+pt.Wrong+pt.Failed, pt.Wrong, pt.Failed, 100*pt.AtOnce, pt.Hops, pt.Timeouts,
-			milli(pt.P50), milli(pt.P95), milli(pt.P99), pt.Stretch50, pt.Stretch95, pt.Bytes, pt.Spent, pt.Bytes+pt.Spent, verdict)
+		t.Add(pt.Nodes, pt.Session.Minutes(), pace, total(runs, hopPoint.lookups), wrong, total(runs, hopPoint.failed),
+			meanCell(runs, hopPoint.once), meanCell(runs, hopPoint.calls), meanCell(runs, hopPoint.silent),
+			meanCell(runs, hopPoint.median), meanCell(runs, hopPoint.p95), meanCell(runs, func(pt hopPoint) float64 { return milli(pt.P99) }),
+			stretch50.cell(), stretch95.cell(), meanCell(runs, hopPoint.traffic),
+			meanCell(runs, func(pt hopPoint) float64 { return pt.Spent }),
+			meanCell(runs, func(pt hopPoint) float64 { return pt.Bytes + pt.Spent }), verdict)
 		if pt.Session == longest && (!pt.Gossip.On || pt.Gossip.Probe == paces[0]) {
-			lines[pt.Gossip.On].Add(float64(pt.Nodes), milli(pt.P50))
+			lines[pt.Gossip.On].AddEstimate(float64(pt.Nodes), across(runs, hopPoint.median))
 		}
 	}
 }

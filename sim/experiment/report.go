@@ -52,6 +52,10 @@ type Table struct {
 	metrics bool   // the columns, or else the rows, are named after the metrics of a run
 	brief   *Table // see Brief
 	folded  bool   // report.html shows brief, and the whole table on request
+
+	// intervalsLast puts the intervals after all other columns in the data files. A table that was released without
+	// intervals needs that, because scripts select columns by position.
+	intervalsLast bool
 }
 
 // Brief returns the part of the table that is worth printing in a terminal. For most tables, that is the whole table.

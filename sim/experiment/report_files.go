@@ -44,23 +44,38 @@ func tableData(t *Table) datafile {
 			}
 		}
 	}
-	d := datafile{name: t.Name, title: t.Title, rows: len(t.Rows)}
-	for i, c := range t.Columns {
-		d.columns = append(d.columns, c)
-		if estimated[i] {
-			ci := c
-			ci.Name, ci.Doc = c.Name+"_ci95", "half-width of the 95% confidence interval of "+c.Name
-			d.columns = append(d.columns, ci)
+	type source struct {
+		column   int
+		interval bool
+	}
+	var sources, last []source
+	for i := range t.Columns {
+		sources = append(sources, source{column: i})
+		switch {
+		case estimated[i] && t.intervalsLast:
+			last = append(last, source{i, true})
+		case estimated[i]:
+			sources = append(sources, source{i, true})
 		}
 	}
+	sources = append(sources, last...)
+
+	d := datafile{name: t.Name, title: t.Title, rows: len(t.Rows)}
+	for _, s := range sources {
+		c := t.Columns[s.column]
+		if s.interval {
+			c.Name, c.Doc = c.Name+"_ci95", "half-width of the 95% confidence interval of "+c.Name
+		}
+		d.columns = append(d.columns, c)
+	}
 	d.cells = func(row int) []any {
-		var out []any
-		for i, cell := range t.Rows[row] {
-			out = append(out, t.Columns[i].raw(cell))
-			if e, ok := cell.(Estimate); ok {
-				out = append(out, finite(e.Half))
-			} else if estimated[i] {
-				out = append(out, nil)
+		out := make([]any, len(sources))
+		for i, s := range sources {
+			cell := t.Rows[row][s.column]
+			if !s.interval {
+				out[i] = t.Columns[s.column].raw(cell)
+			} else if e, ok := cell.(Estimate); ok {
+				out[i] = finite(e.Half)
 			}
 		}
 		return out

@@ -64,6 +64,8 @@ type failurePoint struct {
 	Wrong          int
 	Path, Timeouts Counts
 	Again          int // calls to nodes that had answered before, or when the owner had
+
+	RingPaths, RingTimeouts []float64 // the means of each ring
 }
 
 func runSimultaneousFailures(ctx context.Context, p Params, progress *Progress) (*Report, error) {
@@ -71,9 +73,11 @@ func runSimultaneousFailures(ctx context.Context, p Params, progress *Progress) 
 	points, err := Points(ctx, p, progress, "failures", len(shares), func(ctx context.Context, i int, at *Point) (failurePoint, error) {
 		pt := failurePoint{Failed: shares[i]}
 		for j := range p.Int("rings") {
-			if err := pt.measure(ctx, p, p.Seed+uint64(j)); err != nil {
+			one := failurePoint{Failed: pt.Failed}
+			if err := one.measure(ctx, p, p.Seed+uint64(j)); err != nil {
 				return pt, fmt.Errorf("p = %v: %w", pt.Failed, err)
 			}
+			pt.add(one)
 			at.At(0, uint64(pt.Path.Total()))
 		}
 		return pt, nil
@@ -87,6 +91,17 @@ func runSimultaneousFailures(ctx context.Context, p Params, progress *Progress) 
 	addParameters(r, failuresConfig(p))
 	r.Summary = summarize(r)
 	return r, err
+}
+
+// add includes the lookups of one ring.
+func (pt *failurePoint) add(one failurePoint) {
+	if one.Path.Total() == 0 { // no node survived
+		return
+	}
+	pt.Wrong, pt.Again = pt.Wrong+one.Wrong, pt.Again+one.Again
+	pt.Path.Merge(one.Path)
+	pt.Timeouts.Merge(one.Timeouts)
+	pt.RingPaths, pt.RingTimeouts = append(pt.RingPaths, one.Path.Mean()), append(pt.RingTimeouts, one.Timeouts.Mean())
 }
 
 // measure makes a ring, breaks it and looks up.
@@ -167,29 +182,30 @@ func reportFailures(r *Report, p Params, done []failurePoint) {
 		Column{Name: "verdict_path", Doc: "the path is at most 5% longer than the paper's"},
 		Column{Name: "verdict_timeouts", Doc: "timeouts are at most 5% above the paper's"},
 	)
+	t.intervalsLast = true
 	f := r.AddFigure("failures", "Path length and timeouts after simultaneous failures",
 		Axis{Label: "fraction of nodes that failed"}, Axis{Label: "calls per lookup", FromZero: true})
 	path, paperPath := f.AddLine("path", Ours, Curve), f.AddLine("path, paper", Paper, Dots)
 	timeo, paperTimeo := f.AddLine("timeouts", Ours, Curve), f.AddLine("timeouts, paper", Paper, Dots)
 	for _, pt := range done {
-		mean, silent := pt.Path.Mean(), pt.Timeouts.Mean()
+		mean, silent := EstimateOf(pt.RingPaths), EstimateOf(pt.RingTimeouts)
 		row := []any{
-			pt.Failed, pt.Path.Total(), pt.Wrong, mean, ends(pt.Path), nil, nil,
-			pathLengthAfterFailures(p.Int("nodes"), p.Int("successors"), pt.Failed), silent, ends(pt.Timeouts), nil, nil,
-			timeouts(mean, pt.Failed), float64(pt.Again) / float64(pt.Path.Total()), Demand(pt.Wrong == 0, "%d wrong", pt.Wrong), nil, nil,
+			pt.Failed, pt.Path.Total(), pt.Wrong, mean.cell(), ends(pt.Path), nil, nil,
+			pathLengthAfterFailures(p.Int("nodes"), p.Int("successors"), pt.Failed), silent.cell(), ends(pt.Timeouts), nil, nil,
+			timeouts(mean.Mean, pt.Failed), float64(pt.Again) / float64(pt.Path.Total()), Demand(pt.Wrong == 0, "%d wrong", pt.Wrong), nil, nil,
 		}
 		for _, f := range tonTable2 {
 			if f.p == pt.Failed && p.Int("nodes") == 1000 && p.Int("successors") == 20 {
 				row[5], row[6] = f.path, between(f.path1, f.path99)
 				row[10], row[11] = f.timeouts, between(f.timeouts1, f.timeouts99)
-				row[15], row[16] = AtMost(0.05).Judge(mean, f.path), AtMost(0.05).Judge(silent, f.timeouts)
+				row[15], row[16] = AtMost(0.05).Judge(mean.Mean, f.path), AtMost(0.05).Judge(silent.Mean, f.timeouts)
 				paperPath.Add(f.p, f.path)
 				paperTimeo.Add(f.p, f.timeouts)
 			}
 		}
 		t.Add(row...)
-		path.Add(pt.Failed, mean)
-		timeo.Add(pt.Failed, silent)
+		path.AddEstimate(pt.Failed, mean)
+		timeo.AddEstimate(pt.Failed, silent)
 	}
 }
 

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -59,7 +60,7 @@ func (s storage) config() node.Config {
 	c.SettleDelay = 30 * time.Second
 	c.BatchRecords = 16 // so that a transfer is no single message, after which the rate is paid for
 	if s.Refill > 0 {
-		c.RepairRate = max(1, int(s.load()*float64(s.Value+len(lossKey(s.Keys)))/s.Refill.Seconds()))
+		c.RepairRate = max(1, int(math.Round(s.load()*float64(s.Value+len(lossKey(s.Keys)))/s.Refill.Seconds())))
 	}
 	return c
 }
@@ -307,18 +308,20 @@ func (r *storing) end() {
 	r.out.Absent /= float64(max(1, r.out.Looks))
 }
 
-// restored returns how long a copy is missing in the mean before there is another one: by Little's law, the copies that
-// are missing at a time over the rate at which copies go.
+// missing returns how many of a key's N replicas were not up, on average.
+func (pt storagePoint) missing() float64 { return float64(pt.Missing) / float64(max(1, pt.Seen)) }
+
+// restored returns the mean time until a missing replica is replaced or returns. By Little's law, that is the number of
+// missing replicas divided by the rate at which replicas fail.
 func (s storage) restored(pt storagePoint) time.Duration {
-	missing := float64(pt.Missing) / float64(max(1, pt.Seen))
-	return time.Duration(missing / (float64(s.Replicas) - missing) * float64(s.Up))
+	return time.Duration(pt.missing() / (float64(s.Replicas) - pt.missing()) * float64(s.Up))
 }
 
-// theory returns what a birth-death process with the rates of the run says of a key.
+// theory returns the fate of a key in a birth-death process that misses as many replicas as the run did.
 func (s storage) theory(pt storagePoint) fate {
 	b := birthDeath{
 		N: s.Replicas, Leave: 1 / s.Up.Seconds(), Permanent: s.Permanent, Return: 1 / s.Down.Seconds(),
 		Repair: 1 / max(s.restored(pt), time.Minute).Seconds(),
 	}
-	return b.over(s.Duration.Seconds())
+	return b.fitted(pt.missing(), s.Duration.Seconds()).over(s.Duration.Seconds())
 }

@@ -49,7 +49,7 @@ func stretch() *Experiment {
 			"Our lookups end when the owner responds. In the paper (figure 5), a lookup ends when the identifier's " +
 			"predecessor tells the origin who the owner is, so the comparison uses the time until the origin learns " +
 			"who the owner is. In a recursive lookup, the predecessor sends that response directly to the origin.\n\n" +
-			"Differences from the paper: successor lists of 16 entries shorten all paths. With s > 1, each hop takes " +
+			"Differences from the paper: successor lists shorten all paths, unless their length is 1. With s > 1, each hop takes " +
 			"the finger or successor with the lowest expected total latency, whereas the paper takes the closest " +
 			"preceding finger.",
 		Params: []Param{
@@ -59,6 +59,8 @@ func stretch() *Experiment {
 			{"networks", "space, internet or matrix", []string{netSpace, netInternet, netMatrix}, []string{netSpace, netInternet, netMatrix}},
 			{"matrix", "file of round-trip times for the matrix network; if empty, that network is skipped", "", ""},
 			{"lookups", "lookups per style and ring", 20_000, 1000},
+			{"successors", "length of the successor list", 16, 16},
+			{"seeds", "independent rings", 3, 1},
 		},
 		Run: runStretch,
 	}
@@ -99,19 +101,19 @@ func runStretch(ctx context.Context, p Params, progress *Progress) (*Report, err
 			rings = append(rings, stretchPoint{Network: network, Base: base, Candidates: slices.Max(p.Ints("candidates"))})
 		}
 	}
-	points, err := Points(ctx, p, progress, "ring", len(rings), func(ctx context.Context, i int, at *Point) (stretchPoint, error) {
+	runs, err := seeded(ctx, p, progress, "ring", len(rings), func(ctx context.Context, p Params, i int, at *Point) (stretchPoint, error) {
 		pt := rings[i]
 		if err := pt.measure(ctx, p, at); err != nil {
 			return pt, fmt.Errorf("%s, base %d, %d candidates: %w", pt.Network, pt.Base, pt.Candidates, err)
 		}
 		return pt, nil
 	})
-	done := finished(points)
-	if len(done) == 0 {
+	if runs == nil {
 		return nil, err
 	}
+	done := started(runs)
 	reportStretch(r, p, done)
-	addParameters(r, configsOf(done, func(pt stretchPoint) node.Config { return pt.config() })...)
+	addParameters(r, configsOf(done, func(runs []stretchPoint) node.Config { return runs[0].config(p) })...)
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -132,7 +134,7 @@ const patient = 30 * time.Second
 
 func (pt *stretchPoint) measure(ctx context.Context, p Params, at *Point) error {
 	o := sim.DefaultOptions()
-	o.Seed, o.Config = p.Seed, pt.config()
+	o.Seed, o.Config = p.Seed, pt.config(p)
 	var err error
 	if o.Latency, err = pt.latency(p); err != nil {
 		return err
@@ -224,8 +226,8 @@ func (m *stretchMeter) untilNamed(from int, hops []node.Hop) (took time.Duration
 	return took
 }
 
-func (pt *stretchPoint) config() node.Config {
-	c := frozen(routing(16))
+func (pt *stretchPoint) config(p Params) node.Config {
+	c := frozen(routing(p.Int("successors")))
 	c.FingerCandidates, c.FingerBase = pt.Candidates, pt.Base
 	c.RingTimeout, c.MinTimeout = patient, patient
 	return c

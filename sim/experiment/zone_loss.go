@@ -197,6 +197,7 @@ func addZoneTable(r *Report) *Table {
 		Column{Name: "thin", Head: "keys with fewer than N", Doc: "under-replicated keys at the end, over all runs"},
 		Column{Name: "one_zone", Head: "keys in one zone", Unit: "%", Digits: 2, Doc: "keys whose replicas are all in one zone at the end"},
 		Column{Name: "verdict", Doc: "with spread replicas, no key is lost and every key has N replicas again; otherwise the loss matches the expected share"},
+		Column{Name: "lost_per_run", Unit: "%", Digits: 2, Doc: "keys lost after repair, mean over the runs"},
 	)
 }
 
@@ -223,7 +224,8 @@ func addZoneRow(t *Table, p Params, runs []lossPoint) {
 	if !spread {
 		verdict = Within(0.6).Slack(2).Judge(percent(lost), expect)
 	}
-	t.Add(zones, yesNo(spread), keys, percent(failed), percent(denied), EstimateOf(closed), percent(lost), expect, EstimateOf(copies), thin, percent(oneZone), verdict)
+	t.Add(zones, yesNo(spread), keys, percent(failed), percent(denied), EstimateOf(closed), percent(lost), expect, EstimateOf(copies), thin, percent(oneZone), verdict,
+		across(runs, func(pt lossPoint) float64 { return 100 * float64(pt.Lost) / float64(max(1, pt.Acked)) }))
 }
 
 func zoneConfig() node.Config {
