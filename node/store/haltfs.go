@@ -19,6 +19,7 @@ import (
 // acknowledges a change must call usable afterward.
 //
 // The remaining flushes go to memory. If they failed, the writes that wait for them would keep the store from closing.
+// The same holds for compactions during a write stall.
 type haltFS struct {
 	vfs.FS
 	store  *Pebble
@@ -94,7 +95,8 @@ func (f *haltFS) create(name string, category vfs.DiskWriteCategory, onDisk func
 		}
 		f.check(name, err)
 	}
-	if !vital && category != flushCategory {
+	endsStall := category == compactionCategory && f.store.stalled.Load()
+	if !vital && category != flushCategory && !endsStall {
 		return nil, errHalted
 	}
 	return f.memory.Create(f.PathBase(name), category)

@@ -225,7 +225,8 @@ func (p *Pebble) listener() *pebble.EventListener {
 		FlushEnd: func(info pebble.FlushInfo) {
 			// Pebble retries a failed flush forever, which would hang a start or an offline tool without a message.
 			_, diskFailed := errors.AsType[syscall.Errno](info.Err)
-			if diskFailed && (p.space == nil || p.space.opening.Load()) {
+			starting := !p.running.Load() && p.space != nil && !p.space.closing.Load() && !isNoSpace(info.Err)
+			if diskFailed && (p.space == nil || p.space.opening.Load() || starting) {
 				p.fail(info.Err)
 			}
 			wake(p.fence.flushed)
@@ -243,8 +244,12 @@ func (p *Pebble) listener() *pebble.EventListener {
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			p.stalls.Add(1)
+			p.stalled.Store(true)
 			log.Warn().Str("reason", info.Reason).Msg("the storage engine has stalled writes")
 		},
-		WriteStallEnd: func() { log.Info().Msg("the storage engine has resumed writes") },
+		WriteStallEnd: func() {
+			p.stalled.Store(false)
+			log.Info().Msg("the storage engine has resumed writes")
+		},
 	}
 }

@@ -44,6 +44,7 @@ type Pebble struct {
 	unsynced
 	broken  atomic.Pointer[error] // the fatal error, once one has occurred
 	halted  atomic.Bool           // set after broken, except by Kill, which lets Close write the log's buffer; see haltFS
+	stalled atomic.Bool           // Pebble has stopped writes until a flush or compaction ends
 	running atomic.Bool           // false while the store opens or closes, when the caller gets that error instead of Fatal
 
 	tree     treeState

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -244,8 +245,8 @@ func (p *Pebble) replaceWithin(start, end []byte, keys [][]byte) (kept int, err 
 	}
 	within := pebble.KeyRange{Start: start, End: end}
 	if kept == 0 {
-		return kept, p.db.Excise(context.Background(), within)
+		return kept, cmp.Or(p.db.Excise(context.Background(), within), p.usable())
 	}
 	_, err = p.db.IngestAndExcise(context.Background(), []string{path}, nil, nil, within)
-	return kept, err
+	return kept, cmp.Or(err, p.usable())
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -40,7 +41,7 @@ func (p *Pebble) recordMismatch(leaf recounted) error {
 	}
 	p.cache.clear()
 	wake(p.tree.mismatched)
-	return err
+	return cmp.Or(err, p.usable())
 }
 
 // scrubAfterMismatches scrubs at full speed whenever recordMismatch requests it.
