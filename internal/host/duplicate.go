@@ -134,7 +134,8 @@ func (w duplicateWatch) greetFormerAddr(ctx context.Context) {
 // judge aborts the start if the response from addr comes from another process with this server's identity.
 func (w duplicateWatch) judge(addr string, h rpc.Hello) {
 	cluster, known := w.data.dir.Cluster()
-	sameIdentity := known && h.Cluster == cluster && h.Process.Process == w.local.Identity.Process
+	sameRing := known && h.Cluster == cluster || !known && h.Member // the copy may be older than the original's first join
+	sameIdentity := sameRing && h.Process.Process == w.local.Identity.Process
 	// A seed can be another name of this server, and a copy can advertise the address of its original.
 	otherProcess := h.Addr != w.local.Addr || h.Member
 	if sameIdentity && otherProcess && !w.core.Ready() {
