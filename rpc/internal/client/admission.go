@@ -79,10 +79,9 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		return s, entry, node.Result{}, err
 	}
 	if waited {
-		before := now
 		now = time.Now()
-		if a.op.Retry && a.report.Attempts > 0 { // a retry that understates its age could be applied twice
-			a.op.Again(a.op.Age + node.Elapsed(before, now))
+		if a.report.Attempts > 0 { // a retry that understates its age could be applied twice
+			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
 		}
 	}
 	attemptsInFlight.Add(1)
