@@ -12,8 +12,8 @@
 //   - burst: the same for 2 s, with a third of the peak before and after.
 //   - waiting: each connection sends its next pipeline when it has all replies. The factor does not apply.
 //
-// Rates count requests. A request is one command, together with the commands that make it repeatable: an LPOP follows a
-// RESTORE of its list. Meanwhile, light clients write and read other keys through the same protocol.
+// Rates count requests. A request is one command, together with the commands that make it repeatable: an LPOP comes with
+// a RESTORE of its list. Meanwhile, light clients write and read other keys through the same protocol.
 //
 // Without a fault, a draw must meet these floors:
 //

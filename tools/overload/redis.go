@@ -16,7 +16,8 @@ var omitted = []string{"quit", "client caching yes", "auth x", "bgsave", "save",
 // returnSHA is the digest of the script "return".
 const returnSHA = "63143b6f8007b98c53ca2149822777b3566f9241"
 
-// rewritten has the requests for cases without keys that would fail, change the connection's state or do no work.
+// rewritten has the requests for cases without keys that would fail, change the connection's state, do no work, or have
+// a longer reply under load.
 var rewritten = map[string]string{
 	"multi":            "multi; exec",
 	"exec":             "multi; ping; exec",
@@ -29,6 +30,7 @@ var rewritten = map[string]string{
 	"evalsha_ro x 0":   "script load return; evalsha_ro " + returnSHA + " 0",
 	"client kill id 0": "client kill id 999999999",
 	"config set x y":   "config set slowlog-max-len 128",
+	"slowlog get":      "slowlog reset; slowlog get",
 	"keys none":        "keys *",
 	"echo x":           "echo VALUE",
 	"publish c x":      "publish c VALUE",
@@ -38,6 +40,11 @@ var rewritten = map[string]string{
 // repeatable lists the writes that neither use up nor enlarge their keys. The keys of other writes are reset each time.
 var repeatable = strings.Fields(`set setex psetex mset getset setrange incr incrby incrbyfloat decr decrby pexpire hset hmset
 	hincrby hincrbyfloat lset zincrby bitop sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore zrangestore`)
+
+// discarding lists the writes that remove the large value of their fixture. If they followed its RESTORE, one run would
+// merge both into a write without that value, so the peak would not replicate it. They therefore precede the RESTORE.
+var discarding = strings.Fields(`del unlink getdel hdel rpop brpop ltrim spop zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop
+	zremrangebyrank zremrangebyscore`)
 
 // numeric lists the commands whose string must be 1.
 var numeric = strings.Fields("incr incrby incrbyfloat decr decrby delex delifeq")
@@ -107,8 +114,11 @@ func redisWorkload(ctx context.Context, addr string, d draw, data dataset) (work
 	// The flags of XGROUP's subcommands are nested in its reply.
 	info, err := ask(ctx, addr, []string{"command", "info", d.name()})
 	switch {
+	case slices.Contains(discarding, d.name()):
+		w.setup = redisStream(restores, data.keys).driver()
+		w.request = redisStream(slices.Concat(command, restores), data.keys).driver()
 	case strings.Contains(info, "+write\r") && !slices.Contains(repeatable, d.name()):
-		s := redisStream(slices.Concat(restores, deletes, command), data.ownKeys(d))
+		s := redisStream(slices.Concat(restores, deletes, command), data.ownKeys())
 		s.private = true
 		w.request = s.driver()
 	case len(restores) == 0:

@@ -11,6 +11,7 @@ const (
 	burstDuration = 2 * time.Second
 	maxRecovery   = 30 * time.Second
 	largeValue    = 10_000 // bytes; see measurePeakAgain
+	peakDepth     = 512    // requests in the longest pipeline of measurePeak
 )
 
 // errSlow means that the floors do not apply to a draw.
@@ -30,7 +31,13 @@ func runTrial(ctx context.Context, o *options, d draw, name string) (res result,
 		if err := checkIdle(ctx, w); err != nil {
 			return err
 		}
+		idle := 0
+		if d.command == "client list" { // its reply has a line for each connection
+			idle = d.connections
+		}
+		bystanders := newCrowd(ctx, w.request, w.addrs, idle)
 		res.peak, res.heavy, err = measurePeak(ctx, w, pipelineBytes/d.size)
+		bystanders.close()
 		if err != nil {
 			return fmt.Errorf("measure the peak: %w", err)
 		}
@@ -82,7 +89,7 @@ func measurePeak(ctx context.Context, w workload, maxDepth int) (peak float64, t
 	const clients, step = 6, 8
 	cr := newCrowd(ctx, w.request, w.addrs, clients)
 	defer cr.close()
-	for depth := 1; depth <= 512; depth *= step {
+	for depth := 1; depth <= peakDepth; depth *= step {
 		began, before := time.Now(), t.counts[succeeded]
 		cr.loop(min(depth, maxDepth))
 		sleep(ctx, min(time.Duration(depth)*200*time.Millisecond, time.Second)) // the first step is mostly a warmup

@@ -38,9 +38,11 @@ func newDataset(prefix string, size int) dataset {
 	return dataset{prefix, min(loadedKeys, dataBytes/size), string(value)}
 }
 
-// ownKeys returns the number of private keys for each client. It lets a pipeline use different keys.
-func (data dataset) ownKeys(d draw) int {
-	return max(1, data.keys*unloadedSpread/max(d.connections, 200))
+// ownKeys returns the number of private keys for each client. It lets the longest pipeline of measurePeak use different
+// keys. A server merges the writes to one key within a run, so the peak would otherwise replicate only a fraction of its
+// requests, whereas the short turns of a thousand connections replicate all of them.
+func (data dataset) ownKeys() int {
+	return min(peakDepth, pipelineBytes/len(data.value))
 }
 
 // prepare returns the workload of a draw, after creating its keys.
