@@ -34,7 +34,7 @@ type Admission struct {
 	// and the lane would only favor those that were lucky.
 	expressBonus Cost
 
-	failing sync.Mutex // see Pipeline.AwaitFailing
+	yielding sync.Mutex // see Pipeline.Yield
 
 	open   int      // tickets of the main lane, even if their leases have ended
 	period int64    // the time in leases

@@ -17,6 +17,9 @@ const (
 	Refuse           // reply with ErrOverloaded
 )
 
+// TimeSlice is how long a connection may execute commands without a cost before it yields to other work.
+const TimeSlice = time.Millisecond
+
 // Pipeline admits the commands of a connection. The session calls Admit before each command, and never waits. If a
 // command is postponed, the connection calls Wait before its next run. It reads no input meanwhile, so later commands
 // wait in the socket.
@@ -31,6 +34,8 @@ type Pipeline struct {
 	ticket   Ticket
 	spent    Cost // of the ticket's room
 	expected Cost // of the next run
+
+	unadmitted time.Duration // see Charge
 
 	postponed Cost // of the next command; 0 unless it must wait
 	awaited   bool // the client expects a reply to the latest command
@@ -94,13 +99,25 @@ func (p *Pipeline) Wait(until time.Time) {
 	p.postponed, p.refused = 0, err != nil
 }
 
-// AwaitFailing precedes a run that is Exempt. Such a run needs no room, but it fails up to a thousand commands, which
-// takes milliseconds. If hundreds of those runs were runnable together, admitted work would time out behind them and
-// cause more of them. They therefore start one at a time, each after the goroutines that are already runnable.
-func (p *Pipeline) AwaitFailing() {
+// Charge records time that the connection has spent on commands without a cost, such as INFO or CLIENT LIST.
+func (p *Pipeline) Charge(d time.Duration) {
+	if p != nil {
+		p.unadmitted += d
+	}
+}
+
+// MustYield reports whether the connection has been charged a TimeSlice since it last called Yield.
+func (p *Pipeline) MustYield() bool { return p.unadmitted >= TimeSlice }
+
+// Yield precedes a run that needs no room but can take milliseconds: one that is Exempt and fails up to a thousand
+// commands, or one that follows a TimeSlice of commands without a cost. If hundreds of those runs were runnable together,
+// admitted work would time out behind them. They therefore start one at a time, each after the goroutines that are
+// already runnable.
+func (p *Pipeline) Yield() {
+	p.unadmitted = 0
 	a := p.Client.admission
-	a.failing.Lock()
-	defer a.failing.Unlock()
+	a.yielding.Lock()
+	defer a.yielding.Unlock()
 	runtime.Gosched()
 }
 

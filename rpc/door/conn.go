@@ -233,6 +233,9 @@ func (c *conn) work() (closes bool) {
 			if ready := c.ready(); !ready || c.dismissed.Load() {
 				return true
 			}
+			if c.admission.MustYield() {
+				c.admission.Yield()
+			}
 			if renew {
 				c.awaitTurn()
 			} else if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
@@ -243,7 +246,7 @@ func (c *conn) work() (closes bool) {
 			}
 			c.admission.Exempt = !renew
 			if c.admission.Exempt {
-				c.admission.AwaitFailing()
+				c.admission.Yield()
 			}
 			c.beginRun()
 		}

@@ -27,6 +27,12 @@ func costPerKey(cmd *command) load.Cost {
 	return load.Program
 }
 
+// isLocal reports whether a command only reports or changes the state of this server or connection. Such a command is
+// never refused, because later commands may depend on it. Its time is charged to the connection instead.
+func isLocal(cmd *command) bool {
+	return cmd.cost == 0 && (cmd.Group == "server" || cmd.Group == "connection" || cmd.Group == "cluster")
+}
+
 // costOf estimates the work of a command that has the given size in bytes.
 func costOf(cmd *command, args [][]byte, size int) load.Cost {
 	switch {

@@ -107,6 +107,30 @@ func TestOverloadedReplies(t *testing.T) {
 	}
 }
 
+// Commands without a cost are never refused, but a pipeline of slow ones is divided, so that its connection can yield.
+func TestLocalCommandsEndTheirRun(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		d.commands["time"].serve = func(_ context.Context, s *session, _ [][]byte) {
+			time.Sleep(load.TimeSlice * 2 / 5)
+			s.OK()
+		}
+		server, admission := admittingServer(t, d)
+		defer doortest.Occupy(admission)()
+		ours, theirs := net.Pipe()
+		defer ours.Close()
+		server.ServeConn(theirs)
+		go io.WriteString(ours, strings.Repeat("time\r\n", 12))
+		replies := make([]byte, 100)
+		for range 4 {
+			n, err := ours.Read(replies)
+			if got := string(replies[:n]); got != strings.Repeat("+OK\r\n", 3) {
+				t.Fatalf("a run replied %q, %v", got, err)
+			}
+		}
+	})
+}
+
 // The client may have left during the wait, so its write must not get a whole timeout afterward.
 func TestWaitCountsTowardTimeout(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"strings"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/dump"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/rpc/door"
@@ -51,6 +52,9 @@ func (s *session) takesMore(r *door.Run) bool {
 	p := s.pipeline
 	waits := s.waits != nil || p.blocked != nil
 	if s.closes || waits || r.Skip != 0 || len(p.calls)-p.nested >= maxRun || p.size >= maxRunBytes {
+		return false
+	}
+	if p.local >= load.TimeSlice {
 		return false
 	}
 	if len(p.calls) >= maxContendedRun && !p.long {

@@ -86,7 +86,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 // beginRun borrows a pipeline, and the run's buffer for replies.
 func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
-	s.pipeline.began, s.parser.MaxBulk = now, s.door.maxValue()
+	s.pipeline.began, s.pipeline.local, s.parser.MaxBulk = now, 0, s.door.maxValue()
 	s.client.active.Store(now.UnixMilli())
 	r.NeedsClient = s.silent != never // for replyInParts
 	if s.cluster {
@@ -165,6 +165,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 		s.door.waitQueues.noteWrites(queues)
 	}
 	p.feeding = feeding{}
+	r.Internal(contract.InModule{}).Charge(p.local)
 	var queued int32 // for CLIENT LIST on other connections
 	if s.tx.open {
 		queued = int32(len(s.tx.queued())) + 1
@@ -315,7 +316,11 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 		cmd.serve(ctx, s, args)
 	}
 	s.Reply.Finish(from)
-	s.finish(cmd, args, time.Since(began), 0, s.Out[from:])
+	took := time.Since(began)
+	if isLocal(cmd) && !s.pipeline.async { // an event loop cannot yield
+		s.pipeline.local += took
+	}
+	s.finish(cmd, args, took, 0, s.Out[from:])
 	return from
 }
 
