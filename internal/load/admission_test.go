@@ -312,3 +312,23 @@ func TestLatePipelineIsNotLight(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionYieldsAfterItsTimeSlice(t *testing.T) {
+	p := Pipeline{Client: new(Admission).NewClient(redisTolerance)}
+	for range 2 {
+		p.Charge(TimeSlice / 2)
+		if p.MustYield() {
+			t.Fatal("must yield after half of its time slice")
+		}
+		p.Charge(TimeSlice / 2)
+		p.Admit(Write, true)
+		if p.MustYield() {
+			t.Fatal("must yield while it holds room that others need")
+		}
+		p.End()
+		if !p.MustYield() {
+			t.Fatal("need not yield after its time slice")
+		}
+		p.Yield()
+	}
+}

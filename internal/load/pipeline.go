@@ -106,13 +106,14 @@ func (p *Pipeline) Charge(d time.Duration) {
 	}
 }
 
-// MustYield reports whether the connection has been charged a TimeSlice since it last called Yield.
-func (p *Pipeline) MustYield() bool { return p.unadmitted >= TimeSlice }
+// MustYield reports whether the next run needs no room but may take milliseconds. An Exempt run fails up to a thousand
+// commands, and a connection that has been charged a TimeSlice probably has more commands without a cost.
+func (p *Pipeline) MustYield() bool {
+	return p.Exempt || p.unadmitted >= TimeSlice && p.ticket.room == 0
+}
 
-// Yield precedes a run that needs no room but can take milliseconds: one that is Exempt and fails up to a thousand
-// commands, or one that follows a TimeSlice of commands without a cost. If hundreds of those runs were runnable together,
-// admitted work would time out behind them. They therefore start one at a time, each after the goroutines that are
-// already runnable.
+// Yield precedes a run for which MustYield is true. If hundreds of those runs were runnable together, admitted work would
+// time out behind them. They therefore start one at a time, each after the goroutines that are already runnable.
 func (p *Pipeline) Yield() {
 	p.unadmitted = 0
 	a := p.Client.admission

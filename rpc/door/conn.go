@@ -233,9 +233,6 @@ func (c *conn) work() (closes bool) {
 			if ready := c.ready(); !ready || c.dismissed.Load() {
 				return true
 			}
-			if c.admission.MustYield() {
-				c.admission.Yield()
-			}
 			if renew {
 				c.awaitTurn()
 			} else if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
@@ -245,10 +242,10 @@ func (c *conn) work() (closes bool) {
 				return true
 			}
 			c.admission.Exempt = !renew
-			if c.admission.Exempt {
-				c.admission.Yield()
-			}
 			c.beginRun()
+		}
+		if c.admission.MustYield() { // the deadline is already running, because the client may give up during this wait
+			c.admission.Yield()
 		}
 		in := c.waiting()
 		taken := c.session.Serve(c.latest.ctx, in, &c.latest.run)

@@ -27,9 +27,9 @@ func costPerKey(cmd *command) load.Cost {
 	return load.Program
 }
 
-// isLocal reports whether a command only reports or changes the state of this server or connection. Such a command is
-// never refused, because later commands may depend on it. Its time is charged to the connection instead.
-func isLocal(cmd *command) bool {
+// isHousekeeping reports whether a command concerns the server or the connection, rather than a key or a channel. Such a
+// command is never refused, because later commands may depend on it. Its time is charged to the connection instead.
+func isHousekeeping(cmd *command) bool {
 	return cmd.cost == 0 && (cmd.Group == "server" || cmd.Group == "connection" || cmd.Group == "cluster")
 }
 

@@ -108,7 +108,7 @@ func TestOverloadedReplies(t *testing.T) {
 }
 
 // Commands without a cost are never refused, but a pipeline of slow ones is divided, so that its connection can yield.
-func TestLocalCommandsEndTheirRun(t *testing.T) {
+func TestSlowHousekeepingEndsItsRun(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := start(t)
 		d.commands["time"].serve = func(_ context.Context, s *session, _ [][]byte) {

@@ -52,7 +52,7 @@ type pipeline struct {
 
 	// These fields last for a whole run.
 	began   time.Time
-	local   time.Duration   // spent on commands that are neither admitted nor sent anywhere; see isLocal
+	charged time.Duration   // see isHousekeeping
 	renewed context.Context // replaces the context of the run; see replyInParts
 	async   bool            // an event loop is taking commands, and must not block; see async.go
 	taken   int             // bytes of input

@@ -54,7 +54,7 @@ func (s *session) takesMore(r *door.Run) bool {
 	if s.closes || waits || r.Skip != 0 || len(p.calls)-p.nested >= maxRun || p.size >= maxRunBytes {
 		return false
 	}
-	if p.local >= load.TimeSlice {
+	if p.charged >= load.TimeSlice {
 		return false
 	}
 	if len(p.calls) >= maxContendedRun && !p.long {

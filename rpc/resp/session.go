@@ -86,7 +86,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 // beginRun borrows a pipeline, and the run's buffer for replies.
 func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
-	s.pipeline.began, s.pipeline.local, s.parser.MaxBulk = now, 0, s.door.maxValue()
+	s.pipeline.began, s.pipeline.charged, s.parser.MaxBulk = now, 0, s.door.maxValue()
 	s.client.active.Store(now.UnixMilli())
 	r.NeedsClient = s.silent != never // for replyInParts
 	if s.cluster {
@@ -165,7 +165,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 		s.door.waitQueues.noteWrites(queues)
 	}
 	p.feeding = feeding{}
-	r.Internal(contract.InModule{}).Charge(p.local)
+	r.Internal(contract.InModule{}).Charge(p.charged)
 	var queued int32 // for CLIENT LIST on other connections
 	if s.tx.open {
 		queued = int32(len(s.tx.queued())) + 1
@@ -317,8 +317,8 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 	}
 	s.Reply.Finish(from)
 	took := time.Since(began)
-	if isLocal(cmd) && !s.pipeline.async { // an event loop cannot yield
-		s.pipeline.local += took
+	if isHousekeeping(cmd) && !s.pipeline.async { // an event loop cannot yield
+		s.pipeline.charged += took
 	}
 	s.finish(cmd, args, took, 0, s.Out[from:])
 	return from

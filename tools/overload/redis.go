@@ -16,8 +16,8 @@ var omitted = []string{"quit", "client caching yes", "auth x", "bgsave", "save",
 // returnSHA is the digest of the script "return".
 const returnSHA = "63143b6f8007b98c53ca2149822777b3566f9241"
 
-// rewritten has the requests for cases without keys that would fail, change the connection's state, do no work, or have
-// a longer reply under load.
+// rewritten has the requests for cases without keys that would fail, change the connection's state, do no work, or do
+// work only under load.
 var rewritten = map[string]string{
 	"multi":            "multi; exec",
 	"exec":             "multi; ping; exec",
@@ -30,7 +30,7 @@ var rewritten = map[string]string{
 	"evalsha_ro x 0":   "script load return; evalsha_ro " + returnSHA + " 0",
 	"client kill id 0": "client kill id 999999999",
 	"config set x y":   "config set slowlog-max-len 128",
-	"slowlog get":      "slowlog reset; slowlog get",
+	"slowlog get":      "config set slowlog-log-slower-than 0; slowlog get",
 	"keys none":        "keys *",
 	"echo x":           "echo VALUE",
 	"publish c x":      "publish c VALUE",
@@ -41,8 +41,8 @@ var rewritten = map[string]string{
 var repeatable = strings.Fields(`set setex psetex mset getset setrange incr incrby incrbyfloat decr decrby pexpire hset hmset
 	hincrby hincrbyfloat lset zincrby bitop sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore zrangestore`)
 
-// discarding lists the writes that remove the large value of their fixture. If they followed its RESTORE, one run would
-// merge both into a write without that value, so the peak would not replicate it. They therefore precede the RESTORE.
+// discarding lists the writes that can remove the value of their fixture. If they followed its RESTORE, one run would
+// merge both into a write without that value, so the peak would not replicate it. With a large value, they precede it.
 var discarding = strings.Fields(`del unlink getdel hdel rpop brpop ltrim spop zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop
 	zremrangebyrank zremrangebyscore`)
 
@@ -100,6 +100,9 @@ func wrapsOf(command string) []string {
 
 func redisWorkload(ctx context.Context, addr string, d draw, data dataset) (workload, error) {
 	w := workload{timeout: 4500 * time.Millisecond}
+	if d.command == "client list" { // its reply has a line for each connection
+		w.bystanders = d.connections
+	}
 	if !strings.Contains(d.command, "@") {
 		words := map[string]string{"KEY": data.prefix + keyNumber, "VALUE": data.value}
 		w.setup = redisStream(split("set KEY VALUE", words), data.keys).driver() // for the commands that list or count keys
@@ -114,7 +117,7 @@ func redisWorkload(ctx context.Context, addr string, d draw, data dataset) (work
 	// The flags of XGROUP's subcommands are nested in its reply.
 	info, err := ask(ctx, addr, []string{"command", "info", d.name()})
 	switch {
-	case slices.Contains(discarding, d.name()):
+	case d.size >= largeValue && slices.Contains(discarding, d.name()):
 		w.setup = redisStream(restores, data.keys).driver()
 		w.request = redisStream(slices.Concat(command, restores), data.keys).driver()
 	case strings.Contains(info, "+write\r") && !slices.Contains(repeatable, d.name()):

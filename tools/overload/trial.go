@@ -31,13 +31,7 @@ func runTrial(ctx context.Context, o *options, d draw, name string) (res result,
 		if err := checkIdle(ctx, w); err != nil {
 			return err
 		}
-		idle := 0
-		if d.command == "client list" { // its reply has a line for each connection
-			idle = d.connections
-		}
-		bystanders := newCrowd(ctx, w.request, w.addrs, idle)
 		res.peak, res.heavy, err = measurePeak(ctx, w, pipelineBytes/d.size)
-		bystanders.close()
 		if err != nil {
 			return fmt.Errorf("measure the peak: %w", err)
 		}
@@ -87,6 +81,14 @@ func checkIdle(ctx context.Context, w workload) error {
 // next step could reach the timeout.
 func measurePeak(ctx context.Context, w workload, maxDepth int) (peak float64, t tally, err error) {
 	const clients, step = 6, 8
+	bystanders := newCrowd(ctx, w.request, w.addrs, w.bystanders)
+	defer bystanders.close()
+	for range w.bystanders {
+		bystanders.offer(1)
+	}
+	if err := bystanders.drain(ctx); err != nil { // they are then connected
+		return 0, t, err
+	}
 	cr := newCrowd(ctx, w.request, w.addrs, clients)
 	defer cr.close()
 	for depth := 1; depth <= peakDepth; depth *= step {

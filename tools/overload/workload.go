@@ -21,6 +21,8 @@ type workload struct {
 	setup   driver // creates the keys with one number; nil if the request needs none
 	addrs   []string
 	timeout time.Duration // the default of the protocol
+
+	bystanders int // idle connections during a measurement of the peak
 }
 
 // A dataset describes the keys of a workload.
