@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -21,7 +22,9 @@ import (
 // restart, the survey waits for all voters. A forced election may have dropped a majority of that set in the meantime,
 // and only the remaining replicas would know. For the same reason, a server that was cut off asks all its neighbors.
 // So does a server that is about to abandon replicas, because the set that it knows may have been replaced long ago.
-func (e *Election) survey(ctx context.Context) {
+//
+// The only error is errReassigned.
+func (e *Election) survey(ctx context.Context) error {
 	o := e.Node.owner
 	e.askAll = slices.ContainsFunc(e.arcs, o.replica.Promises.Outdated)
 	e.addVoter(o.replica.Self())
@@ -44,24 +47,34 @@ func (e *Election) survey(ctx context.Context) {
 		}
 		mustAskMore := e.forced() || (e.askAll && len(open) > 0)
 		if e.every(e.reachable) && !mustAskMore {
-			return
+			return nil
 		}
 		if len(open) == 0 {
-			moved := e.relocateVoters(ctx)
-			if !moved {
-				return
+			moved, err := e.relocateVoters(ctx)
+			if !moved || err != nil {
+				return err
 			}
 		}
 		e.poll(ctx, open, kv.Ballot{}, func(*Voter) []ring.Arc { return e.arcs }, e.reachable)
 	}
+	return nil
 }
+
+// errReassigned means that an election has ended before it changed anything, and should start again with fewer keys.
+var errReassigned = errors.New("the ring has assigned some keys of the election to another virtual node")
 
 // relocateVoters looks up the replicas that have not responded in the ring, because a server can restart at a new
 // address. It reports whether it has found a new address.
-func (e *Election) relocateVoters(ctx context.Context) (found bool) {
+//
+// A server that was isolated runs for the whole ring, and may have dozens of such replicas. Once it is back in the ring,
+// their lookups would keep it from winning its own keys, so it stops with errReassigned.
+func (e *Election) relocateVoters(ctx context.Context) (found bool, err error) {
 	for _, v := range e.Voters {
 		if v.Seen != nil || v.IsZero() {
 			continue
+		}
+		if e.restarts && e.reassigned() {
+			return false, errReassigned
 		}
 		at, err := e.Node.owner.ring.Locate(ctx, v.Process, ring.Ref{})
 		if err == nil && at.Self.ID == v.Process && at.Self.Addr != v.Addr {
@@ -70,7 +83,12 @@ func (e *Election) relocateVoters(ctx context.Context) (found bool) {
 			found = true
 		}
 	}
-	return found
+	return found, nil
+}
+
+// reassigned reports whether the ring has assigned some keys of the election to other virtual nodes.
+func (e *Election) reassigned() bool {
+	return len(arcset.Without(e.arcs, e.Node.Snap.Load().Arc)) > 0
 }
 
 // gatherPromises runs phase 1 of Paxos. It asks the replicas to promise the ballot until every span has a quorum, or no

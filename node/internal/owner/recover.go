@@ -93,11 +93,14 @@ func (n *Node) elect(ctx context.Context, arcs []ring.Arc, current *attempt) err
 	overdue := func(since time.Time) bool {
 		return o.Config.ForgetDead > 0 && o.Steady().Sub(since) >= o.Config.ForgetDead
 	}
-	e := &Election{Node: n, arcs: arcs}
+	e := &Election{Node: n, arcs: arcs, restarts: true}
 	if overdue(current.noQuorumSince()) && (!o.Config.PeerToPeer || mutant.SurvivorUnguarded.On()) {
 		e.force = unguarded
 	}
 	err := e.run(ctx)
+	if errors.Is(err, errReassigned) {
+		return err
+	}
 	current.outbidBy = e.outbidBy(err)
 	current.outages = continued(current.outages, e.outages)
 	if len(current.outages) == 0 {
