@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,7 +115,7 @@ func (t *table) roundTrips(m *Matrix, named int, unit string) error {
 			if most := float64(maxRoundTrip / scale); !(rtt >= 0 && rtt <= most) { // NaN too
 				return t.errorf(row, "value %d must be between 0 and %v %s, but is %s", i+1, most, unitName, cell)
 			}
-			m.oneWay = append(m.oneWay, time.Duration(rtt*float64(scale))/2)
+			m.oneWay = append(m.oneWay, time.Duration(math.Round(rtt*float64(scale)))/2)
 		}
 	}
 	return t.fillGaps(m)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -97,5 +98,5 @@ func (n numbers) time(cell string) (time.Duration, error) {
 	case !(seconds >= 0 && seconds <= maxDuration.Seconds()): // NaN too
 		return 0, fmt.Errorf("%s is not between 0 and %v seconds", cell, maxDuration.Seconds())
 	}
-	return time.Duration(seconds * float64(time.Second)), nil
+	return time.Duration(math.Round(seconds * float64(time.Second))), nil // the product may be just below a whole number
 }

@@ -74,3 +74,10 @@ func TestTraceErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestTraceTimesAreExact(t *testing.T) {
+	trace, err := sim.ReadTrace(writeFile(t, "257.730210647,a,crash\n"))
+	if err != nil || trace.Events[0].At != 257730210647 {
+		t.Errorf("got %+v and %v, want 257.730210647s", trace, err)
+	}
+}
