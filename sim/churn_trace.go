@@ -125,6 +125,7 @@ func (t *Trace) redundant() []bool {
 type tracedServer struct {
 	host     *Host // nil until a new server joins
 	lastJoin int   // index of the event
+	absent   bool  // its first event says so
 	down     bool  // the trace has taken the server down
 	epoch    int32 // account.epoch before that
 }
@@ -135,7 +136,7 @@ func (d *driver) startTrace() {
 	effect := d.newEffect("events", "outages of one server overlap, the server was already up, or a leave did not finish")
 	servers := map[string]*tracedServer{}
 	for _, e := range t.firstEvents() {
-		servers[e.Node] = &tracedServer{}
+		servers[e.Node] = &tracedServer{absent: e.Kind == traceAbsent}
 		if n, ok := r.plan.initial[d.number][e.Node]; ok {
 			servers[e.Node].host = r.w.Host(n)
 		}
@@ -146,6 +147,9 @@ func (d *driver) startTrace() {
 		switch e.Kind {
 		case TraceJoin:
 			s.lastJoin = i
+			if s.absent && s.host != nil && r.plan.down[s.host.Number()] {
+				r.hosts[s.host.Number()].returns = true // as with Churn.Absent, so that the recovery period starts it
+			}
 			d.returnAt(at, func() {
 				if at >= d.until && !s.down {
 					return
@@ -186,10 +190,21 @@ func (s *tracedServer) join(r *runner, effect *Effect) {
 	}
 }
 
-// traceMember reports a change of the membership to Observer.Member.
+// traceMember reports a change of the membership to Observer.Member. A trace cannot replay anything after
+// Scenario.Duration, and traceReturns has reported the restarts that follow it.
 func (r *runner) traceMember(h *Host, kind string) {
-	if r.observer.Member != nil {
+	if r.observer.Member != nil && r.w.Now() <= r.s.Duration {
 		r.observer.Member(TraceEvent{At: r.w.Now(), Node: h.serverName(), Kind: kind})
+	}
+}
+
+// traceReturns reports a join for each server whose downtime outlasts Scenario.Duration. Without that row, a replay would
+// treat the server as gone for good, and count its data as lost.
+func (r *runner) traceReturns() {
+	for i := range r.hosts {
+		if st := &r.hosts[i]; st.phase == phaseAway && st.returns || st.phase == phaseLeaving && st.resumes {
+			r.traceMember(r.w.Host(i), TraceJoin)
+		}
 	}
 }
 

@@ -174,6 +174,7 @@ type Observer struct {
 	// timeout if a paused server responds too late or never. If the ring had no member, Number and From are -1.
 	Counted func(op *Operation)
 	// Member receives the starts of joins and leaves, and the crashes, as the rows of a trace that repeats them.
+	// The last rows are joins at the end of Scenario.Duration, for the servers that are down but would return.
 	Member func(TraceEvent)
 }
 

@@ -183,6 +183,7 @@ func (r *runner) run(ctx context.Context) error {
 		r.keys = r.keyState()
 	}
 	r.settle()
+	r.traceReturns()
 	// What is under way ends by its deadlines, now that nothing is in its way.
 	for last := r.w.Now() + r.s.longestTimeout(); r.open > 0 && r.w.Now() < last; {
 		if err := r.advance(ctx, min(last, r.w.Now()+100*time.Millisecond)); err != nil {

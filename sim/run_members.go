@@ -24,6 +24,7 @@ type account struct {
 	returns bool  // of a host that is away: its process will be back, and is left to whoever took it down
 	crashed bool  // of a host that is away for good: it has not handed its data over
 	again   bool  // of a process that leaves: it is to come back as soon as it is gone
+	resumes bool  // of a process that leaves: it will be back after a downtime
 	member  int32 // index into members, -1 if it is not there
 	epoch   int32 // how often its process has ended
 	pauses  int32 // how many faults pause it now
@@ -253,7 +254,7 @@ func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) b
 		return
 	}
 	r.dismiss(st)
-	st.phase = phaseLeaving
+	st.phase, st.resumes = phaseLeaving, returns
 	r.traceMember(h, TraceLeave)
 	if r.observer.Event != nil { // not r.event, because the checks count from the end of a leave
 		r.observer.Event(Event{At: r.w.Now(), Kind: "leaving", Node: h.Number()})

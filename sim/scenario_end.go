@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -30,7 +31,9 @@ func (s Scenario) Notes() []string {
 			if err != nil {
 				continue // Run says so
 			}
-			if late := t.after(s.Duration - c.From); len(late) > 0 {
+			// A join exactly at the end is how an exported trace says that a server is not gone for good.
+			cut := func(e TraceEvent) bool { return e.Kind != TraceJoin || c.From+e.At > s.Duration }
+			if late := t.after(s.Duration - c.From); slices.ContainsFunc(late, cut) {
 				v.bad(path+".file", "%s:%d: %d of %d events come after the run ends at %v", t.File, late[0].Line, len(late), len(t.Events), s.Duration)
 			}
 		}

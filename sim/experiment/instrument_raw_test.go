@@ -123,13 +123,33 @@ func TestInstrumentRawMembership(t *testing.T) {
 	_, second := runRaw(t, scenarioOf(t, ring+fmt.Sprintf("churn: [{kind: trace, file: %q}]", filepath.Join(first, "membership.csv"))))
 	got, want := readRows(t, second, "membership.csv"), readRows(t, first, "membership.csv")
 	same := func(a, b csvRow) bool {
-		return a["node"] == b["node"] && a["event"] == b["event"] && math.Abs(a.number("time")-b.number("time")) < 1e-8
+		return a["node"] == b["node"] && a["event"] == b["event"] && a["time"] == b["time"]
 	}
 	if !slices.EqualFunc(got, want, same) || len(want) < 15 {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if slices.ContainsFunc(want, func(r csvRow) bool { return r.number("node") < 5 }) {
 		t.Errorf("the stable core has events: %v", want)
+	}
+}
+
+// Servers that are down at the end are not gone for good in the replay, unless they were in the original.
+func TestInstrumentReplayHasSameResults(t *testing.T) {
+	const ring = "nodes: 8\nduration: 30s\nnode: {replicas: 1}\nworkload: [{op: put, rate: 2, keys: 40, preload: 1s}]\n" + fastNetwork
+	const sessions = "churn: [{kind: sessions, from: 2s, stable: 0.25, absent: 0.34, on: {mean: 10s}, off: {mean: 5m}}]\n"
+	for _, test := range []struct{ both, churn string }{
+		{"", sessions},
+		{"heal: 5m\n", sessions},
+		{"", "churn: [{kind: poisson, from: 2s, crashes: 0.2}]\n"},
+	} {
+		want, dir := runRaw(t, scenarioOf(t, ring+test.both+test.churn))
+		got := resultOf(t, scenarioOf(t, ring+test.both+fmt.Sprintf("churn: [{kind: trace, file: %q}]", filepath.Join(dir, "membership.csv"))), sim.Observer{})
+		if got.Keys != want.Keys || got.Checksum != want.Checksum || want.Totals.Crashes == 0 {
+			t.Errorf("%v: got %+v and the checksum %x, want %+v and %x", test, got.Keys, got.Checksum, want.Keys, want.Checksum)
+		}
+		if r := experiment.OfRun(got, nil); len(r.Notes)+len(r.Gaps) > 0 {
+			t.Errorf("%v: the replay reports %q and %q", test, r.Notes, r.Gaps)
+		}
 	}
 }
 

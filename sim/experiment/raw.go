@@ -36,7 +36,7 @@ var rawFiles = []datafile{
 		{Name: "timeouts", Doc: "unanswered RPCs of a lookup"},
 	}},
 	rawMembership: {name: "membership", title: "Membership events, as a churn trace", columns: []Column{
-		{Name: "time", Unit: "s", Doc: "when the event began"},
+		{Name: "time", Unit: "s", Doc: "when the event began; a join at the end of the duration marks a server that was down, but not gone for good"},
 		{Name: "node", Doc: "number of the machine; later servers on that machine have the suffixes _1, _2 and so on"},
 		{Name: "event", Doc: "absent (down at the start), join, leave or crash; a rolling restart appears as crashes"},
 	}},
