@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,9 +35,9 @@ type Trace struct {
 }
 
 // ReadTrace reads a file of "time,node,event" rows. A time is either a number of seconds since the start or a duration
-// such as 1m30s. Times must not decrease. Cells are separated by commas, semicolons, tabs or white space. Blank lines
-// and lines that start with # are skipped. The file may have additional columns if a header row names the time, node
-// and event columns. Errors include the file name and line.
+// such as 1m30s. Rows are sorted by time, and those with equal times keep their order. Cells are separated by commas,
+// semicolons, tabs or white space. Blank lines and lines that start with # are skipped. The file may have additional
+// columns if a header row names the time, node and event columns. Errors include the file name and line.
 func ReadTrace(name string) (*Trace, error) {
 	table, err := readTable(name)
 	if err != nil {
@@ -44,16 +46,8 @@ func ReadTrace(name string) (*Trace, error) {
 	table.pick("time", "node", "event")
 	t := &Trace{File: name}
 	times := table.numbersOf(0, 1)
-	seen := map[string]bool{}
 	for _, row := range table.rows {
 		e, err := table.event(row, times)
-		if err == nil && len(t.Events) > 0 && e.At < t.Events[len(t.Events)-1].At {
-			err = fmt.Errorf("the time %v is earlier than the time in the previous row (%v)", e.At, t.Events[len(t.Events)-1].At)
-		}
-		if err == nil && e.Kind == traceAbsent && seen[e.Node] {
-			err = fmt.Errorf("only the first event of node %s can be %s", e.Node, traceAbsent)
-		}
-		seen[e.Node] = true
 		if err != nil {
 			return nil, fmt.Errorf("trace: %w", table.errorf(row, "%w", err))
 		}
@@ -61,6 +55,14 @@ func ReadTrace(name string) (*Trace, error) {
 	}
 	if len(t.Events) == 0 {
 		return nil, fmt.Errorf("trace: %s contains no events", name)
+	}
+	slices.SortStableFunc(t.Events, func(a, b TraceEvent) int { return cmp.Compare(a.At, b.At) })
+	seen := map[string]bool{}
+	for _, e := range t.Events {
+		if e.Kind == traceAbsent && seen[e.Node] {
+			return nil, fmt.Errorf("trace: %s:%d: only the first event of node %s can be %s", name, e.Line, e.Node, traceAbsent)
+		}
+		seen[e.Node] = true
 	}
 	return t, nil
 }

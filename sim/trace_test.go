@@ -65,7 +65,7 @@ func TestTraceErrors(t *testing.T) {
 		{"1;a;join\n#NV;b;join\n", `:2: invalid time: "#NV" is neither a number of seconds`},
 		{"1,M\xfcller,join\n", ": line 1: "},
 		{"1,2,joins\n", `:1: the event must be join, leave or crash, but is "joins"`},
-		{"2,a,join\n\n1,b,join\n", ":3: the time 1s is earlier than the time in the previous row (2s)"},
+		{"2,a,absent\n\n1,a,join\n", ":1: only the first event of node a can be absent"},
 	} {
 		name := writeFile(t, test.text)
 		_, err := sim.ReadTrace(name)
@@ -79,5 +79,19 @@ func TestTraceTimesAreExact(t *testing.T) {
 	trace, err := sim.ReadTrace(writeFile(t, "257.730210647,a,crash\n"))
 	if err != nil || trace.Events[0].At != 257730210647 {
 		t.Errorf("got %+v and %v, want 257.730210647s", trace, err)
+	}
+}
+
+func TestTraceIsSortedStably(t *testing.T) {
+	trace, err := sim.ReadTrace(writeFile(t, "5,b,crash\n5,b,join\n9,b,crash\n1,a,crash\n5,a,join\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lines []int
+	for _, e := range trace.Events {
+		lines = append(lines, e.Line)
+	}
+	if want := []int{4, 1, 2, 5, 3}; !slices.Equal(lines, want) {
+		t.Errorf("got the lines %v, want %v", lines, want)
 	}
 }
