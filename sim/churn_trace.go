@@ -8,14 +8,15 @@ import (
 
 // tracePlan assigns the servers that the traces of a scenario name to its initial servers.
 type tracePlan struct {
-	traces  []*Trace         // by churn entry; nil for other kinds
-	initial []map[string]int // by churn entry: the host number for each name that is not a new server
-	down    map[int]bool     // hosts that start down, because their first event says so
+	traces  []*Trace          // by churn entry; nil for other kinds
+	initial []map[string]int  // by churn entry: the host number for each name that is not a new server
+	down    map[int]bool      // hosts that start down, because their first event says so
+	names   map[string]string // what the traces call a server, by Host.serverName; new servers are added as they join
 }
 
 // planTraces reads the traces. The first event of a server says whether it is up at the start.
 func (s *Scenario) planTraces() (tracePlan, []Problem) {
-	p := tracePlan{make([]*Trace, len(s.Churn)), make([]map[string]int, len(s.Churn)), map[int]bool{}}
+	p := tracePlan{make([]*Trace, len(s.Churn)), make([]map[string]int, len(s.Churn)), map[int]bool{}, map[string]string{}}
 	var v validator
 	numbered := map[int]bool{}
 	named := make([][]string, len(s.Churn)) // servers that are up at the start, and need a number
@@ -56,6 +57,11 @@ func (s *Scenario) planTraces() (tracePlan, []Problem) {
 		}
 		if len(names) > 0 && next < -1 {
 			v.bad(fmt.Sprintf("churn[%d].file", i), `the trace has more servers that are up at the start than the scenario; set the field "nodes" to at least %d`, s.Nodes-next-1)
+		}
+	}
+	for _, initial := range p.initial {
+		for name, n := range initial {
+			p.names[strconv.Itoa(n)] = name
 		}
 	}
 	p.keepFounder(s.Nodes - s.absent())
@@ -156,7 +162,7 @@ func (d *driver) startTrace() {
 				}
 				effect.due(1)
 				if !redundant {
-					s.join(r, effect)
+					s.join(r, e.Node, effect)
 				}
 			})
 		case TraceLeave, TraceCrash:
@@ -172,9 +178,10 @@ func (d *driver) startTrace() {
 	}
 }
 
-func (s *tracedServer) join(r *runner, effect *Effect) {
+func (s *tracedServer) join(r *runner, name string, effect *Effect) {
 	if s.host == nil {
 		s.host = r.newcomer()
+		r.plan.names[s.host.serverName()] = name
 		r.join(s.host, "join")
 		effect.realize()
 		return
@@ -194,7 +201,8 @@ func (s *tracedServer) join(r *runner, effect *Effect) {
 // Scenario.Duration, and traceReturns has reported the restarts that follow it.
 func (r *runner) traceMember(h *Host, kind string) {
 	if r.observer.Member != nil && r.w.Now() <= r.s.Duration {
-		r.observer.Member(TraceEvent{At: r.w.Now(), Node: h.serverName(), Kind: kind})
+		server := h.serverName()
+		r.observer.Member(TraceEvent{At: r.w.Now(), Node: server, Kind: kind, Name: r.plan.names[server]})
 	}
 }
 

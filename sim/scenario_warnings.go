@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -110,6 +111,26 @@ func (v *validator) matrixWarnings(l LatencySpec) {
 	}
 }
 
+// similarNames reports the first two names in a trace that probably mean one server. It is not an error, because names
+// such as Base64 identifiers can differ only in case.
+func (v *validator) similarNames(path, file string) {
+	t, err := ReadTrace(file)
+	if err != nil {
+		return // Run reports it
+	}
+	names := map[string]string{}
+	for _, e := range t.firstEvents() {
+		plain := leadingZeros.ReplaceAllString(strings.ToLower(e.Node), "$1$2")
+		if other, ok := names[plain]; ok {
+			v.bad(path, "%s:%d: %q and %q are different servers, although their names differ only in case or leading zeros", t.File, e.Line, other, e.Node)
+			return
+		}
+		names[plain] = e.Node
+	}
+}
+
+var leadingZeros = regexp.MustCompile(`(^|\D)0+(\d)`)
+
 func (v *validator) churnWarnings(path string, c Churn, s Scenario) {
 	on, off := mustSessions(c.On), mustSessions(c.Off)
 	switch {
@@ -121,6 +142,8 @@ func (v *validator) churnWarnings(path string, c Churn, s Scenario) {
 		v.bad(path+".return", "no effect, because without off no server returns or is replaced")
 	case c.Kind == ChurnFlashCrowd && c.Leave > 0 && c.Stay == (Distribution{}):
 		v.bad(path+".leave", "no effect, because without stay the servers never depart")
+	case c.Kind == ChurnTrace:
+		v.similarNames(path+".file", c.File)
 	}
 	if c.Kind != ChurnSessions {
 		return

@@ -17,6 +17,7 @@ type TraceEvent struct {
 	Node string // the number of one of the initial servers, or any other name
 	Kind string // join, leave or crash; as the first event of a server that starts down, also absent
 	Line int    // line number in the file
+	Name string // only for Observer.Member: what the scenario's trace calls the server; empty if no trace names it
 }
 
 // The kinds of TraceEvent. A server that rejoins keeps its identity and disk.

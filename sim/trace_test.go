@@ -95,3 +95,13 @@ func TestTraceIsSortedStably(t *testing.T) {
 		t.Errorf("got the lines %v, want %v", lines, want)
 	}
 }
+
+func TestTraceWarnsOfSimilarNames(t *testing.T) {
+	for names, want := range map[[2]string]int{{"Alpha", "alpha"}: 1, {"011", "11"}: 1, {"n01", "n1"}: 1, {"101", "11"}: 0, {"10", "1"}: 0} {
+		s := sim.DefaultScenario()
+		s.Churn = []sim.Churn{{Kind: sim.ChurnTrace, File: writeFile(t, "1,"+names[0]+",crash\n2,"+names[1]+",join\n")}}
+		if got := s.Warnings(); len(got) != want {
+			t.Errorf("%q: got the warnings %q, want %d", names, got, want)
+		}
+	}
+}

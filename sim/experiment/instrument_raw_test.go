@@ -153,6 +153,18 @@ func TestInstrumentReplayHasSameResults(t *testing.T) {
 	}
 }
 
+func TestInstrumentRawNames(t *testing.T) {
+	file := inputFile(t, "1,alpha,crash\n2,0,crash\n3,beta,join\n")
+	_, dir := runRaw(t, scenarioOf(t, fmt.Sprintf("nodes: 4\nduration: 5s\nchurn: [{kind: trace, file: %q}]\nfaults: [{kind: crash, nodes: [1], at: 4s}]", file)))
+	var got []string
+	for _, row := range readRows(t, dir, "membership.csv") {
+		got = append(got, row["node"]+"="+row["name"])
+	}
+	if want := []string{"3=alpha", "0=0", "4=beta", "1=", "1="}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestInstrumentRawTraffic(t *testing.T) {
 	res, dir := runRaw(t, scenarioOf(t, "nodes: 9\nwarmup: 5s\nduration: 10s\nworkload: [{op: put, rate: 20, keys: 1}]"))
 	var sent []float64

@@ -39,6 +39,7 @@ var rawFiles = []datafile{
 		{Name: "time", Unit: "s", Doc: "when the event began; a join at the end of the duration marks a server that was down, but not gone for good"},
 		{Name: "node", Doc: "number of the machine; later servers on that machine have the suffixes _1, _2 and so on"},
 		{Name: "event", Doc: "absent (down at the start), join, leave or crash; a rolling restart appears as crashes"},
+		{Name: "name", Doc: "what the scenario's trace calls the server; empty if no trace names it"},
 	}},
 	rawTraffic: {name: "traffic", title: "Traffic of each machine in the measured part of the run", columns: []Column{
 		{Name: "host", Doc: "number of the machine"},
@@ -82,7 +83,7 @@ func (r *Raw) write(file int, cells ...string) {
 // Observe returns o with the callbacks Counted and Member replaced by those that write the files.
 func (r *Raw) Observe(o sim.Observer) sim.Observer {
 	o.Counted = r.operation
-	o.Member = func(e sim.TraceEvent) { r.write(rawMembership, exactSeconds(e.At), e.Node, e.Kind) }
+	o.Member = func(e sim.TraceEvent) { r.write(rawMembership, exactSeconds(e.At), e.Node, e.Kind, e.Name) }
 	return o
 }
 
