@@ -8,6 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
 
 // meter counts what happens in a run: by interval of the series, and in all of the measured part.
@@ -248,11 +249,8 @@ func record(h *hdrhistogram.Histogram, d time.Duration) {
 }
 
 // percentile returns a percentile of what was recorded, 0 if nothing was.
-func percentile(h *hdrhistogram.Histogram, p float64) time.Duration {
-	if h.TotalCount() == 0 {
-		return 0
-	}
-	return time.Duration(h.ValueAtPercentile(p)) * time.Microsecond
+func percentile(h *hdrhistogram.Histogram, p int64) time.Duration {
+	return time.Duration(nearestrank.Percentile(h, p)) * time.Microsecond
 }
 
 // finishRow ends an interval of the series and begins the next.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
+	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
 
 // churnPoint is what one run of a scenario with lookups gives, in a form that survives JSON.
@@ -48,9 +49,9 @@ func runLookups(ctx context.Context, s sim.Scenario, at *Point) (churnPoint, err
 	return churnPoint{
 		Right: t.Lookups.Right, Wrong: t.Lookups.Wrong, Failed: t.Lookups.Failed,
 		Hops: countsOf(t.Lookups.Hops), Timeouts: countsOf(t.Lookups.Timeouts),
-		P50:  time.Duration(t.Lookups.Latency.ValueAtQuantile(50)) * time.Microsecond,
-		P90:  time.Duration(t.Lookups.Latency.ValueAtQuantile(90)) * time.Microsecond,
-		P99:  time.Duration(t.Lookups.Latency.ValueAtQuantile(99)) * time.Microsecond,
+		P50:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 50)) * time.Microsecond,
+		P90:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 90)) * time.Microsecond,
+		P99:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 99)) * time.Microsecond,
 		Mean: time.Duration(t.Lookups.Latency.Mean() * float64(time.Microsecond)),
 
 		Bytes: t.BytesPerNode(), Search: searchShare(&r.Stats), Live: live, Gossip: gossip,

@@ -105,7 +105,7 @@ func TestInstrumentRawOperations(t *testing.T) {
 		want[op+"s"], want[op+"s_failed"] = n[op], n[op+" failed"]/n[op]
 		slices.Sort(took)
 		for _, p := range []int{50, 90, 99} {
-			name, exact := fmt.Sprint(op, "_p", p), took[(p*len(took)+50)/100-1]
+			name, exact := fmt.Sprint(op, "_p", p), took[(p*len(took)+99)/100-1]
 			wantNear(t, name, metricOf(res, name), exact, 0.002+exact/1000) // the histogram keeps three digits
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
+	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
 
 // This file contains what the report of a run begins with: the headline, the histogram of hops and the ring.
@@ -19,7 +20,7 @@ func runHeadline(res *sim.Result) string {
 	if n := t.Lookups.Done(); n > 0 {
 		text := fmt.Sprintf("%s of %s lookups found the correct owner", percent(float64(t.Lookups.Right)/float64(n)), groupDigits(int64(n)))
 		if t.Lookups.Hops.Count() > 0 {
-			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), groupDigits((t.Lookups.Latency.ValueAtQuantile(50)+500)/1000))
+			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), groupDigits((nearestrank.Percentile(t.Lookups.Latency, 50)+500)/1000))
 		}
 		parts = append(parts, text+".")
 		if t.Lookups.Skipped > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/chordkv/chord/sim"
+	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
 
 // Simulate runs the scenario with sim.Run and reports progress to the given [Point], which tracks one simulation. The
@@ -125,11 +126,11 @@ func maintenance(res *sim.Result) float64 {
 }
 
 func latencyMetrics(op string, h *hdrhistogram.Histogram) []Metric {
-	quantile := func(q float64) float64 {
+	quantile := func(p int64) float64 {
 		if h == nil || h.TotalCount() == 0 {
 			return math.NaN()
 		}
-		return float64(h.ValueAtQuantile(q)) / 1000 // microseconds
+		return float64(nearestrank.Percentile(h, p)) / 1000 // microseconds
 	}
 	return []Metric{
 		{op + "_p50", "ms", op + " latency without failures, median", 1, quantile(50)},
