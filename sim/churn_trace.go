@@ -151,6 +151,10 @@ func (d *driver) startTrace() {
 		e := t.Events[i]
 		s, at := servers[e.Node], d.c.From+e.At
 		switch e.Kind {
+		case traceAbsent:
+			if s.host != nil && r.plan.down[s.host.Number()] {
+				effect.happen()
+			}
 		case TraceJoin:
 			s.lastJoin = i
 			if s.absent && s.host != nil && r.plan.down[s.host.Number()] {

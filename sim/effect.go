@@ -17,6 +17,7 @@ type Effect struct {
 	Reason     string // why events were suppressed; empty if none was
 
 	variance float64 // of the number of events that are due
+	idle     bool    // the whole entry expected no event, and had none
 }
 
 // Gap reports whether the run differs materially from what the entry asked for: nothing happened, more than 5% of the
@@ -24,11 +25,14 @@ type Effect struct {
 func (e Effect) Gap() bool {
 	due := e.Realized + e.Suppressed
 	const slack = 2 // small counts are far from normally distributed
-	return e.Realized == 0 && e.Expected > 0 || 20*e.Suppressed > due || math.Abs(float64(due)-e.Expected) > 4*math.Sqrt(e.variance)+slack
+	return e.idle || e.Realized == 0 && e.Expected > 0 || 20*e.Suppressed > due || math.Abs(float64(due)-e.Expected) > 4*math.Sqrt(e.variance)+slack
 }
 
 // String describes the effect on one line.
 func (e Effect) String() string {
+	if e.idle {
+		return fmt.Sprintf("%s (%s): no effect, because no event was due", e.Entry, e.Event)
+	}
 	expected := fmt.Sprintf("%.0f", e.Expected)
 	if e.Expected < 10 {
 		expected = fmt.Sprintf("%.2g", e.Expected)
@@ -66,7 +70,13 @@ func (e *Effect) happen() { e.Realized++ }
 
 // finalEffects returns the effects of a run that has lasted for its whole duration.
 func (r *runner) finalEffects() (list []Effect) {
+	// One kind of event may rightly be missing, such as the departures of a flash crowd that stays, but not all kinds.
+	covered := map[string]bool{}
 	for _, e := range r.effects {
+		covered[e.Entry] = covered[e.Entry] || e.Expected > 0 || e.Realized+e.Suppressed > 0
+	}
+	for _, e := range r.effects {
+		e.idle, covered[e.Entry] = !covered[e.Entry], true
 		if e.Expected == 0 {
 			e.Expected = float64(e.Realized + e.Suppressed)
 		}

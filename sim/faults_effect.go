@@ -19,6 +19,9 @@ func (r *runner) newFaultEffects(i int, f Fault) *faultEffects {
 	case faultCorrupt:
 		reason = "the server was missing or had no records, or the block still waited for a crash or start"
 	}
+	if f.needsData() && !r.s.hasData() {
+		reason = "the servers store no keys"
+	}
 	e := &faultEffects{occurrences: r.newEffect("faults", i, f.Kind, reason)}
 	if f.Every > 0 {
 		e.occurrences.expect(float64(until(f.Until, r.s.Duration)-f.At)/float64(f.Every), 1)
@@ -30,6 +33,11 @@ func (r *runner) newFaultEffects(i int, f Fault) *faultEffects {
 		e.emptied = r.newEffect("faults", i, "emptied disks", "a key would have lost its quorum for good")
 	}
 	return e
+}
+
+// needsData reports whether the fault affects only servers that store keys.
+func (f Fault) needsData() bool {
+	return f.Kind == FaultDisk || f.Kind == FaultFull || f.Kind == FaultLate
 }
 
 // occur counts an occurrence as due. It returns a function to call for each server that the occurrence affects.
@@ -60,7 +68,7 @@ func (r *runner) immediateHits(f Fault, hosts []*Host) int {
 	if !f.selects() {
 		hits = 1
 	}
-	effective := true
+	effective := !f.needsData() || r.s.hasData()
 	switch f.Kind {
 	case FaultRollback, faultCorrupt: // these take effect later
 		effective = false

@@ -27,7 +27,7 @@ func (s Scenario) Warnings() []string {
 		}
 	}
 	for i, f := range s.Faults {
-		if !s.hasData() && slices.Contains([]string{FaultDisk, FaultFull, FaultLate}, f.Kind) {
+		if !s.hasData() && f.needsData() {
 			v.bad(fmt.Sprintf("faults[%d]", i), "no effect, because the servers store no keys")
 		}
 	}
@@ -146,6 +146,10 @@ func (v *validator) churnWarnings(path string, c Churn, s Scenario) {
 		v.similarNames(path+".file", c.File)
 	}
 	if c.Kind != ChurnSessions {
+		return
+	}
+	if c.core(s.Nodes) == s.Nodes {
+		v.bad(path, "no effect, because stable spares all %d servers", s.Nodes)
 		return
 	}
 	if off == nil && c.Return != ReturnNew {

@@ -232,6 +232,8 @@ func TestInstrumentReportsGaps(t *testing.T) {
 		"groups: 2\nchurn: [{kind: groups, interval: 1s, floor: 4}]":           "floor of 4",
 		"churn: [{kind: flash-crowd, count: 4, within: 20s}]":                  "4 expected, 2 realized",
 		"faults: [{kind: slow, factor: 2, nodes: [4]}]":                        "faults[0] (slow): 1 expected, 0 realized",
+		"churn: [{kind: sessions, stable: 0.97, on: {mean: 1s}}]":              "churn[0] (departures): no effect",
+		"faults: [{kind: full, count: 1}]":                                     "the servers store no keys",
 		"faults: [{kind: crash, count: 6}]":                                    "6 expected, 4 realized",
 		"faults: [{kind: partition, nodes: [0, 1, 2, 3]}]":                     "faults[0] (partition)",
 		"faults: [{kind: corrupt, count: 1}]":                                  "faults[0] (corrupt)",
@@ -243,6 +245,13 @@ func TestInstrumentReportsGaps(t *testing.T) {
 		if !strings.Contains(r.Headline, want) || len(r.Gaps) == 0 {
 			t.Errorf("%s: got the headline %q, want %q in it", text, r.Headline, want)
 		}
+	}
+}
+
+func TestInstrumentWarnsOfCompleteCore(t *testing.T) {
+	got := scenarioOf(t, "nodes: 12\nchurn: [{kind: sessions, stable: 0.97, on: {mean: 1m}, off: {mean: 20s}}]").Warnings()
+	if want := []string{"churn[0]: no effect, because stable spares all 12 servers"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
