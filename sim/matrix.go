@@ -30,7 +30,7 @@ type Matrix struct {
 // be between 0 and one hour. Errors include the file name and line.
 //
 // A cell that is empty, "-" or "N/A" is 0 on the diagonal. Elsewhere it gets the value of the opposite direction, or
-// else of the fastest path through one other site.
+// else of the fastest path through one other site. A 0 also gets the value of the opposite direction, if there is one.
 func ReadMatrix(name string) (*Matrix, error) { return readMatrix(name, "") }
 
 // readMatrix is ReadMatrix for a value of LatencySpec.Unit.

@@ -37,7 +37,17 @@ func (t *table) mayBeHeader() bool {
 			return false
 		}
 	}
-	return first[0] == ""
+	// Any symmetric matrix starts with 0 and has equal first row and column, so it takes consecutive numbers to doubt it.
+	return first[0] == "" || first[0] == "0" && len(first) > 2 && countsUp(first[1:])
+}
+
+// countsUp reports whether the cells are consecutive numbers from 0 or 1.
+func countsUp(cells []string) bool {
+	fromZero, fromOne := true, true
+	for i, c := range cells {
+		fromZero, fromOne = fromZero && c == strconv.Itoa(i), fromOne && c == strconv.Itoa(i+1)
+	}
+	return fromZero || fromOne
 }
 
 // mayLackDiagonal reports whether the matrix is a triangle that has lost an empty diagonal. Such a triangle has an empty
@@ -63,24 +73,23 @@ func (t *table) startsWithValues() bool {
 	if !isGap(first[0]) {
 		return true
 	}
-	fromZero, fromOne := true, true
-	for i, c := range first[1:] {
-		fromZero, fromOne = fromZero && c == strconv.Itoa(i), fromOne && c == strconv.Itoa(i+1)
-	}
 	second := t.rows[1].cells
-	return len(second) > 1 && isGap(second[1]) && !fromZero && !fromOne
+	return len(second) > 1 && isGap(second[1]) && !countsUp(first[1:])
 }
 
 // fillGaps gives the diagonal 0, and any other gap the value of the opposite direction. If that is missing too, it uses
 // the fastest path through one other site.
 func (t *table) fillGaps(m *Matrix) error {
-	if !slices.Contains(m.oneWay, unmeasured) {
-		return nil
-	}
 	if m.mayLackDiagonal() {
 		return t.errorf(t.rows[0], "the number of sites in this triangular matrix is ambiguous; write 0 on the diagonal, or name the rows and columns")
 	}
 	m.ambiguous = len(m.Sites) == 0 && t.mayBeHeader()
+	for k, d := range m.oneWay {
+		// Tools fill the unused half of a triangular matrix with zeros, which would halve every round trip.
+		if d == 0 && m.oneWay[k%m.n*m.n+k/m.n] > 0 {
+			m.oneWay[k] = unmeasured
+		}
+	}
 	for k, d := range m.oneWay {
 		switch i, j := k/m.n, k%m.n; {
 		case d != unmeasured:

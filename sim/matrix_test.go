@@ -149,6 +149,7 @@ func TestMatrixGaps(t *testing.T) {
 		"0\t\t10\t40\n10\t0\t20\n50\t20\t0\n":        45,
 		"0,,\n10,0,\n50,20,0\n":                      50,
 		",a,b,c\na,,10,40\nb,,,20\nc,,,\n":           40,
+		"0,10,40\n0,0,20\n0,0,0\n":                   40,
 		"- 10 N/A\n10 - 20\nN/A 20 -\n":              30,
 	} {
 		m, err := sim.ReadMatrix(writeFile(t, text))
@@ -171,6 +172,24 @@ func TestMatrixWarnsOfNumericNames(t *testing.T) {
 		s.Network.Latency = sim.LatencySpec{Model: sim.LatencyMatrix, File: file}
 		if got := s.Warnings(); m.Len() != want.sites || len(got) != want.warnings {
 			t.Errorf("first cell %q: got %d sites and the warnings %q, want %+v", corner, m.Len(), got, want)
+		}
+	}
+}
+
+func TestMatrixWarnings(t *testing.T) {
+	const numbered = ",1,2,3\n1,0,100,200\n2,100,0,150\n3,200,150,0\n"
+	for _, test := range []struct{ text, unit, want string }{
+		{"0,100000\n100000,0\n", "", "is 1m40s; if the file is in microseconds"},
+		{"0,100000\n100000,0\n", "us", ""},
+		{"0,100\n100,0\n", "s", "if the file is in milliseconds"},
+		{"0" + numbered, "", "one of 4 sites"},
+		{"0.0" + numbered, "", ""},
+		{"0,100,200\n0,0,150\n0,0,0\n", "", "3 of the values were missing or 0"},
+	} {
+		s := sim.DefaultScenario()
+		s.Network.Latency = sim.LatencySpec{Model: sim.LatencyMatrix, File: writeFile(t, test.text), Unit: test.unit}
+		if got := s.Warnings(); len(got) != min(1, len(test.want)) || !strings.Contains(strings.Join(got, ""), test.want) {
+			t.Errorf("%q in %q: got the warnings %q, want %q", test.text, test.unit, got, test.want)
 		}
 	}
 }

@@ -101,13 +101,19 @@ func (v *validator) matrixWarnings(l LatencySpec) {
 		return // Run reports it
 	}
 	if m.ambiguous {
-		v.bad("network.latency.file", "the first row was read as the values of one of %d sites; write 0 in its first cell to confirm that, or a word if the row has site names", m.n)
+		v.bad("network.latency.file", "the first row was read as the values of one of %d sites; write 0.0 in its first cell to confirm that, or a word if the row has site names", m.n)
 	}
 	if m.gaps > 0 {
-		v.bad("network.latency.file", "%d of the values were missing, and were taken from the opposite direction or from a path through another site", m.gaps)
+		v.bad("network.latency.file", "%d of the values were missing or 0 in only one direction, and were taken from the opposite direction or from a path through another site", m.gaps)
 	}
-	if median := 2 * slices.Sorted(slices.Values(m.oneWay))[len(m.oneWay)/2]; l.Unit == "" && median < time.Millisecond {
+	switch median := 2 * slices.Sorted(slices.Values(m.oneWay))[len(m.oneWay)/2]; {
+	case l.Unit == "" && median < time.Millisecond:
 		v.bad("network.latency.unit", "the median round trip is only %v; if the file is in seconds, set this field to s", median)
+	case median <= time.Second: // even a satellite link is faster
+	case l.Unit == "s":
+		v.bad("network.latency.unit", "the median round trip is %v; if the file is in milliseconds, set this field to ms", median)
+	case l.Unit != "us":
+		v.bad("network.latency.unit", "the median round trip is %v; if the file is in microseconds, set this field to us", median)
 	}
 }
 

@@ -255,6 +255,13 @@ func TestInstrumentWarnsOfCompleteCore(t *testing.T) {
 	}
 }
 
+func TestInstrumentHeadlineKeepsShortLatencies(t *testing.T) {
+	s := scenarioOf(t, "nodes: 9\nduration: 5s\nnetwork: {latency: {model: constant, mean: 50us}}\nworkload: [{op: lookup, rate: 9}]")
+	if got := experiment.OfRun(resultOf(t, s, sim.Observer{}), nil).Headline; !strings.Contains(got, "latency of 0.1 ms") {
+		t.Errorf("got %q, want a latency of 0.1 ms", got)
+	}
+}
+
 // A sweep that reuses earlier runs reports what a fresh one does, even if an input file has changed meanwhile.
 func TestInstrumentSweepReuse(t *testing.T) {
 	file := inputFile(t, "0,20\n20,0\n")

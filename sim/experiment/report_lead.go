@@ -20,7 +20,7 @@ func runHeadline(res *sim.Result) string {
 	if n := t.Lookups.Done(); n > 0 {
 		text := fmt.Sprintf("%s of %s lookups found the correct owner", percent(float64(t.Lookups.Right)/float64(n)), groupDigits(int64(n)))
 		if t.Lookups.Hops.Count() > 0 {
-			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), groupDigits((nearestrank.Percentile(t.Lookups.Latency, 50)+500)/1000))
+			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), millisText(nearestrank.Percentile(t.Lookups.Latency, 50)))
 		}
 		parts = append(parts, text+".")
 		if t.Lookups.Skipped > 0 {
@@ -37,6 +37,14 @@ func runHeadline(res *sim.Result) string {
 		return fmt.Sprintf("No operation finished. Each server sent %.3g messages per second.", t.MessagesPerNode())
 	}
 	return strings.Join(parts, " ")
+}
+
+// millisText formats microseconds as milliseconds. It keeps two digits of a short latency, which would round to 0.
+func millisText(micros int64) string {
+	if micros < 10_000 {
+		return significant(float64(micros)/1000, 2)
+	}
+	return groupDigits((micros + 500) / 1000)
 }
 
 // addHops draws the distribution of hops beside the mean that the Chord paper predicts.
