@@ -6,8 +6,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -125,12 +127,32 @@ func (a *app) show(m experiment.Meta, d *experiment.Dir, r *experiment.Report, c
 			Checksum: checksum, Tables: r.JSON(), Notes: r.Notes, Gaps: r.Gaps,
 		})
 	}
+	if a.Quiet {
+		a.printWarnings(r)
+	}
 	a.printReport(r)
 	a.Printf("\n%s\n", filepath.Join(d.Path, "report.html"))
 	if r.Replay != "" {
 		a.Printf("%s\n", filepath.Join(d.Path, r.Replay))
 	}
 	return nil
+}
+
+// printWarnings writes a report's gaps and warnings to stderr. --quiet does not hide them, because they say that the
+// results may not measure what the scenario asked for.
+func (a *app) printWarnings(r *experiment.Report) {
+	if n := len(r.Gaps); n > 0 {
+		more := ""
+		if n > 1 { // a sweep can have a gap in each run
+			more = fmt.Sprintf("; and %d more", n-1)
+		}
+		fmt.Fprintf(a.ErrPage(), "Warning: the events differ from the scenario: %s%s.\n", r.Gaps[0], more)
+	}
+	for _, note := range r.Notes {
+		if strings.HasPrefix(note, "Warning: ") {
+			fmt.Fprintln(a.ErrPage(), note)
+		}
+	}
 }
 
 // earlier says that there is nothing to do.
