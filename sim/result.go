@@ -92,7 +92,7 @@ type OpTotals struct {
 	Missing   int // subset of Done: the key did not exist
 	Unknown   int // writes that may or may not have taken effect
 	Failed    int // operations that had no effect
-	Conflicts int // subset of Failed: the condition was false
+	Conflicts int // subset of Failed: the condition was false, or a watched key had changed
 	Aborted   int
 	Retries   int
 	Judged    int                     // subset of Done: gets that were checked for staleness

@@ -7,6 +7,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
@@ -232,7 +233,7 @@ func (t *OpTotals) count(op *Operation) {
 		t.Unknown++
 	case Failed:
 		t.Failed++
-		if errors.Is(op.Err, node.ErrCondition) {
+		if errors.Is(op.Err, node.ErrCondition) || errors.Is(op.Err, program.ErrChanged) {
 			t.Conflicts++
 		}
 	default:

@@ -99,7 +99,7 @@ func TestInstrumentRawOperations(t *testing.T) {
 		"lookups_strict": (n["lookup done"] - n["skipped"]) / n["lookup"],
 		"gets_stale":     n["stale"] / n["get done"], "changes_conflicted": n["conflict"] / n["change"],
 		"puts_unknown":  n["put unknown"] / n["put"],
-		"ops_succeeded": (n["done"] - n["lookup done"] - n["stale"]) / (n["put"] + n["get"] + n["change"]),
+		"ops_succeeded": (n["done"] - n["lookup done"] - n["stale"] + n["conflict"]) / (n["put"] + n["get"] + n["change"]),
 	}
 	for op, took := range millis {
 		want[op+"s"], want[op+"s_failed"] = n[op], n[op+" failed"]/n[op]

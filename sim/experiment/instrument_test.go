@@ -150,6 +150,15 @@ workload: [{op: lookup, rate: 50}]`), sim.Observer{})
 	wantNear(t, "lookups_strict", metricOf(res, "lookups_strict"), 1, 0)
 }
 
+func TestInstrumentConflictsAreNoOutage(t *testing.T) {
+	for _, op := range []string{"cas", "bank"} {
+		res := wantFormulas(t, "nodes: 4\nduration: 3s\nplacement: slot\nworkload: [{rate: 200, keys: 1, from: 2s, op: "+op+"}]", formula{"ops_succeeded", 1, 0})
+		if res.Totals.Changes.Conflicts+res.Totals.Commands.Conflicts == 0 {
+			t.Errorf("%s: no operation had a conflict", op)
+		}
+	}
+}
+
 func TestInstrumentOutages(t *testing.T) {
 	const ring = "nodes: 3\nduration: 20s\nseries: 2s\nworkload: [{op: put, rate: 20, keys: 300, preload: 2s, timeout: 200ms}]\n"
 	for _, fault := range []string{"crash, count: 2", "crash, count: 3", "pause, count: 3", "partition, shares: [0.4, 0.3, 0.3]"} {

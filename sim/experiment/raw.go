@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/input/outfile"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
@@ -30,7 +31,7 @@ var rawFiles = []datafile{
 		{Name: "key", Doc: "empty for a lookup of a random identifier"},
 		{Name: "phase", Doc: "preload, warmup or measured; the totals count only measured operations"},
 		{Name: "outcome", Doc: "done, wrong (a lookup), failed, unknown (a write) or aborted (its own server stopped)"},
-		{Name: "detail", Doc: "stale (a get that is done), skipped (a lookup that is done, but skipped an unreachable owner), conflict (a false condition) or empty"},
+		{Name: "detail", Doc: "stale (a get that is done), skipped (a lookup that is done, but skipped an unreachable owner), conflict (a false condition, or a watched key that has changed) or empty"},
 		{Name: "attempts", Doc: "1 plus the retries; 1 if the client gave up on its server"},
 		{Name: "hops", Doc: "successful RPCs of a lookup"},
 		{Name: "timeouts", Doc: "unanswered RPCs of a lookup"},
@@ -100,7 +101,7 @@ func (r *Raw) operation(op *sim.Operation) {
 		detail = "stale"
 	case op.Skipped:
 		detail = "skipped"
-	case op.Outcome == sim.Failed && errors.Is(op.Err, node.ErrCondition):
+	case op.Outcome == sim.Failed && (errors.Is(op.Err, node.ErrCondition) || errors.Is(op.Err, program.ErrChanged)):
 		detail = "conflict"
 	}
 	r.write(rawOperations, exactSeconds(op.Begin), exactSeconds(op.End), strconv.Itoa(op.Workload), op.Kind, strconv.Itoa(op.From), string(op.Key),

@@ -10,10 +10,11 @@ import (
 
 // This file reports what became of a run's keys.
 
-// operations counts the finished operations on keys. A stale get does not count as a success.
+// operations counts the finished operations on keys. A stale get does not count as a success. A conflict does, because
+// it is the correct response of an available ring.
 func operations(t *sim.Totals) (succeeded, all int) {
 	for _, op := range []*sim.OpTotals{&t.Puts, &t.Gets, &t.Deletes, &t.Changes, &t.Commands} {
-		succeeded += op.Done - op.Stale
+		succeeded += op.Done - op.Stale + op.Conflicts
 		all += op.Done + op.Failed + op.Unknown
 	}
 	return succeeded, all
@@ -23,7 +24,7 @@ func keyMetrics(res *sim.Result) []Metric {
 	succeeded, all := operations(&res.Totals)
 	written := float64(res.Keys.Written)
 	return []Metric{
-		{"ops_succeeded", "", "share of operations on keys that succeeded and were not stale, excluding preloads and aborted operations", 5, float64(succeeded) / float64(all)},
+		{"ops_succeeded", "", "share of operations on keys that succeeded and were not stale, excluding preloads and aborted operations; conflicts count as successes", 5, float64(succeeded) / float64(all)},
 		{"keys", "", "keys with an acknowledged write in the whole run", 0, written},
 		{"keys_unavailable", "", "share of keys without a quorum at the end of the whole run", 5, float64(res.Keys.Unavailable) / written},
 		{"mean_unavailable", "", "share of keys without a quorum, mean over time; excludes waits for a failover", 5, meanUnavailable(res)},
