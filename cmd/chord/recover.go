@@ -165,6 +165,7 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 		a.Printf("Gave up the corrupt records on %s, because no current replica was intact for %s. Those keys are available again, "+
 			"but any of them may be missing or have an older value, and deleted keys may have reappeared. %s\n",
 			cmp.Or(damaged, "the surviving servers"), shareOfKeys(lost.salvaged), damagedShareNote)
+		a.Printf("A server keeps the tables that it discards in records-corrupt-tables in its data directory, if there is space. Its log names the files.\n")
 	case damaged != "":
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
 	}

@@ -25,7 +25,7 @@ import (
 //	founders.json      the servers that bootstrapped the ring together; see SetFounders
 //	files.json         in a backup, the list of its files; see writeFileList
 //	records-stale-...  the store of a ring that was re-created without this server; see SetAside
-//	...-corrupt-...    the original files of a salvaged store; see Salvage
+//	...-corrupt-...    the original files of a salvaged store, or discarded tables; see Salvage and keepOriginals
 const (
 	identityName = "chord.json"
 	clockName    = "clock"

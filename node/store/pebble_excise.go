@@ -74,7 +74,7 @@ func idOf(diskKey []byte) (id ring.ID) {
 // cutOut adds a range to the list of lost spans, replaces it with its readable records, and updates the hash tree.
 func (p *Pebble) cutOut(ctx context.Context, gap keySpan) error {
 	began, onlyCopy := time.Now(), p.suspects.onlyCopy()
-	if _, err := p.keysWithin(ctx, gap, onlyCopy); err != nil { // an attempt that is bound to fail should not block writes
+	if _, _, err := p.keysWithin(ctx, gap, onlyCopy); err != nil { // an attempt that is bound to fail should not block writes
 		return err
 	}
 	ids, hasRecords := gap.span()
@@ -117,10 +117,11 @@ func (p *Pebble) excise(ctx context.Context, gap keySpan, onlyCopy bool) (kept i
 	if err := p.db.Flush(); err != nil {
 		return 0, err
 	}
-	keys, err := p.keysWithin(ctx, gap, onlyCopy)
+	keys, losing, err := p.keysWithin(ctx, gap, onlyCopy)
 	if err != nil {
 		return 0, err
 	}
+	p.keepOriginals(losing)
 	return p.replaceWithin(gap.start, gap.end, keys)
 }
 
@@ -167,7 +168,11 @@ func (p *Pebble) invalidateMeta() error {
 // keysWithin returns the readable keys of all tables in a range. It fails if a table cannot be cut at the ends of the
 // range. That table becomes a suspect, so the next attempt extends the range over the table's corrupt blocks. If
 // onlyCopy is set, it also fails if the range has intact blocks that cannot be located, or a bad sector.
-func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (keys [][]byte, err error) {
+//
+// It also returns the tables that lose records with the range: first the corrupt ones, and then those that they hide.
+func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (keys [][]byte, losing []string, err error) {
+	var intact []string
+	hidden := false
 	overlaps := func(info *pebble.SSTableInfo) bool {
 		_, ok := gap.intersect(boundsOf(info))
 		return ok
@@ -191,24 +196,33 @@ func (p *Pebble) keysWithin(ctx context.Context, gap keySpan, onlyCopy bool) (ke
 		if err == nil && onlyCopy && t.skippedIntact {
 			return errOnlyCopy
 		}
+		hidden = hidden || t.skippedIntact
+		if len(gaps) > 0 {
+			losing = append(losing, t.name)
+		} else {
+			intact = append(intact, t.name)
+		}
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	if hidden {
+		losing = append(losing, intact...)
 	}
 	// The block cache may still have an intact copy of the corrupt block.
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: gap.start, UpperBound: gap.end})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for ok := it.First(); ok && len(keys) < maxCutKeys; ok = it.Next() {
 		keys = append(keys, bytes.Clone(it.Key()))
 	}
 	if err := closeWalked(it); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	slices.SortFunc(keys, bytes.Compare)
-	return slices.CompactFunc(keys, bytes.Equal), nil
+	return slices.CompactFunc(keys, bytes.Equal), losing, nil
 }
 
 // replaceWithin atomically replaces everything in the range from start to end with the readable records of the given
