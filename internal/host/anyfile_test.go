@@ -299,7 +299,8 @@ func (c dirCase) followRemedy(t *testing.T, dir string, refusal error) string {
 	return dir
 }
 
-// A missing store is a loss only if no other server has kept the ring running.
+// A missing store is a loss only if no other server has kept the ring running. A lone server accepts that loss only with
+// the operator's consent.
 func TestMissingStore(t *testing.T) {
 	for _, c := range []struct {
 		servers, losses int
@@ -315,7 +316,21 @@ func TestMissingStore(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second) // until all are replicas
 			mustSucceed(t, first.end(), os.RemoveAll(filepath.Join(cfg.Data, "records")), os.MkdirAll(filepath.Join(cfg.Data, c.left), 0o700))
+			consent := filepath.Join(cfg.Data, startEmptyName)
+			if c.servers == 1 {
+				before := readDirFiles(t, cfg.Data)
+				if _, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false); err == nil || !strings.Contains(err.Error(), consent) {
+					t.Fatalf("got %v, want a refusal with a remedy", err)
+				}
+				if !maps.EqualFunc(before, readDirFiles(t, cfg.Data), bytes.Equal) {
+					t.Error("the refusal has changed the directory")
+				}
+				write(t, consent, "")
+			}
 			mustSucceed(t, mustStart(t, cfg).end())
+			if _, err := os.Stat(consent); err == nil {
+				t.Error("the consent has outlasted the start")
+			}
 			p, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false)
 			mustSucceed(t, err)
 			if got, want := len(p.openLosses()), c.losses; got != want {

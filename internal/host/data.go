@@ -94,6 +94,9 @@ func (d *data) open(ctx context.Context, e *env, over bool) (node.Identity, erro
 		return node.Identity{}, err
 	}
 	d.records = records
+	if err := removeMarker(e.cfg.Data, startEmptyName); err != nil { // it must not cover a later loss
+		return node.Identity{}, err
+	}
 	if d.aside, err = setaside.Open(archive.OnDisk(e.cfg.Data)); err != nil {
 		e.log.Error().Err(err).Msg(`cannot open the records that were set aside; "chord recover --discard-set-aside" deletes them`)
 	}

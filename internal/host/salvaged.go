@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/input/shell"
+	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -31,16 +32,40 @@ func withRemedy(err error, records string) error {
 		`otherwise restore a backup, or leave the directory in place and keep the readable records with "chordd salvage %s"`, err, records, shell.Quote(records))
 }
 
-// noteMissingStore marks the store as incomplete if it is gone although the server belongs to a ring.
-func (d *data) noteMissingStore() error {
-	records := d.dir.RecordsPath()
-	files, err := os.ReadDir(records)
+// startEmptyName is the file with which an operator lets a lone server start once without its store.
+const startEmptyName = "start-empty"
+
+// isStoreMissing reports whether the store is gone although the server belongs to a ring.
+func isStoreMissing(dir *store.Dir) (bool, error) {
+	files, err := os.ReadDir(dir.RecordsPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	_, member := dir.Cluster()
+	return member && !slices.ContainsFunc(files, provesStore), nil
+}
+
+// checkLoneStore keeps a lone server from reporting all its keys as absent, for example while a disk is not mounted. A
+// server with peers must start, because moving the store away is how an operator has it refilled.
+func (c Config) checkLoneStore(dir *store.Dir) error {
+	missing, err := isStoreMissing(dir)
+	if err != nil || !missing || len(dir.Peers()) > 0 {
 		return err
 	}
-	if _, member := d.dir.Cluster(); !member || slices.ContainsFunc(files, provesStore) {
-		return nil
+	consent := filepath.Join(c.Data, startEmptyName)
+	if _, err := os.Stat(consent); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
+	return fmt.Errorf("the store %s is missing or empty, and this server knows of no other server that could refill it; "+
+		"mount its disk, put the directory back, or restore a backup; to start without the keys, create the file %s", dir.RecordsPath(), consent)
+}
+
+// noteMissingStore marks a missing store as incomplete.
+func (d *data) noteMissingStore() error {
+	if missing, err := isStoreMissing(d.dir); !missing {
+		return err
+	}
+	records := d.dir.RecordsPath()
 	if err := os.MkdirAll(records, 0o755); err != nil {
 		return err
 	}
@@ -76,12 +101,15 @@ func isIncomplete(store string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-func clearIncomplete(store string) error {
-	err := os.Remove(filepath.Join(store, incompleteName))
+func clearIncomplete(store string) error { return removeMarker(store, incompleteName) }
+
+// removeMarker durably deletes a file, if it exists.
+func removeMarker(dir, name string) error {
+	err := os.Remove(filepath.Join(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, platform.SyncDir(store))
+	return errors.Join(err, platform.SyncDir(dir))
 }
 
 // reportIncomplete records a loss for each incomplete store, once the server knows its ring. No other server has the
