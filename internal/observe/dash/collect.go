@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/replication"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -139,7 +140,7 @@ func (c *rollCall) answered(p *doctor.Process, answer *chordv1.ObserveResponse) 
 			c.add(id, hearsay(a))
 		}
 	}
-	others := missedIn(p) // gossip forgets a server after an hour
+	others := missedIn(p) // gossip forgets a server after an hour, and when the whole ring restarts
 	if !c.view.Gossip {
 		others = namedBy(p)
 	}
@@ -170,10 +171,18 @@ func namedBy(p *doctor.Process) []string {
 	return addrs
 }
 
-// missedIn returns the addresses of the replicas without which a server has no quorum.
+// missedIn returns the addresses of the replicas that a server cannot reach, or without which it has no quorum.
 func missedIn(p *doctor.Process) (addrs []string) {
 	for _, c := range p.Closed {
 		addrs = append(addrs, c.Missed...)
+	}
+	if p.Replication == nil {
+		return addrs
+	}
+	for _, l := range p.Replication.Behind {
+		if l.State == replication.Down {
+			addrs = append(addrs, l.Addr)
+		}
 	}
 	return addrs
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/internal/contract/replication"
 )
 
 // Docs is the URL of the documentation. Findings link to it by URL because operators may not have the repository.
@@ -73,10 +75,23 @@ func newExam(v View) *exam {
 			x.away = append(x.away, p)
 		}
 	}
+	x.away = append(x.away, x.unlistedReplicas()...)
 	x.separateDeparted()
 	alone := func(p *Process) bool { return p.Alone }
 	x.waiting = x.waiting || len(x.away) > 0 && slices.ContainsFunc(x.members, alone)
 	return x
+}
+
+// unlistedReplicas returns the servers that are down according to their owners, and whose state is otherwise unknown.
+// After a restart of the whole ring, gossip does not know the servers that have not returned.
+func (x *exam) unlistedReplicas() (down []*Process) {
+	for _, l := range x.replicas.behind {
+		listed := slices.ContainsFunc(x.Processes, func(p Process) bool { return p.Addr == l.Addr && p.State != Unknown })
+		if l.State == replication.Down && !listed && !x.inFault(l.Addr) {
+			down = append(down, &Process{Addr: l.Addr, State: Dead})
+		}
+	}
+	return down
 }
 
 // cutOffViewpoint reports whether only isolated servers have reported. In that case, the silence of another server says

@@ -76,6 +76,16 @@ func TestReplicas(t *testing.T) {
 			takeOver(s)
 			s[1].Behind = lag(replication.Down, 0, 0, 0)
 		}, "away soon", "The remaining servers are serving clients."},
+		{"unknown to gossip", func(v *View, s reports) {
+			v.Processes = v.Processes[:3]
+			takeOver(s)
+			s[1].Behind = lag(replication.Down, 0, 0, 0)
+		}, "away soon", "One server is not responding."},
+		{"unknown to gossip, on a silent machine", func(v *View, s reports) {
+			v.Processes[3] = Process{Addr: last, State: Unknown, Error: "timeout"}
+			takeOver(s)
+			s[1].Behind = lag(replication.Down, 0, 0, 0)
+		}, "away soon", "One server is not responding."},
 		{"replaced", func(v *View, s reports) {
 			fail(v)
 			takeOver(s)
