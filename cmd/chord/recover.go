@@ -157,6 +157,7 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	if lost.salvaged == 0 || lost.empty > 0 {
 		a.Printf("Recovered %s; %s started empty\n", shareOfKeys(share), shareOfKeys(lost.empty))
 	}
+	a.printMissedWrites(view, missedIn(closed))
 	if lost.older > 0 {
 		a.Printf("%s\n", lost.olderNote())
 	}
@@ -170,6 +171,20 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 		a.Printf("Replaced the corrupt records on %s with the best surviving copy, which may lack the last writes.\n", damaged)
 	}
 	return nil
+}
+
+// printMissedWrites says what a recovery without the missed replicas has cost, because --yes skips that warning.
+func (a *app) printMissedWrites(view doctor.View, missed []string) {
+	if len(missed) == 0 {
+		return
+	}
+	a.Printf("The ring lacks any writes that reached only %s, so keys may be missing or outdated, and deleted keys may have reappeared.\n", strings.Join(missed, ", "))
+	for _, p := range view.Processes {
+		if p.State == doctor.Alive && p.SetAside > 0 && slices.Contains(missed, p.Addr) {
+			a.Printf("%s has set records aside. If you need them, run \"chord export --set-aside\" and \"chord import\" before clients resume. "+
+				"The import overwrites newer values, and does not repeat deletes.\n", p.Addr)
+		}
+	}
 }
 
 // recoveredShares sums the shares of the ring that have started empty, continue with an older copy, or had no intact

@@ -28,12 +28,18 @@ func TestRecoverRefusesWhileServerRuns(t *testing.T) {
 			asked := w.ring.seen["127.0.0.1:7400"]
 			asked.Links = &chordv1.PeerLinks{Indirect: c.links}
 			asked.Status.Closed = []*chordv1.ClosedArc{{Missed: []string{missing}}}
+			w.ring.seen[missing].Forced = &chordv1.ForcedStatus{SetAside: 1}
 			w.admin.status.Process, w.admin.status.Addr, w.admin.status.Closed = asked.Status.Process, asked.Status.Addr, asked.Status.Closed
 
 			code := w.chord(t, "recover", "--yes")
 			recovered := slices.ContainsFunc(w.admin.asked, func(call string) bool { return strings.HasPrefix(call, "recover") })
 			if code != c.want || recovered != (c.want == cli.ExitOK) || !recovered && !strings.Contains(w.err.String(), missing) {
 				t.Errorf("got exit code %d, calls %q and %q; want exit code %d", code, w.admin.asked, w.err.String(), c.want)
+			}
+			for _, want := range []string{"deleted keys may have reappeared", missing + " has set records aside"} {
+				if recovered && !strings.Contains(w.out.String(), want) {
+					t.Errorf("got %q, want %q in it", w.out.String(), want)
+				}
 			}
 		})
 	}

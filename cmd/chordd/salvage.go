@@ -35,7 +35,12 @@ If the ring continues with these records, "chord doctor" reports the loss.
 
 If the ring is still running, the server sets all salvaged records aside and joins as a new replica, which the other
 servers refill. If keys stay unavailable, run "chord recover". Then bring the records back with
-"chord export --set-aside" and "chord import", before clients resume, because the import overwrites newer values.`,
+"chord export --set-aside" and "chord import", before clients resume, because the import overwrites newer values. The
+import does not repeat deletes.
+
+If you salvage a majority of the replicas, the ring prefers any intact server, however outdated. To merge the records of
+all servers instead, including deletes, do this before you start a salvaged server: stop all servers, run
+"chordd restore DIR COPY" for each intact one, replace its DIR/records with COPY/records, and start all servers.`,
 		Example: `  sudo -u chord chordd salvage /var/lib/chord/records`,
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,7 +72,9 @@ func describeSalvage(dir string, s store.Salvaged) string {
 	}
 	fmt.Fprintf(&text, "The original files are in %s, which you can delete when you no longer need them.\n", s.Original)
 	data := filepath.Dir(dir)
-	if records := filepath.Join(data, "records"); dir != records && !slices.Contains(archive.Directories(data), dir) {
+	if records := filepath.Join(data, "records"); dir == records {
+		fmt.Fprintln(&text, `If you salvage a majority of a ring's replicas, follow "chordd salvage --help" before you start them, or the ring can continue with outdated data.`)
+	} else if !slices.Contains(archive.Directories(data), dir) {
 		fmt.Fprintf(&text, "The server does not read %s. To use this store, move any new %s elsewhere, and move the store back to that path.\n", dir, records)
 	}
 	return text.String()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/node/store"
 )
 
 func TestSalvage(t *testing.T) {
@@ -45,4 +46,7 @@ func TestSalvage(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(cli.ExitOK, filepath.Base(tables[0])+" is unreadable, so the whole file was skipped.", "salvage", records)
+	if got := describeSalvage(records, store.Salvaged{}); !strings.Contains(got, "salvage a majority") {
+		t.Errorf("got %q, want a warning about salvaging a majority", got)
+	}
 }

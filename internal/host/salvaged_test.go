@@ -14,6 +14,7 @@ import (
 
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
@@ -67,6 +68,36 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The manual's procedure for a salvaged majority: with a restored copy of the intact store, the ring merges all stores.
+func TestSalvagedMajorityMergesWithRestoredCopy(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
+		put(t, w.servers[0].cfg.Listen, "deleted", "value")
+		time.Sleep(time.Second) // until all have the key, and have saved their peers
+		w.servers[2].crash()
+		put(t, w.servers[0].cfg.Listen, "missed", "value")
+		_, err := w.servers[0].core.Do(t.Context(), node.Op{Kind: node.OpDelete, Key: []byte("deleted")})
+		mustSucceed(t, err)
+		for _, p := range w.servers[:2] {
+			p.crash()
+			salvageWithoutManifest(t, p.cfg)
+		}
+		intact := w.servers[2].cfg.Data
+		copied, records := restoredCopy(t, intact), filepath.Join(intact, "records")
+		mustSucceed(t, os.RemoveAll(records), os.Rename(filepath.Join(copied, "records"), records))
+		for i, p := range w.servers {
+			w.servers[i] = w.start(p.cfg, byte(i+1))
+		}
+		time.Sleep(30 * time.Second)
+		for key, want := range map[string]string{"missed": "value", "deleted": ""} {
+			if r, err := w.servers[2].core.Do(t.Context(), node.Op{Kind: node.OpGet, Key: []byte(key)}); err != nil || string(r.Value) != want {
+				t.Errorf("%s: got %q and %v, want %q", key, r.Value, err, want)
+			}
+		}
+	})
 }
 
 // A server that cannot set its salvaged records aside does not join, and tries again at its next start.
