@@ -69,6 +69,7 @@ var remedies = []struct {
 	{`^(wait|check|read|repair the network|if no copy makes progress|if it happens again, replace the disk)`, nil},
 	{`^(fix the cause of the error|write the affected keys again|if the rings are meant to be separate|a machine that does not respond)`, nil},
 	{`is running, but is partitioned from the other servers or has lost its data`, nil},
+	{`^if the intact data directory of \S+ still exists`, nil},
 }
 
 // operate follows chord doctor's advice until every running server says that the ring is healthy.

@@ -453,3 +453,23 @@ func TestLoneServerLacksReplicas(t *testing.T) {
 		t.Errorf("got %q, want %q in it", got, want)
 	}
 }
+
+// A server that responds is not called silent, and the network is a suspect only while calls to that server fail.
+func TestClosedByEmptiedServer(t *testing.T) {
+	const emptied, dead = "10.0.0.2:7400", "10.0.0.4:7400"
+	for _, failing := range []bool{false, true} {
+		v := five()
+		die(&v, Stopped)
+		v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{emptied, dead}}}
+		want := emptied + " is running with an emptied"
+		if failing {
+			v.Processes[1].Started = ago(time.Second)
+			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: emptied, Count: 1, First: ago(2 * time.Second), Last: ago(2 * time.Second)}}
+			want = emptied + " is running, but may be partitioned"
+		}
+		f := Examine(v).Findings[0]
+		if !strings.Contains(f.Why, "no response from "+dead+", and "+want) || strings.Contains(fmt.Sprint(f.Do), "network and its log") != failing {
+			t.Errorf("calls fail: %v; got %q and %v", failing, f.Why, f.Do)
+		}
+	}
+}

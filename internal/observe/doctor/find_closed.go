@@ -35,8 +35,10 @@ func closed(x *exam) []Finding {
 	}
 	missed := missedIn(ranges)
 	f := Finding{What: "quorum lost: " + part(coverage(ranges)) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
+	unreached = distinct(unreached)
+	emptied := slices.DeleteFunc(slices.Clone(missed), func(addr string) bool { return slices.Contains(unreached, addr) || !x.hasLostData(addr) })
 	if len(missed) > 0 {
-		f.Why = "reads and writes need a majority of a key's replicas, and there is no response from " + list(missed)
+		f.Why = "reads and writes need a majority of a key's replicas, and " + x.whyMissed(missed, unreached, emptied)
 	}
 	damaged := damagedIn(ranges)
 	switch why := "corrupt disk blocks on " + list(damaged) + " have left too few intact replicas"; {
@@ -44,11 +46,6 @@ func closed(x *exam) []Finding {
 		f.Why += "; " + why
 	case len(damaged) > 0:
 		f.Why = why
-	}
-	unreached = distinct(unreached)
-	responding := slices.DeleteFunc(slices.Clone(missed), func(addr string) bool { return !x.net.running[addr] || slices.Contains(unreached, addr) })
-	if len(responding) > 0 {
-		f.Why += "; a server runs at " + list(responding) + ", but does not count if it has lost its data"
 	}
 	if len(unreached) > 0 {
 		f.Why += fmt.Sprintf("; %s cannot reach %s, which %s running", names(at), list(unreached), isOrAre(len(unreached)))
@@ -61,7 +58,9 @@ func closed(x *exam) []Finding {
 		if p := x.server(addr); p.failed() {
 			f.Why += "; " + addr + " has exited after a fatal error: " + p.Run.Failure
 		}
-		if !slices.Contains(unreached, addr) {
+		if slices.Contains(emptied, addr) {
+			f.Do = append(f.Do, Step{On: x.server(addr).machine(), Text: "if the intact data directory of " + addr + " still exists, restart the server with it"})
+		} else if !slices.Contains(unreached, addr) {
 			f.Do = append(f.Do, x.restore(addr))
 		}
 	}
@@ -97,6 +96,38 @@ func closed(x *exam) []Finding {
 		f.Do = []Step{{Text: "start every server that belonged to the ring, each with its data directory"}}
 	}
 	return []Finding{f}
+}
+
+// whyMissed says why each of the missed replicas does not count.
+func (x *exam) whyMissed(missed, unreached, emptied []string) string {
+	var silent, unclear, causes []string
+	for _, addr := range missed {
+		switch {
+		case slices.Contains(emptied, addr):
+		case x.net.running[addr] && !slices.Contains(unreached, addr):
+			unclear = append(unclear, addr)
+		default:
+			silent = append(silent, addr)
+		}
+	}
+	if len(silent) > 0 {
+		causes = append(causes, "there is no response from "+list(silent))
+	}
+	if len(emptied) > 0 {
+		causes = append(causes, fmt.Sprintf("%s %s running with an emptied, salvaged or restored store, which does not count", list(emptied), isOrAre(len(emptied))))
+	}
+	if len(unclear) > 0 {
+		causes = append(causes, fmt.Sprintf("%s %s running, but may be partitioned or may have lost data", list(unclear), isOrAre(len(unclear))))
+	}
+	return strings.Join(causes, ", and ")
+}
+
+// hasLostData reports whether the network cannot be the reason that the running server at addr is missed as a replica.
+func (x *exam) hasLostData(addr string) bool {
+	fails := func(p *Process) bool {
+		return x.justFailed(p, addr) || slices.ContainsFunc(p.Links, func(l Link) bool { return l.Peer == addr && l.State != Bridged })
+	}
+	return x.net.reporters[addr] != nil && !x.splitNetwork() && !x.inFault(addr) && !slices.ContainsFunc(x.members, fails)
 }
 
 // stranded reports whether p is a former member that waits for the other servers of its ring.
