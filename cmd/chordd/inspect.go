@@ -27,8 +27,9 @@ func newInspectCommand(env environment) *cobra.Command {
 		Long: `Read an entire data directory and verify its checksums. The report shows the server's identity, the number of records and their distribution on
 the ring, and any corruption. This command changes nothing, and refuses a directory that a running server is using.
 
-The exit code is 9 if the directory is corrupt. When the server starts again, it restores the corrupt records from
-other replicas.`,
+The exit code is 9 if the report shows corruption. The server can open such a store, and restores the corrupt records
+from other replicas, if there are any. The exit code is 1 if the store cannot be opened, for example because a table or
+a log is missing or truncated. The server then refuses to start.`,
 		Example: `  chordd inspect ./chord-data
   chordd inspect ./chord-data -o json`,
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -46,10 +47,7 @@ other replicas.`,
 				return fmt.Errorf("print the report: %w", err)
 			}
 			if r.Corrupt > 0 || r.Tree != "" {
-				return &cli.Failure{
-					Exit: cli.ExitUnhealthy, Message: args[0] + " is corrupt",
-					Hint: "Start the server with this directory. The server will restore the corrupt records from other replicas. If the corruption spreads, replace the disk.",
-				}
+				return &cli.Failure{Exit: cli.ExitUnhealthy, Message: args[0] + " is corrupt", Hint: corruptionHint(r)}
 			}
 			return nil
 		},
@@ -57,6 +55,17 @@ other replicas.`,
 	cmd.Flags().VarP(newChoice(&output, "table", "json"), "output", "o", "format")
 	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
+}
+
+// corruptionHint returns the remedy for a store that opens, but is corrupt.
+func corruptionHint(r store.Inspection) string {
+	switch {
+	case r.Corrupt == 0:
+		return "Start the server with this directory. The server will repair the hash tree."
+	case len(r.Peers) == 0:
+		return `This server knows of no other server that could restore the corrupt records. Restore a backup, or start the server and give the records up with "chord recover".`
+	}
+	return "Start the server with this directory. The server will restore the corrupt records if other servers have replicas of them. If the corruption spreads, replace the disk."
 }
 
 // inspectDir inspects a directory, which takes minutes if it is large.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/node/store"
 )
 
 // inspectCommand runs chordd inspect.
@@ -40,5 +41,17 @@ func TestInspectCommand(t *testing.T) {
 	}
 	if code, _, _ := inspectCommand(t); code != cli.ExitUsage {
 		t.Errorf("without a directory: exit %d", code)
+	}
+}
+
+func TestInspectPromisesRepairOnlyWithPeers(t *testing.T) {
+	for want, r := range map[string]store.Inspection{
+		"Restore a backup":                 {Corrupt: 1},
+		"will restore the corrupt records": {Corrupt: 1, Peers: []string{"10.0.0.2:7400"}},
+		"will repair the hash tree":        {Tree: "missing"},
+	} {
+		if got := corruptionHint(r); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
 	}
 }
