@@ -203,7 +203,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "not-joined", Severity: Now, find: notJoined,
-			Means:   "A server has been running for a minute without joining the ring.",
+			Means:   "A server has not joined the ring after a minute, or after 10 s if no server is serving clients.",
 			Do:      "Read the server log, which lists the addresses that the server tried and why each one failed.",
 			Section: "operations.md#troubleshooting",
 			Alerts: []Alert{{
