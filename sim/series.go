@@ -71,8 +71,8 @@ func Columns() []Column {
 	return []Column{
 		{"time", "s", "virtual time at the end of the interval", seconds(func(r Row) time.Duration { return r.At })},
 		{"live", "", "servers in the ring", count(func(r Row) int { return r.Live })},
-		{"joins", "", "servers that joined or restarted", count(func(r Row) int { return r.Joins })},
-		{"leaves", "", "servers that left gracefully", count(func(r Row) int { return r.Leaves })},
+		{"joins", "", "servers that finished joining or restarting", count(func(r Row) int { return r.Joins })},
+		{"leaves", "", "servers that finished a graceful leave", count(func(r Row) int { return r.Leaves })},
 		{"crashes", "", "servers that crashed", count(func(r Row) int { return r.Crashes })},
 		{"lookups_right", "", "lookups that returned the correct owner", count(func(r Row) int { return r.LookupsRight })},
 		{"lookups_wrong", "", "lookups that returned a wrong node", count(func(r Row) int { return r.LookupsWrong })},
