@@ -172,7 +172,11 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 	add("restarted without a mark", "records", map[string]int{})
 	withoutOldLogs(states[len(states)-1].files) // Pebble is about to delete them
 	if large {
-		write()
+		w.write(t, s, 35, 100)
+		w.write(t, s, 5, 40_000)
+		w.write(t, s, 30, 100)
+		tails = store.SyncedBytes(disk, "records")
+		w.write(t, s, 5, 100)
 		opens := make(chan struct{})
 		defer close(opens)
 		gate.opens.Store(&opens)
@@ -181,7 +185,12 @@ func storeStates(t *testing.T, rng *rand.Rand, large bool) (states []storeState)
 		if s.LoggedBytes()-logged > bulk.MinBytes {
 			t.Fatal("the batch was not ingested")
 		}
-		add("killed during an ingestion without a mark", "records", map[string]int{})
+		// A batch that overlaps the memtable closes the log, and is recorded in the next one, so no file ends in a
+		// possible torn tail. Any other batch is the last record of the manifest, and leaves the log open.
+		if len(store.LaterLogs(disk, "records")) > 0 {
+			clear(tails)
+		}
+		add("killed during an ingestion without a mark", "records", tails)
 		w.write(t, s, 5, 100)
 		add("killed during an ingestion", "records", nil)
 	}
