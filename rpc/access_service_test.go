@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -236,6 +237,7 @@ func TestIdleSession(t *testing.T) {
 		if _, err := chordv1.NewAdminServiceClient(conn).Status(t.Context(), &chordv1.StatusRequest{}); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("got %v", err)
 		}
+		synctest.Wait() // gRPC lets calls use a connection before it reports the state Ready
 		conn.WaitForStateChange(t.Context(), conn.GetState())
 		if took := time.Since(began); took != 10*time.Second {
 			t.Errorf("sent away after %v", took)
