@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 )
@@ -60,8 +61,8 @@ func (s *Scenario) planTraces() (tracePlan, []Problem) {
 		}
 	}
 	for _, initial := range p.initial {
-		for name, n := range initial {
-			p.names[strconv.Itoa(n)] = name
+		for _, name := range slices.Sorted(maps.Keys(initial)) {
+			p.names[strconv.Itoa(initial[name])] = name
 		}
 	}
 	p.keepFounder(s.Nodes - s.absent())
