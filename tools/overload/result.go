@@ -17,8 +17,8 @@ type result struct {
 }
 
 // judge returns the floors that the result misses.
-func (r result) judge(d draw, memoryMiB int) error {
-	memory := require(r.memoryMiB <= memoryMiB, "a server took %d MiB of %d", r.memoryMiB, memoryMiB)
+func (res result) judge(d draw, memoryMiB int) error {
+	memory := require(res.memoryMiB <= memoryMiB, "a server took %d MiB of %d", res.memoryMiB, memoryMiB)
 	if d.fault != "none" {
 		return memory
 	}
@@ -27,27 +27,27 @@ func (r result) judge(d draw, memoryMiB int) error {
 		floor = 0.5
 	}
 	if d.shape == "sustained" {
-		floor *= min(r.offered/r.peak, 1)
+		floor *= min(res.offered/res.peak, 1)
 	}
-	unexpected := r.heavy.errors() - r.heavy.counts[overloaded]
+	unexpected := res.heavy.errors() - res.heavy.counts[overloaded]
 	return errors.Join(
 		memory,
-		require(d.shape == "burst" || r.throughput >= floor*r.peak, "the throughput is %.2f of the peak, below %.2f", r.throughput/r.peak, floor),
-		require(r.recovery <= maxRecovery, "no normal service %v after the burst", maxRecovery),
-		require(r.takeovers == 0, "%d takeovers", r.takeovers),
+		require(d.shape == "burst" || res.throughput >= floor*res.peak, "the throughput is %.2f of the peak, below %.2f", res.throughput/res.peak, floor),
+		require(res.recovery <= maxRecovery, "no normal service %v after the burst", maxRecovery),
+		require(res.takeovers == 0, "%d takeovers", res.takeovers),
 		require(unexpected == 0, "%d errors that are not refusals", unexpected),
-		require(r.light.errors() == 0, "%d errors of light clients", r.light.errors()),
+		require(res.light.errors() == 0, "%d errors of light clients", res.light.errors()),
 	)
 }
 
-func (r result) String() string {
-	text := fmt.Sprintf("peak %.0f/s, served %.0f/s (%.2f)", r.peak, r.throughput, r.throughput/r.peak)
+func (res result) String() string {
+	text := fmt.Sprintf("peak %.0f/s, served %.0f/s (%.2f)", res.peak, res.throughput, res.throughput/res.peak)
 	switch {
-	case r.recovery > maxRecovery:
+	case res.recovery > maxRecovery:
 		text += ", no recovery"
-	case r.recovery > 0:
-		text += fmt.Sprintf(", normal after %.0f s", r.recovery.Seconds())
+	case res.recovery > 0:
+		text += fmt.Sprintf(", normal after %.0f s", res.recovery.Seconds())
 	}
 	return fmt.Sprintf("%s, %d takeovers, %d MiB | heavy: %v | light: p99 %.3f s, %v",
-		text, r.takeovers, r.memoryMiB, r.heavy, r.lightP99.Seconds(), r.light)
+		text, res.takeovers, res.memoryMiB, res.heavy, res.lightP99.Seconds(), res.light)
 }
