@@ -3,6 +3,7 @@ package rpc_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,13 @@ import (
 type placedStub struct{ *stub }
 
 func (placedStub) Placement() ring.Placement { return ring.BySlot }
+
+// timedStub lets a client stamp its writes with the ring's time.
+type timedStub struct{ placedStub }
+
+func (timedStub) RingTime() node.RingTime {
+	return node.RingTime{Agreed: time.Now(), Local: time.Now()}
+}
 
 func defaultClient(t *testing.T, addr string) *rpc.Client {
 	t.Helper()
@@ -80,24 +88,67 @@ func TestCrowdOfGoClients(t *testing.T) {
 	}
 }
 
-// The owner recognizes a retry only if it knows when the first attempt was sent.
-func TestRetryAgesWhileItWaitsInTheClient(t *testing.T) {
+// Under sustained overload, the disk stalls for some writes until their attempts have timed out. Their retries must find
+// out what has happened, and the other operations must not take the server for dead.
+func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
+	const perOp, clients, stalledWrites = 2 * time.Millisecond, 3, 20
+	bubble(t, func(t *testing.T) {
+		var executed, retried, failed atomic.Int64
+		capacity := &doortest.Limited{PerOp: perOp}
+		s := serve(t, placedStub{&stub{do: func(ctx context.Context, op node.Op) (node.Result, error) {
+			n := executed.Add(1)
+			if op.Retry {
+				retried.Add(1)
+			} else if n > 2500 && n <= 2500+stalledWrites {
+				time.Sleep(2100 * time.Millisecond)
+			}
+			time.Sleep(capacity.Enqueue(1))
+			return node.Result{}, nil
+		}}}, rpc.ServerOptions{})
+		var all sync.WaitGroup
+		for range clients {
+			c := defaultClient(t, s.addr)
+			all.Go(func() {
+				for i := range 5000 { // three times the capacity, for 10 s
+					all.Go(func() {
+						if _, err := c.Put(t.Context(), key(i), nil, node.LevelQuorum); err != nil && !isOverload(err) {
+							if n := failed.Add(1); n == 1 {
+								t.Error(err)
+							}
+						}
+					})
+					if i%25 == 0 {
+						time.Sleep(25 * perOp)
+					}
+				}
+			})
+		}
+		all.Wait()
+		if retried.Load() < stalledWrites {
+			t.Errorf("got %d retries of %d stalled writes", retried.Load(), stalledWrites)
+		}
+	})
+}
+
+// A write with an unknown outcome passes the client's queue. The owner recognizes it only if it has the
+// time of the first attempt.
+func TestRetryDoesNotWaitInTheClient(t *testing.T) {
 	const crowd, perOp = 1100, 300 * time.Millisecond // more than the client sends at once
 	bubble(t, func(t *testing.T) {
-		var first time.Time
-		s := serve(t, placedStub{&stub{do: func(_ context.Context, op node.Op) (node.Result, error) {
+		var issued atomic.Int64
+		s := serve(t, timedStub{placedStub{&stub{do: func(_ context.Context, op node.Op) (node.Result, error) {
 			switch {
 			case string(op.Key) != "retried":
 				time.Sleep(perOp)
 			case !op.Retry:
-				first = time.Now()
+				issued.Store(op.Issued)
 				time.Sleep(perOp / 10)
 				return node.Result{}, node.ErrUnknown
-			case op.Age < perOp:
-				t.Errorf("the retry claims the age %v after %v", op.Age, time.Since(first))
+			case op.Age >= perOp/2 || op.Issued == 0 || op.Issued > issued.Load():
+				t.Errorf("the retry has the age %v, and was issued at %d instead of %d", op.Age, op.Issued, issued.Load())
 			}
 			return node.Result{}, nil
-		}}}, rpc.ServerOptions{})
+		}}}}, rpc.ServerOptions{})
 		c := defaultClient(t, s.addr)
 		var all sync.WaitGroup
 		put := func(key []byte) {
@@ -170,6 +221,89 @@ func TestOverloadRefusesOnlyClients(t *testing.T) {
 		to := ring.Ref{Addr: s.addr}
 		if _, err := newPeers(t).Do(within(t, time.Second), to, node.Op{Kind: node.OpPut, Key: key(1)}); err != nil {
 			t.Errorf("forwarded write: %v", err)
+		}
+	})
+}
+
+// One attempt times out at a server that keeps responding. The client must keep sending that server its keys.
+func TestBusyServerKeepsItsOperations(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		busy := r.all()[1]
+		c, slow, quick := r.client(nil, r.all()...), busy.keyOf(0), busy.keyOf(1)
+		put := func(key []byte) {
+			if _, err := c.Put(t.Context(), key, nil, node.LevelQuorum); err != nil {
+				t.Error(err)
+			}
+		}
+		put(quick)
+		r.set(func() {
+			busy.received = nil
+			busy.disturb = func(op fakeOp) misbehavior { return misbehavior{silent: string(op.Key) == string(slow)} }
+		})
+		var stuck sync.WaitGroup
+		defer stuck.Wait()
+		stuck.Go(func() { put(slow) })
+		const writes = 30
+		for range writes {
+			time.Sleep(100 * time.Millisecond)
+			put(quick)
+		}
+		got := look(r, func() []fakeOp { return slices.Clone(busy.received) })
+		got = slices.DeleteFunc(got, func(op fakeOp) bool { return !op.direct || string(op.Key) != string(quick) })
+		if len(got) != writes {
+			t.Errorf("%d of %d writes went straight to the busy owner", len(got), writes)
+		}
+	})
+}
+
+// A response from long before the timeout does not show that the server is merely busy.
+func TestServerThatHangsInABurstIsAvoided(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		hung := r.all()[1]
+		c, slow := r.client(nil, r.all()...), hung.keyOf(0)
+		put := func(key []byte) {
+			if _, err := c.Put(t.Context(), key, nil, node.LevelQuorum); err != nil {
+				t.Error(err)
+			}
+		}
+		put(hung.keyOf(1))
+		r.set(func() {
+			hung.disturb = func(op fakeOp) misbehavior { return misbehavior{silent: string(op.Key) == string(slow)} }
+		})
+		var burst sync.WaitGroup
+		burst.Go(func() { put(slow) })
+		time.Sleep(time.Millisecond)
+		put(hung.keyOf(1))
+		r.set(func() { hung.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} } })
+		burst.Wait()
+		began := time.Now()
+		put(hung.keyOf(2))
+		if took := time.Since(began); took > 100*time.Millisecond {
+			t.Errorf("the next write took %v", took)
+		}
+	})
+}
+
+// If a first attempt is not refused in time, it gets an unknown outcome, and comes back as one more retry.
+func TestRetriesDoNotDelayRefusals(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{})
+		c := defaultClient(t, s.addr)
+		defer doortest.Occupy(s.Internal(contract.InModule{}).Admission())()
+		var all sync.WaitGroup
+		defer all.Wait()
+		for i := range 10 {
+			all.Go(func() {
+				_, _ = c.Do(t.Context(), node.Op{Kind: node.OpPut, Key: key(100 + i), Request: node.RequestID{1, byte(i)}, Retry: true, Age: time.Second})
+			})
+			all.Go(func() {
+				if _, err := c.Put(t.Context(), key(i), nil, node.LevelQuorum); !isOverload(err) {
+					t.Error(err)
+				}
+			})
+			time.Sleep(300 * time.Millisecond)
 		}
 	})
 }

@@ -59,7 +59,9 @@ func (l crowdLateness) Grace(peer string) time.Duration {
 // attemptInTurn chooses a server, waits for admission, and makes an attempt.
 func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server, entry *ownedArc, result node.Result, err error) {
 	s, entry = a.target()
-	if a.c.isBulkWrite(ctx, &a.op) { // Client.writes has admitted it
+	// Client.writes has admitted a bulk write. A write with an unknown outcome passes the queue too, because a refusal
+	// would leave its outcome unknown. The retry budget limits such writes.
+	if a.c.isBulkWrite(ctx, &a.op) || a.op.Retry && a.report.Attempts > 0 {
 		result, err = a.attempt(ctx, s, entry, now)
 		return s, entry, result, err
 	}
@@ -80,9 +82,6 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 	}
 	if waited {
 		now = time.Now()
-		if a.report.Attempts > 0 { // a retry that understates its age could be applied twice
-			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
-		}
 	}
 	attemptsInFlight.Add(1)
 	result, err = a.attempt(ctx, s, entry, now)
@@ -126,5 +125,5 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server. A shorter
 // attempt could time out, and turn a refusal into an unknown outcome.
 func (a *attempts) retriesRefusal() bool {
-	return a.failures.Unknown() || time.Until(a.deadline) > min(a.deadline.Sub(a.start), a.c.cfg.Timeout)/2
+	return time.Until(a.deadline) > min(a.deadline.Sub(a.start), a.c.cfg.Timeout)/2
 }

@@ -93,7 +93,11 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct, awaitE
 		LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32)),
 	}
 	result, err := s.call(ctx, call, deadline, latest)
-	c.recordHealth(ctx, s, err)
+	// A server that is still responding to other attempts is busy. To record a failure would fail the operations that
+	// wait for it, and would send all others on a detour.
+	if busy := errors.Is(err, context.DeadlineExceeded) && s.respondedWithin(c.cfg.AttemptTimeout/8); !busy {
+		c.recordHealth(ctx, s, err)
+	}
 	return result, err
 }
 

@@ -141,7 +141,7 @@ func TestRetryBudget(t *testing.T) {
 	now := time.Unix(0, 0)
 	b := newRetryBudget(cfg, now)
 	taken := func() (n int) {
-		for b.take(now) {
+		for b.take(now, false) {
 			n++
 		}
 		return n
@@ -169,6 +169,14 @@ func TestRetryBudget(t *testing.T) {
 	}
 	if got := taken(); got != 3 {
 		t.Errorf("retries saved up in an hour: got %d, want the burst of 3", got)
+	}
+	now = now.Add(time.Hour)
+	refusals := 0
+	for b.take(now, true) {
+		refusals++
+	}
+	if got := taken(); refusals != 2 || got != 1 {
+		t.Errorf("got %d retries of refusals and %d others, want 2 and 1", refusals, got)
 	}
 }
 

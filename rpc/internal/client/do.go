@@ -331,10 +331,11 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 		if err := a.c.pause(ctx, d); err != nil {
 			return fmt.Errorf("%w: %w", err, cause)
 		}
-		if errors.Is(cause, load.ErrOverloaded) && !a.retriesRefusal() {
+		refused := errors.Is(cause, load.ErrOverloaded) && !a.failures.Unknown()
+		if refused && !a.retriesRefusal() {
 			return cause
 		}
-		allowed := a.c.budget.take(time.Now())
+		allowed := a.c.budget.take(time.Now(), refused)
 		if allowed {
 			return nil
 		}

@@ -102,8 +102,9 @@ func (b *retryBudget) request() {
 	}
 }
 
-// take spends one token on a retry. It reports false if the budget is exhausted.
-func (b *retryBudget) take(now time.Time) bool {
+// take spends one token on a retry. It reports false if the budget is exhausted. Operations that a server has refused
+// get only the upper half of the bucket, because under overload they would leave nothing for any other retry.
+func (b *retryBudget) take(now time.Time, refused bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.tokens += b.earned.Swap(0)
@@ -112,7 +113,7 @@ func (b *retryBudget) take(now time.Time) bool {
 		b.last = now
 	}
 	b.tokens = min(b.tokens, b.burst)
-	if b.tokens < 1000 {
+	if b.tokens < 1000 || refused && b.tokens <= b.burst/2 {
 		return false
 	}
 	b.tokens -= 1000

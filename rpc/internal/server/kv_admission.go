@@ -120,9 +120,15 @@ type callQueue struct {
 	*opStream
 	admission load.Client
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// Retries do not queue behind the first attempts, because a refusal would leave their outcomes unknown. Each lane has
+	// its own goroutine, so neither delays the refusals of the other.
+	firsts, retries lane
+}
+
+type lane struct {
 	waiting  []waitingCalls // oldest first
-	draining bool           // a goroutine runs drain, and only that one may start calls
+	draining bool           // a goroutine runs drain, and only that one may start the lane's calls
 }
 
 // waitingCalls is a part of a message, to which it holds a reference.
@@ -137,28 +143,42 @@ type waitingCalls struct {
 func (q *callQueue) add(m *opMessage, calls []*wire.OpCall, entered entry) {
 	now := time.Now()
 	q.mu.Lock()
-	if !q.draining {
+	if !q.firsts.draining {
 		if ticket, ok := q.admission.TryAcquire(costOfCalls(calls)); ok {
 			q.mu.Unlock()
 			q.startAdmitted(waitingCalls{m, calls, entered, now}, ticket)
 			return
 		}
-		q.draining = true
-		go q.drain()
 	}
-	w := waitingCalls{message: m, entered: entered, arrived: now}
 	var invalid []opAnswer // such as the client's pings, which must not wait
+	var firsts, retries []*wire.OpCall
 	for _, call := range calls {
-		if call.Err != nil {
+		switch {
+		case call.Err != nil:
 			invalid = append(invalid, entered.answerOp(call, wire.Failed(call.Err)))
-		} else {
-			w.calls = append(w.calls, call)
+		case call.Op.Retry:
+			retries = append(retries, call)
+		default:
+			firsts = append(firsts, call)
 		}
 	}
-	m.retain()
-	q.waiting = append(q.waiting, w)
+	q.enqueue(&q.firsts, waitingCalls{m, firsts, entered, now})
+	q.enqueue(&q.retries, waitingCalls{m, retries, entered, now})
 	q.mu.Unlock()
 	q.replies.post(invalid...)
+}
+
+// enqueue adds calls to a lane. The caller holds mu.
+func (q *callQueue) enqueue(l *lane, w waitingCalls) {
+	if len(w.calls) == 0 {
+		return
+	}
+	w.message.retain()
+	l.waiting = append(l.waiting, w)
+	if !l.draining {
+		l.draining = true
+		go q.drain(l)
+	}
 }
 
 func (q *callQueue) startAdmitted(w waitingCalls, ticket load.Ticket) {
@@ -167,12 +187,12 @@ func (q *callQueue) startAdmitted(w waitingCalls, ticket load.Ticket) {
 	q.startAt(w.arrived, w.message, w.calls, w.entered, room)
 }
 
-// drain starts or refuses the waiting calls, until none is left.
-func (q *callQueue) drain() {
+// drain starts or refuses the calls of a lane, until none is left.
+func (q *callQueue) drain(l *lane) {
 	for {
 		q.mu.Lock()
-		messages := q.waiting
-		q.waiting, q.draining = nil, len(messages) > 0
+		messages := l.waiting
+		l.waiting, l.draining = nil, len(messages) > 0
 		q.mu.Unlock()
 		if len(messages) == 0 {
 			return
