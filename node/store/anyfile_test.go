@@ -29,14 +29,14 @@ var (
 // Whatever happens to one file, the store has all acknowledged data, or lists the affected keys as lost, or refuses to
 // open. A refusal names the file and changes nothing, and a salvage then keeps what the damage has not touched.
 func TestDamageToAnyFile(t *testing.T) {
-	tally := make(spoil.Tally)
+	tally, directReads := make(spoil.Tally), int64(0)
 	for seed, left := *damageSeed, *damageCases; left > 0; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var cases []damageCase
 		for _, state := range append(storeStates(t, rng, false), storeStates(t, rng, true)...) {
 			for _, name := range slices.Sorted(maps.Keys(state.files)) {
 				for _, d := range spoil.All(state.files[name], 5, rng) {
-					cases = append(cases, damageCase{&state, name, d})
+					cases = append(cases, damageCase{&state, name, d, &directReads})
 				}
 			}
 		}
@@ -52,12 +52,17 @@ func TestDamageToAnyFile(t *testing.T) {
 		}
 	}
 	t.Log(tally)
+	if directReads == 0 && *damageCases >= 25 {
+		t.Error("no case has covered direct reads")
+	}
 }
 
 type damageCase struct {
 	state  *storeState
 	file   string
 	damage spoil.Damage
+
+	directReads *int64 // the total of all cases
 }
 
 func (c damageCase) run(t *testing.T) (outcome string, err error) {
@@ -81,6 +86,13 @@ func (c damageCase) run(t *testing.T) (outcome string, err error) {
 	}
 	defer func() { noError(t, s.Abandon()) }()
 	wrong, err := wrongKeys(s, c.state.want)
+	if err == nil && len(wrong) == 0 { // any corruption has suspended direct reads, which will resume on the damaged files
+		s.ClearCache()
+		if err = s.RefreshDirectReads(); err == nil {
+			wrong, err = wrongKeys(s, c.state.want)
+		}
+	}
+	*c.directReads += s.Metrics().DirectReads
 	switch {
 	case err != nil:
 		return "", err

@@ -103,6 +103,7 @@
 //   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
 //   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.
 //   - pebble_cache.go, cache*.go: the caches.
+//   - pebble_direct.go, and package direct: reads of uncached keys that bypass Pebble.
 //   - pebble_readahead.go: concurrent reads of uncached keys.
 //   - pebble_scrub.go, pebble_lost.go, damagefs.go, badsector.go, pebble_mismatch.go: finding and recording corruption.
 //   - pebble_deleted.go, pebble_failures.go: noticing deleted files and recurring errors.

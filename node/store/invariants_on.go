@@ -2,5 +2,5 @@
 
 package store
 
-// invariants makes a store panic when a caller passes a key without its ring position.
+// invariants makes a store panic when a caller passes a key without its ring position, or a direct read is wrong.
 const invariants = true

@@ -32,6 +32,8 @@ type Metrics struct {
 	CacheMisses        int64
 	FilterHits         int64 // table reads avoided by Bloom filters
 	FilterMisses       int64
+	DirectReads        int64 // reads of uncached keys that went straight to the tables
+	EngineReads        int64 // reads of uncached keys that needed Pebble's slower search
 }
 
 // Histogram holds cumulative counts by upper bound, as a Prometheus histogram does.
@@ -66,6 +68,8 @@ func (p *Pebble) Metrics() Metrics {
 		CacheMisses:        db.BlockCache.Misses,
 		FilterHits:         db.Filter.Hits,
 		FilterMisses:       db.Filter.Misses,
+		DirectReads:        p.directReads.Load(),
+		EngineReads:        p.engineReads.Load(),
 	}
 	var syncs dto.Metric
 	if h := db.LogWriter.FsyncLatency; h != nil && h.Write(&syncs) == nil {

@@ -126,18 +126,33 @@ func (o PebbleOptions) blockCacheBytes() int64 {
 	return blocks + (maxMemTables-usualMemTables)*o.MemTableBytes
 }
 
+// engineCacheBytes returns the size of Pebble's cache, from which Pebble subtracts its memtables, and direct reads their
+// share.
+func (o PebbleOptions) engineCacheBytes() int64 {
+	return o.blockCacheBytes() + usualMemTables*o.MemTableBytes
+}
+
+// fileShares divides OpenTables between Pebble and direct reads.
+func (o PebbleOptions) fileShares() (engine, direct int) {
+	const usual, least = 1000, 64 // Pebble's default and minimum
+	all := max(cmp.Or(o.OpenTables, usual), least)
+	engine = max(all/2, least)
+	return engine, all - engine
+}
+
 // pebbleOptions returns the options for the Pebble database. Records are ordered by a hash, so in every level some
 // table spans the key of any read. Only the Bloom filters let a read of a missing key, or the version check for a new
 // key, avoid the disk.
 func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 && !p.space.low() }
+	engineFiles, _ := p.opts.fileShares()
 	o := &pebble.Options{
 		FS:                          newHaltFS(newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, p.sublevels), p),
-		CacheSize:                   p.opts.blockCacheBytes() + usualMemTables*p.opts.MemTableBytes, // Pebble subtracts its memtables
+		CacheSize:                   p.opts.engineCacheBytes(),
 		MemTableSize:                uint64(p.opts.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
-		MaxOpenFiles:                p.opts.OpenTables,
+		MaxOpenFiles:                engineFiles,
 		L0StopWritesThreshold:       stallSublevels,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  p.compactionConcurrency,

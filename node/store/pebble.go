@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/node/store/internal/direct"
 )
 
 // Pebble is a kv.Store on a local disk.
@@ -27,6 +28,7 @@ type Pebble struct {
 	marks  *markFS  // the file system that wal wraps
 	db     *pebble.DB
 	cache  cache
+	direct *direct.Reader // nil in offline tools
 	ahead  aheadState
 	finds  findStreak
 	space  *space
@@ -84,6 +86,8 @@ type counts struct {
 	treeErrors   atomic.Int64
 	slowWrites   atomic.Int64
 	stalls       atomic.Int64
+	directReads  atomic.Int64
+	engineReads  atomic.Int64 // point reads that p.direct has left to Pebble
 
 	recountingIndex sync.Mutex // keeps two scrubs from making the same correction
 }
@@ -134,8 +138,10 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	if err := p.cache.open(cacheSize{versions, records}, initialCache); err != nil {
 		return nil, storeError(fmt.Sprintf("allocate a cache of %d bytes", opts.CacheBytes), err)
 	}
+	p.direct = direct.New(p.directConfig())
 	if err := p.open(); err != nil {
 		p.marks.close()
+		p.direct.Close()
 		err = cmp.Or(p.fatalError(), err) // other errors are its consequences
 		return nil, storeError(fmt.Sprintf("open %s", dir), errors.Join(err, p.cache.close()))
 	}
@@ -148,6 +154,7 @@ func (p *Pebble) open() error {
 		return err
 	}
 	p.db = db
+	p.direct.Opened(db)
 	if err := errors.Join(p.noteCurrentFiles(), p.removeUningested(), p.space.opened()); err != nil {
 		return errors.Join(err, db.Close())
 	}
@@ -169,8 +176,10 @@ func (p *Pebble) open() error {
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	if p.opts.manual {
+		p.direct.Refresh(ctx, db)
 		return nil
 	}
+	p.helpers.Go(func() { p.direct.Run(ctx, db, p.flushForDirectReads) })
 	p.helpers.Go(func() { p.marks.syncAlways(ctx) })
 	p.helpers.Go(func() { p.maintainTree(ctx) })
 	p.helpers.Go(func() { p.maintainCensus(ctx) })
@@ -204,6 +213,7 @@ func (p *Pebble) openDB() (*pebble.DB, error) {
 		o := p.pebbleOptions()
 		p.compactions = new(compactions)
 		o.Experimental.CompactionScheduler = p.compactions
+		p.direct.Attach(o)
 		return o
 	}
 	if files.found.Exists {
@@ -387,6 +397,7 @@ func (p *Pebble) Close() error {
 	p.space.close()
 	p.flushForClose()
 	defer p.marks.close()
+	defer p.direct.Close()
 	err = errors.Join(err, p.cache.close(), p.db.Close())
 	if !reported {
 		err = cmp.Or(p.fatalError(), err)

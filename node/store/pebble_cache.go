@@ -172,12 +172,13 @@ func (p *Pebble) writeThrough(c *change) error {
 	defer advanceEpochs(c.stripes)
 	err := p.cacheBatch(c.batch)
 	if err != nil {
-		p.cache.clear()
+		p.clearCaches()
 		return err
 	}
 	if p.opts.Sync == SyncAlways {
 		p.markUnsynced(c)
 	}
+	operations := c.batch.Repr()
 	if c.syncs {
 		err = p.db.ApplyNoSyncWait(c.batch, pebble.Sync)
 	} else {
@@ -185,9 +186,19 @@ func (p *Pebble) writeThrough(c *change) error {
 		p.dirty.Store(true)
 	}
 	if err != nil {
-		p.cache.clear()
+		p.clearCaches()
+		return err
 	}
-	return err
+	p.direct.Committed(operations)
+	return nil
+}
+
+// clearCaches discards all copies of what the database contains.
+func (p *Pebble) clearCaches() {
+	if p.direct != nil {
+		p.direct.Forget()
+	}
+	p.cache.clear()
 }
 
 // cacheBatch caches the versions of a batch. If the record cache is too small for the whole store, cacheBatch caches a

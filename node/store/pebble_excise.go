@@ -113,7 +113,7 @@ func (p *Pebble) excise(ctx context.Context, gap keySpan, onlyCopy bool) (kept i
 	}
 	resume := p.stopWrites()
 	defer resume()
-	p.cache.clear()
+	p.clearCaches()
 	if err := p.db.Flush(); err != nil {
 		return 0, err
 	}
@@ -134,7 +134,9 @@ func (p *Pebble) stopWrites() (resume func()) {
 	p.tree.recounts.Lock()
 	p.lost.mu.Lock()
 	p.promises.mu.Lock()
+	resumeDirectReads := p.direct.Suspend()
 	return func() {
+		resumeDirectReads()
 		p.promises.mu.Unlock()
 		p.lost.mu.Unlock()
 		p.tree.recounts.Unlock()

@@ -144,7 +144,7 @@ func (p *Pebble) expireChunk(entries [][]byte) (*change, error) {
 
 func (p *Pebble) expireEntry(c *change, entry []byte) error {
 	diskKey := entry[indexOverhead:]
-	raw, closer, err := p.db.Get(diskKey)
+	raw, closer, err := pointReader{p}.Get(diskKey)
 	var r kv.Record
 	if err == nil {
 		r, err = decodeRecord(diskKey, raw)

@@ -12,7 +12,10 @@ import (
 func (p *Pebble) CheckFiles() error { return p.checkFiles(context.Background()) }
 
 // DeleteRaw removes a disk key, and leaves the hash tree unchanged.
-func (p *Pebble) DeleteRaw(diskKey []byte) error { return p.db.Delete(diskKey, pebble.Sync) }
+func (p *Pebble) DeleteRaw(diskKey []byte) error {
+	defer p.direct.Suspend()()
+	return p.db.Delete(diskKey, pebble.Sync)
+}
 
 func TestCanceledCompactionIsNoFailure(t *testing.T) {
 	p := &Pebble{compactions: new(compactions)}

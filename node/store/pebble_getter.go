@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/chordkv/chord/node/store/internal/direct"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -28,7 +29,19 @@ func (s *findStreak) note(found bool) {
 	}
 }
 
-// getterFor chooses how to read a key that has missed the cache. DB.Get stops at the first level that has the key. An
+// pointReader reads a record that has missed the cache, if possible straight from the tables.
+type pointReader struct{ p *Pebble }
+
+// Get is like DB.Get.
+func (r pointReader) Get(diskKey []byte) ([]byte, io.Closer, error) {
+	value, closer, err := r.p.getDirect(diskKey)
+	if err != direct.ErrUnsure {
+		return value, closer, err
+	}
+	return r.p.getterFor(placeIn(diskKey), userKey(diskKey)).Get(diskKey)
+}
+
+// getterFor chooses how to ask Pebble for a key. DB.Get stops at the first level that has the key. An
 // iterator is much faster if there is none, but otherwise it also loads the key's older records, which may be large.
 // A key is expected to exist if the version index has it, or if all recent searches have found their keys.
 func (p *Pebble) getterFor(at ring.ID, key []byte) getter {
@@ -73,11 +86,11 @@ func (r filteredReader) Get(key []byte) ([]byte, io.Closer, error) {
 // blocks together. The filters of the last level save reads only while all of them stay cached, so the iterator uses
 // them only if they fit in the cache.
 func (p *Pebble) newFilteredIter() (*pebble.Iterator, error) {
-	fit := p.tree.root.count.Load()*filterBits/8 < p.opts.blockCacheBytes()/2
+	fit := p.tree.root.count.Load()*filterBits/8 < (p.opts.blockCacheBytes()-p.direct.Reserved())/2
 	return p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit})
 }
 
-// getter is a pebble.Reader, a newReader or a filteredReader.
+// getter is a pebble.Reader, or one of the readers in this file.
 type getter interface {
 	Get(key []byte) (value []byte, closer io.Closer, err error)
 }
@@ -90,7 +103,11 @@ type newReader struct {
 }
 
 // Get returns a key's value, which is valid until the next call.
-func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
+func (r *newReader) Get(key []byte) ([]byte, io.Closer, error) {
+	value, closer, err := r.p.getDirect(key)
+	if err != direct.ErrUnsure {
+		return value, closer, err
+	}
 	if r.it == nil {
 		if r.it, err = r.p.newFilteredIter(); err != nil {
 			return nil, nil, err

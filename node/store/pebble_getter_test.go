@@ -8,13 +8,15 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// A run of reads of existing keys needs three blocks for each key. A run of absent keys ends at the Bloom filter.
+// Without direct reads, a run of reads of existing keys needs three blocks for each key. A run of absent keys ends at the
+// Bloom filter.
 func TestBlocksPerUncachedRead(t *testing.T) {
 	const keys = 1000
 	opts := Manual(DefaultPebbleOptions())
 	opts.FS, opts.BallastBytes, opts.CacheBytes = vfs.NewMem(), 0, 0
 	p := must(OpenPebble("records", opts))
 	defer p.Close()
+	defer p.direct.Suspend()()
 	for i := range keys {
 		must(p.Apply([]kv.Record{smallAt(i, 1)}))
 	}

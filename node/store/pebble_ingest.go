@@ -139,13 +139,15 @@ func (p *Pebble) commitTables(c *change, fenced span, records []*kv.Record) (err
 		return err
 	}
 	paths := []string{p.fs.PathJoin(p.dir, metaTable), p.fs.PathJoin(p.dir, recordsTable)}
+	resumeDirectReads := p.direct.Suspend()
+	defer resumeDirectReads()
 	if excise {
 		err = p.ingestReplacing(paths, within)
 	} else {
 		err = p.db.Ingest(context.Background(), paths)
 	}
 	if err = cmp.Or(err, p.usable()); err != nil {
-		p.cache.clear()
+		p.clearCaches()
 		return uncertain(err)
 	}
 	p.account(c)

@@ -39,7 +39,7 @@ func (p *Pebble) recordMismatch(leaf recounted) error {
 	if err == nil {
 		err = p.db.Set(appendLostKey(nil, leaf.span), nil, pebble.Sync)
 	}
-	p.cache.clear()
+	p.clearCaches()
 	wake(p.tree.mismatched)
 	return cmp.Or(err, p.usable())
 }

@@ -35,7 +35,7 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 	// Check the list of lost spans both before and after the read. Between the read and the second check, repair may
 	// restore the record and remove its span from the list.
 	lost := p.absent(at)
-	raw, closer, err := p.getterFor(at, key).Get(diskKey)
+	raw, closer, err := pointReader{p}.Get(diskKey)
 	p.finds.note(err == nil)
 	if errors.Is(err, pebble.ErrNotFound) {
 		if err := cmp.Or(lost, p.absent(at)); err != nil {
@@ -70,7 +70,7 @@ func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	if ok {
 		return v, nil
 	}
-	h, err := p.headIn(p.getterFor(at, key), appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key))
+	h, err := p.headIn(pointReader{p}, appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key))
 	if err != nil {
 		return kv.Version{}, storeError(fmt.Sprintf("get the version of the record at %v", at), err)
 	}
@@ -120,7 +120,7 @@ func (p *Pebble) countCorrupt(err error) {
 // sawCorrupt counts a corrupt record and logs its position, because keys may be confidential. It clears the whole
 // cache, because the keys in a corrupt block are unknown.
 func (p *Pebble) sawCorrupt(diskKey []byte, err error) {
-	p.cache.clear()
+	p.clearCaches()
 	p.countCorrupt(err)
 	p.corruptLog.Error().Stringer("place", placeIn(diskKey)).Err(err).Msg("found a corrupt record")
 }

@@ -92,7 +92,7 @@ func (p *Pebble) dropCorrupt(diskKey []byte) error {
 	if err := closer.Close(); err != nil || corrupt == nil {
 		return err
 	}
-	p.cache.clear()
+	p.clearCaches()
 	// If the disk was full when the record was found, its span is not durable yet.
 	b, at := p.db.NewBatch(), placeIn(diskKey)
 	for _, s := range p.lost.all() {

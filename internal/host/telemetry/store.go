@@ -106,6 +106,14 @@ var pebbleFigures = []struct {
 		desc("store_filter_misses_total", "Table reads that a Bloom filter did not avoid."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.FilterMisses) },
 	},
+	{
+		desc("store_direct_reads_total", "Reads of uncached keys that used the SSTable indexes in memory."), prometheus.CounterValue,
+		func(m store.Metrics) float64 { return float64(m.DirectReads) },
+	},
+	{
+		desc("store_engine_reads_total", "Reads of uncached keys that needed the storage engine's slower search."), prometheus.CounterValue,
+		func(m store.Metrics) float64 { return float64(m.EngineReads) },
+	},
 }
 
 // Describe implements prometheus.Collector.
