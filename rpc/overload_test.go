@@ -307,3 +307,25 @@ func TestRetriesDoNotDelayRefusals(t *testing.T) {
 		}
 	})
 }
+
+// A burst of large values is several times the server's memory for requests, so most of it waits in sockets at first.
+func TestBurstBeyondTheRequestMemoryIsRefusedInTime(t *testing.T) {
+	const clients, writes = 8, 24
+	bubble(t, func(t *testing.T) {
+		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{MaxLoad: 7 << 20})
+		defer doortest.Occupy(s.Internal(contract.InModule{}).Admission())()
+		var all sync.WaitGroup
+		defer all.Wait()
+		value := make([]byte, 100<<10)
+		for range clients {
+			c := defaultClient(t, s.addr)
+			for i := range writes {
+				all.Go(func() {
+					if _, err := c.Put(t.Context(), key(i), value, node.LevelQuorum); !isOverload(err) {
+						t.Error(err)
+					}
+				})
+			}
+		}
+	})
+}

@@ -208,9 +208,15 @@ func (q *callQueue) drain(l *lane) {
 
 // admitSome starts or refuses the first calls, and returns their number.
 func (q *callQueue) admitSome(w waitingCalls) (n int) {
+	// If the waiting calls fill the server's memory for requests, further calls wait in their sockets, where their
+	// timeouts run unnoticed. Earlier refusals keep that wait short.
+	part := time.Duration(2)
+	if q.s.accounts.load.stalled.Load() > 0 && !w.calls[0].Op.Retry {
+		part = 8
+	}
 	// A longer timeout does not count, because the calls that follow may not have it.
 	until := func(i int) time.Time {
-		return w.arrived.Add(min(q.s.timeout(q.ctx, w.calls[i].Timeout), usualTimeout) / 2)
+		return w.arrived.Add(min(q.s.timeout(q.ctx, w.calls[i].Timeout), usualTimeout) / part)
 	}
 	for now := time.Now(); n < len(w.calls) && !now.Before(until(n)); {
 		n++

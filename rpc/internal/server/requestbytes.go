@@ -22,6 +22,7 @@ type requestBytes struct {
 	limit    int64
 	capacity *semaphore.Weighted
 	waiting  atomic.Int64 // total size of the unary RPCs that are waiting
+	stalled  atomic.Int64 // streams that are not read for lack of capacity
 }
 
 // minLoad leaves room for several full batches.
@@ -50,6 +51,8 @@ func (l *requestBytes) take(ctx context.Context, bytes int) {
 		return
 	}
 
+	l.stalled.Add(1)
+	defer l.stalled.Add(-1)
 	defer frames.Hold(ctx)()
 	_ = l.capacity.Acquire(context.Background(), int64(bytes)) // calls in flight have deadlines, so this returns
 }
