@@ -83,6 +83,12 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 	if waited {
 		now = time.Now()
 	}
+	if a.tooLateToWrite(now) {
+		ticket.Cancel()
+		// Without a delay, a crowd that loops would spend all its CPU time on refusals, and would stay late.
+		_ = a.c.pause(ctx, time.Until(a.start.Add(a.deadline.Sub(a.start)/2))) // the write is refused in any case
+		return s, entry, node.Result{}, wire.ErrOverloaded
+	}
 	attemptsInFlight.Add(1)
 	result, err = a.attempt(ctx, s, entry, now)
 	if errors.Is(err, load.ErrOverloaded) || a.c.crowded() {
@@ -120,6 +126,12 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (
 		ticket.Cancel()
 	}
 	return ticket, true, err
+}
+
+// tooLateToWrite reports whether this program runs so late that it would not see the response to a write in time. A
+// refusal is better than an unknown outcome. It applies only to a crowd, whose remaining attempts keep the servers busy.
+func (a *attempts) tooLateToWrite(now time.Time) bool {
+	return !a.op.Reads() && a.deadline.Sub(now) < 2*crowdLateness{a.c.lateness}.Grace("")
 }
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server. A shorter

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -52,5 +53,27 @@ func TestOnlyACrowdDelaysTheFailover(t *testing.T) {
 	defer attemptsInFlight.Add(-maxInFlight - 1)
 	if signal.Grace("") == 0 {
 		t.Error("a crowd got no grace")
+	}
+}
+
+func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
+	for name, test := range map[string]struct {
+		kind    node.Kind
+		others  int64
+		left    time.Duration
+		refused bool
+	}{
+		"little time": {node.OpPut, maxInFlight + 1, time.Second, true},
+		"enough time": {node.OpPut, maxInFlight + 1, 3 * time.Second, false},
+		"no crowd":    {node.OpPut, 0, time.Second, false},
+		"read":        {node.OpGet, maxInFlight + 1, time.Second, false},
+	} {
+		attemptsInFlight.Add(test.others)
+		now := time.Now()
+		a := attempts{c: &Client{lateness: runsLate{}}, op: node.Op{Kind: test.kind}, deadline: now.Add(test.left)}
+		if got := a.tooLateToWrite(now); got != test.refused {
+			t.Errorf("%s: got %v, want %v", name, got, test.refused)
+		}
+		attemptsInFlight.Add(-test.others)
 	}
 }
