@@ -136,7 +136,7 @@ func (o PebbleOptions) engineCacheBytes() int64 {
 func (o PebbleOptions) fileShares() (engine, direct int) {
 	const usual, least = 1000, 64 // Pebble's default and minimum
 	all := max(cmp.Or(o.OpenTables, usual), least)
-	engine = max(all/2, least)
+	engine = max(all/4*3, least) // Pebble takes far longer to open a table
 	return engine, all - engine
 }
 

@@ -44,8 +44,8 @@ func checkFormat(table *sstable.Reader, properties *sstable.Properties) error {
 // errNoEntry means that a file says nothing about a key, so that an older file decides.
 var errNoEntry = errors.New("the table has no entry for the key")
 
-// get is like Reader.Get, but can also return errNoEntry.
-func (f *file) get(key []byte, maxBlockBytes int) ([]byte, io.Closer, error) {
+// search is like Get for one file, but can also return errNoEntry.
+func (r *Reader) search(f *file, key []byte) ([]byte, io.Closer, error) {
 	x := f.index.Load()
 	if x == nil || x.deletes(key) {
 		return nil, nil, ErrUnsure
@@ -59,7 +59,7 @@ func (f *file) get(key []byte, maxBlockBytes int) ([]byte, io.Closer, error) {
 	}
 	b := buffers.Get().(*buffer)
 	var value []byte
-	err := b.read(f, x.ends[n].offset, x.ends[n+1].offset, maxBlockBytes)
+	err := b.read(r, f, x.ends[n].offset, x.ends[n+1].offset)
 	if err == nil {
 		value, err = b.find(key)
 	}
@@ -89,13 +89,13 @@ func (b *buffer) Close() error {
 }
 
 // read reads, verifies and decompresses a block. Its only error is ErrUnsure.
-func (b *buffer) read(f *file, start, end uint32, maxBytes int) error {
-	size := int(end - start)
+func (b *buffer) read(r *Reader, f *file, start, end uint32) error {
+	size, maxBytes := int(end-start), r.config.MaxBlockBytes
 	if size > maxBytes {
 		return ErrUnsure
 	}
 	b.stored = slices.Grow(b.stored[:0], size)[:size]
-	read := f.readAt(b.stored, int64(start))
+	read := r.readAt(f, b.stored, int64(start))
 	if !read || !intact(b.stored) {
 		return ErrUnsure
 	}

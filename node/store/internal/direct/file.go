@@ -9,14 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// file is the file of one or more tables. A loaded file is open, and has its index in memory.
+// file is the file of one or more tables. A loaded file has its index in memory.
 type file struct {
 	name  string
 	index atomic.Pointer[index] // nil unless the file is loaded
 
 	// mu keeps the descriptor from being reused during a read.
 	mu      sync.RWMutex
-	handle  vfs.File
+	handle  vfs.File // nil unless the file stays open
 	deleted bool
 
 	// Only the goroutine that refreshes the list uses these fields.
@@ -24,28 +24,48 @@ type file struct {
 	retryAt    time.Time
 }
 
-// load loads the file, unless an attempt has failed recently. It reports whether the file is loaded.
-func (f *file) load(c *Config) bool {
-	if f.index.Load() != nil {
-		return true
-	}
+// load loads the file, unless an attempt has failed recently, and leaves it open if keep is set. It reports whether it
+// has succeeded.
+func (f *file) load(c *Config, keep bool) bool {
 	if time.Now().Before(f.retryAt) {
 		return false
 	}
-	x, err := f.open(c)
-	if err != nil {
-		f.retryAt = time.Now().Add(retryInterval)
-		f.unload()
-		return false
+	if f.index.Load() == nil || keep && !f.isOpen() {
+		if err := f.open(c); err != nil {
+			f.retryAt = time.Now().Add(retryInterval)
+			f.unload()
+			return false
+		}
 	}
-	f.indexBytes = x.bytes()
-	f.index.Store(x)
+	if !keep {
+		f.close(false)
+	}
 	return true
 }
 
-func (f *file) open(c *Config) (*index, error) {
+func (f *file) isOpen() bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.handle != nil
+}
+
+// open opens the file, and reads its index if that is missing.
+func (f *file) open(c *Config) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.handle, err = f.newHandle(c); err != nil || f.index.Load() != nil {
+		return err
+	}
+	x, err := readIndex(f.handle, c)
+	if err == nil {
+		f.indexBytes = x.bytes()
+		f.index.Store(x)
+	}
+	return err
+}
+
+// newHandle opens the file. The caller holds mu.
+func (f *file) newHandle(c *Config) (vfs.File, error) {
 	if f.deleted {
 		return nil, fs.ErrNotExist
 	}
@@ -53,8 +73,7 @@ func (f *file) open(c *Config) (*index, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.handle = handle
-	return readIndex(handle, c)
+	return handle, nil
 }
 
 func (f *file) unload() {
@@ -63,6 +82,9 @@ func (f *file) unload() {
 }
 
 func (f *file) close(deleted bool) {
+	if !deleted && !f.isOpen() { // the lock would send concurrent reads to Pebble
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.handle != nil {
@@ -72,16 +94,23 @@ func (f *file) close(deleted bool) {
 }
 
 // readAt fills b, and reports whether it has succeeded. It does not wait while the file is being opened or closed.
-func (f *file) readAt(b []byte, offset int64) bool {
+func (r *Reader) readAt(f *file, b []byte, offset int64) bool {
 	locked := f.mu.TryRLock()
 	if !locked {
 		return false
 	}
 	defer f.mu.RUnlock()
-	if f.handle == nil {
-		return false
+	handle := f.handle
+	if handle == nil {
+		r.spare <- struct{}{} // Pebble probably has the table closed too, so waiting is cheaper than asking it
+		defer func() { <-r.spare }()
+		var err error
+		if handle, err = f.newHandle(&r.config); err != nil {
+			return false
+		}
+		defer func() { _ = handle.Close() }() // it was only read
 	}
-	n, err := f.handle.ReadAt(b, offset)
+	n, err := handle.ReadAt(b, offset)
 	return err == nil && n == len(b)
 }
 

@@ -45,7 +45,7 @@ type randomWorld struct {
 func newRandomWorld(t *testing.T, seed uint64) *randomWorld {
 	w, c := &randomWorld{rng: rand.New(rand.NewPCG(seed, 0))}, testConfig()
 	if seed%4 == 3 {
-		c.MaxFiles = 4 + w.rng.IntN(8)
+		c.MaxFiles, c.MaxBytes = 4+w.rng.IntN(8), 9<<10+w.rng.Int64N(4<<10)
 	}
 	compression := []pebble.DBCompressionSettings{pebble.DBCompressionFastest, pebble.DBCompressionNone, pebble.DBCompressionBalanced}
 	w.database = openDatabase(t, c, func(o *pebble.Options) {

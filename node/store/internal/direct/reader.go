@@ -25,9 +25,9 @@ type Config struct {
 	MemTableBytes int64
 	CacheBytes    int64 // the size of Pebble's block cache, from which the Reader takes its memory
 
-	// MaxBytes and MaxFiles limit the memory and the open files. The oldest tables are left to Pebble first, because
-	// every read has to pass the newer ones.
+	// MaxBytes limits the memory. The oldest tables are left to Pebble first, because every read passes the newer ones.
 	MaxBytes int64
+	// MaxFiles limits the open files. Further files are opened for each read, which costs far less than Pebble's search.
 	MaxFiles int
 	// MaxBlockBytes is the size of the largest block that the Reader reads.
 	MaxBlockBytes int
@@ -42,6 +42,7 @@ type Reader struct {
 	cache   *pebble.Cache
 	changes changes
 	files   files
+	spare   chan struct{} // a semaphore for the files that are open during one read
 
 	flushed  atomic.Uint64             // all batches up to this sequence number are in tables
 	list     atomic.Pointer[tableList] // nil while the Reader is suspended
@@ -60,6 +61,7 @@ type Reader struct {
 func New(c Config) *Reader {
 	return &Reader{
 		config: c, cache: pebble.NewCache(c.CacheBytes), changes: newChanges(c.MemTableBytes),
+		spare: make(chan struct{}, (c.MaxFiles+3)/4),
 		files: files{byName: make(map[string]*file)}, due: make(chan struct{}, 1), release: func() {},
 	}
 }
@@ -111,7 +113,7 @@ func (r *Reader) Get(key []byte) ([]byte, io.Closer, error) {
 		if i == len(run) || bytes.Compare(key, run[i].start) < 0 {
 			continue
 		}
-		value, closer, err := run[i].file.get(key, r.config.MaxBlockBytes)
+		value, closer, err := r.search(run[i].file, key)
 		if err != errNoEntry {
 			return value, closer, err
 		}

@@ -111,10 +111,9 @@ func TestRangeDeletionLeavesOnlyItsKeysToPebble(t *testing.T) {
 	d.wantAnswered(0, 100, 90)
 }
 
-// With half of the memory or files, about half of the keys fall back, although new tables keep displacing old ones.
-func TestBudgetDegradesGradually(t *testing.T) {
-	const keys = 4000
-	d := openDatabase(t, testConfig(), func(o *pebble.Options) {
+// openManyTables returns a database whose last level has dozens of tables.
+func openManyTables(t *testing.T, c Config, keys int) *database {
+	d := openDatabase(t, c, func(o *pebble.Options) {
 		for i := range o.TargetFileSizes {
 			o.TargetFileSizes[i] = 2 << 10
 		}
@@ -122,27 +121,36 @@ func TestBudgetDegradesGradually(t *testing.T) {
 	d.set(0, keys, "old")
 	d.compact()
 	d.refresh()
+	return d
+}
+
+// With half of the memory, about half of the keys fall back, although a new table has to displace old ones.
+func TestMemoryDegradesGradually(t *testing.T) {
+	const keys = 4000
+	d := openManyTables(t, testConfig(), keys)
 	d.wantAnswered(0, keys, keys)
-	files, bytes := d.openFiles(), d.reader.files.indexBytes()
-	for name, limit := range map[string]func(*Config){
-		"files":  func(c *Config) { c.MaxFiles = files / 2 },
-		"memory": func(c *Config) { c.MaxBytes = d.reader.changes.bytes() + bytes/2 },
-	} {
-		c := &d.reader.config
-		c.MaxFiles, c.MaxBytes = d.config.MaxFiles, d.config.MaxBytes
-		limit(c)
-		d.refresh()
-		d.commit(func(b *pebble.Batch) { d.must(b.Delete(keyOf(0), nil), b.Delete(keyOf(keys-1), nil)) })
-		d.must(d.Flush())
-		d.refresh()
-		if got := d.answered(0, keys); got < keys/4 || got > keys*6/10 {
-			t.Errorf("half of the %s: got answers for %d of %d keys", name, got, keys)
-		}
-		used := d.reader.changes.bytes() + d.reader.files.indexBytes()
-		if d.openFiles() > c.MaxFiles || used > d.reader.Reserved() || d.reader.Reserved() > c.MaxBytes {
-			t.Errorf("half of the %s: got %d files, %d bytes and %d reserved; limits %d and %d",
-				name, d.openFiles(), used, d.reader.Reserved(), c.MaxFiles, c.MaxBytes)
-		}
+	limit := d.reader.changes.bytes() + d.reader.files.indexBytes()/2
+	d.reader.config.MaxBytes = limit
+	d.refresh()
+	d.commit(func(b *pebble.Batch) { d.must(b.Delete(keyOf(0), nil), b.Delete(keyOf(keys-1), nil)) })
+	d.must(d.Flush())
+	d.refresh()
+	if got := d.answered(0, keys); got < keys/4 || got > keys*6/10 {
+		t.Errorf("got answers for %d of %d keys", got, keys)
+	}
+	if used := d.reader.changes.bytes() + d.reader.files.indexBytes(); used > d.reader.Reserved() || d.reader.Reserved() > limit {
+		t.Errorf("got %d bytes in use and %d reserved, with a limit of %d", used, d.reader.Reserved(), limit)
+	}
+}
+
+func TestMoreTablesThanOpenFiles(t *testing.T) {
+	const keys = 4000
+	c := testConfig()
+	c.MaxFiles = 4
+	d := openManyTables(t, c, keys)
+	d.wantAnswered(0, keys, keys)
+	if tables := len(d.tablePaths()); tables < 2*c.MaxFiles || d.openFiles() != 2 {
+		t.Errorf("got %d open files of %d, want 2", d.openFiles(), tables)
 	}
 }
 

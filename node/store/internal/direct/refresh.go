@@ -98,15 +98,15 @@ func (r *Reader) Refresh(ctx context.Context, db Database) (complete bool) {
 // load loads the first files that fit the budget, and unloads the others. The indexes of new tables can exceed the
 // budget until the loop has reached the files that they displace.
 func (r *Reader) load(ctx context.Context, files []*file) (complete bool) {
-	fitting := min(r.config.MaxFiles, len(files))
-	for _, f := range files[fitting:] {
-		f.unload()
+	kept := max(r.config.MaxFiles-cap(r.spare)-1, 0) // this loop needs one descriptor too
+	for _, f := range files[min(kept, len(files)):] {
+		f.close(false)
 	}
 	complete = true
 	used, reserved := r.changes.bytes(), r.changes.bytes()
-	for _, f := range files[:fitting] {
-		if used+f.indexBytes <= r.config.MaxBytes && ctx.Err() == nil { // the size is 0 until the first load
-			loaded := f.load(&r.config)
+	for i, f := range files {
+		if used+f.indexBytes <= r.config.MaxBytes && r.config.MaxFiles > 0 && ctx.Err() == nil { // the size is 0 at first
+			loaded := f.load(&r.config, i < kept)
 			complete = complete && loaded
 		}
 		used += f.indexBytes
