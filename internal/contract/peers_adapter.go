@@ -40,6 +40,8 @@ type RPCPeers interface {
 type CallBack struct {
 	Failure string // empty after a success
 	Source  string // the IP address from which that server sees this server's connections come
+
+	PeerToPeer, KnowsGuests bool // as in that server's kv.Hello
 }
 
 // peersAdapter completes an application's transport. That transport may wrap ours, and must then still see every RPC,

@@ -55,10 +55,10 @@ func names() *nameTable {
 	return &systemNames
 }
 
-// NameOf returns the host of HOST:PORT if it is a name, and "" if it is an IP address or is missing.
+// NameOf returns the host of HOST:PORT if it is a name, and "" if it is an IP address, a guest's or missing.
 func NameOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr) // it is empty if addr is malformed
-	if isIP(host) {
+	if isIP(host) || IsGuest(addr) {
 		return ""
 	}
 	return host

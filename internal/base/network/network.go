@@ -62,8 +62,11 @@ func Replace(s Stack) (restore func()) {
 // ListenUDP is like net.ListenUDP.
 func ListenUDP(addr *net.UDPAddr) (UDPConn, error) { return Current().ListenUDP(addr) }
 
-// Dial is like net.Dialer.DialContext.
+// Dial is like net.Dialer.DialContext. For a guest, it returns ErrGuest, which says nothing about whether the guest runs.
 func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if IsGuest(addr) {
+		return nil, ErrGuest
+	}
 	return Current().Dial(ctx, network, addr)
 }
 

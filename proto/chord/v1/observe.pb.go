@@ -129,6 +129,7 @@ type ObserveResponse struct {
 	Connections      *ConnectionStatus      `protobuf:"bytes,60,opt,name=connections,proto3" json:"connections,omitempty"`                                                                     // unset for older versions
 	Load             *LoadStatus            `protobuf:"bytes,61,opt,name=load,proto3" json:"load,omitempty"`                                                                                   // unset for older versions
 	Settings         map[string]string      `protobuf:"bytes,70,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // those that must be the same on all servers, by flag; empty for older versions
+	Relay            *RelayStatus           `protobuf:"bytes,80,opt,name=relay,proto3" json:"relay,omitempty"`                                                                                 // unset unless the ring has guests
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -317,6 +318,66 @@ func (x *ObserveResponse) GetSettings() map[string]string {
 	return nil
 }
 
+func (x *ObserveResponse) GetRelay() *RelayStatus {
+	if x != nil {
+		return x.Relay
+	}
+	return nil
+}
+
+// RelayStatus describes a server of a ring that has guests; see RelayService.
+type RelayStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Relays        []string               `protobuf:"bytes,1,rep,name=relays,proto3" json:"relays,omitempty"` // of a guest: the addresses at which it is registered
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // of a guest without a relay: why it has none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayStatus) Reset() {
+	*x = RelayStatus{}
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayStatus) ProtoMessage() {}
+
+func (x *RelayStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayStatus.ProtoReflect.Descriptor instead.
+func (*RelayStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RelayStatus) GetRelays() []string {
+	if x != nil {
+		return x.Relays
+	}
+	return nil
+}
+
+func (x *RelayStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // ConnectionStatus describes the budget of client connections that all ports of a server share.
 type ConnectionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -329,7 +390,7 @@ type ConnectionStatus struct {
 
 func (x *ConnectionStatus) Reset() {
 	*x = ConnectionStatus{}
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -341,7 +402,7 @@ func (x *ConnectionStatus) String() string {
 func (*ConnectionStatus) ProtoMessage() {}
 
 func (x *ConnectionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -354,7 +415,7 @@ func (x *ConnectionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionStatus.ProtoReflect.Descriptor instead.
 func (*ConnectionStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ConnectionStatus) GetOpen() uint32 {
@@ -389,7 +450,7 @@ type LoadStatus struct {
 
 func (x *LoadStatus) Reset() {
 	*x = LoadStatus{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -401,7 +462,7 @@ func (x *LoadStatus) String() string {
 func (*LoadStatus) ProtoMessage() {}
 
 func (x *LoadStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -414,7 +475,7 @@ func (x *LoadStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadStatus.ProtoReflect.Descriptor instead.
 func (*LoadStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LoadStatus) GetOverloaded() bool {
@@ -446,7 +507,7 @@ type ForcedStatus struct {
 
 func (x *ForcedStatus) Reset() {
 	*x = ForcedStatus{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +519,7 @@ func (x *ForcedStatus) String() string {
 func (*ForcedStatus) ProtoMessage() {}
 
 func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +532,7 @@ func (x *ForcedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedStatus.ProtoReflect.Descriptor instead.
 func (*ForcedStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ForcedStatus) GetElections() []*ForcedElection {
@@ -525,7 +586,7 @@ type ForcedElection struct {
 
 func (x *ForcedElection) Reset() {
 	*x = ForcedElection{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +598,7 @@ func (x *ForcedElection) String() string {
 func (*ForcedElection) ProtoMessage() {}
 
 func (x *ForcedElection) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +611,7 @@ func (x *ForcedElection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForcedElection.ProtoReflect.Descriptor instead.
 func (*ForcedElection) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ForcedElection) GetId() uint64 {
@@ -612,7 +673,7 @@ type PeerLinks struct {
 
 func (x *PeerLinks) Reset() {
 	*x = PeerLinks{}
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +685,7 @@ func (x *PeerLinks) String() string {
 func (*PeerLinks) ProtoMessage() {}
 
 func (x *PeerLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +698,7 @@ func (x *PeerLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
 func (*PeerLinks) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerLinks) GetIndirect() []*PeerLink {
@@ -663,7 +724,7 @@ type PeerLink struct {
 
 func (x *PeerLink) Reset() {
 	*x = PeerLink{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +736,7 @@ func (x *PeerLink) String() string {
 func (*PeerLink) ProtoMessage() {}
 
 func (x *PeerLink) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +749,7 @@ func (x *PeerLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
 func (*PeerLink) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerLink) GetAddr() string {
@@ -742,7 +803,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +815,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +828,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -826,7 +887,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +899,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +912,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -905,7 +966,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +978,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +991,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -1009,7 +1070,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1082,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1095,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -1174,7 +1235,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1247,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1260,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -1281,7 +1342,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1354,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1367,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1370,7 +1431,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[14]
+	mi := &file_chord_v1_observe_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1443,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[14]
+	mi := &file_chord_v1_observe_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1456,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1480,7 +1541,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\x8f\b\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xbc\b\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1505,10 +1566,14 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\x06forced\x182 \x01(\v2\x16.chord.v1.ForcedStatusR\x06forced\x12<\n" +
 	"\vconnections\x18< \x01(\v2\x1a.chord.v1.ConnectionStatusR\vconnections\x12(\n" +
 	"\x04load\x18= \x01(\v2\x14.chord.v1.LoadStatusR\x04load\x12C\n" +
-	"\bsettings\x18F \x03(\v2'.chord.v1.ObserveResponse.SettingsEntryR\bsettings\x1a;\n" +
+	"\bsettings\x18F \x03(\v2'.chord.v1.ObserveResponse.SettingsEntryR\bsettings\x12+\n" +
+	"\x05relay\x18P \x01(\v2\x15.chord.v1.RelayStatusR\x05relay\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\";\n" +
+	"\vRelayStatus\x12\x16\n" +
+	"\x06relays\x18\x01 \x03(\tR\x06relays\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"X\n" +
 	"\x10ConnectionStatus\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\rR\x04open\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
@@ -1633,56 +1698,58 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*ConnectionStatus)(nil), // 2: chord.v1.ConnectionStatus
-	(*LoadStatus)(nil),       // 3: chord.v1.LoadStatus
-	(*ForcedStatus)(nil),     // 4: chord.v1.ForcedStatus
-	(*ForcedElection)(nil),   // 5: chord.v1.ForcedElection
-	(*PeerLinks)(nil),        // 6: chord.v1.PeerLinks
-	(*PeerLink)(nil),         // 7: chord.v1.PeerLink
-	(*Activity)(nil),         // 8: chord.v1.Activity
-	(*HotName)(nil),          // 9: chord.v1.HotName
-	(*SlowCommand)(nil),      // 10: chord.v1.SlowCommand
-	(*Happening)(nil),        // 11: chord.v1.Happening
-	(*Sample)(nil),           // 12: chord.v1.Sample
-	(*Trouble)(nil),          // 13: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 14: chord.v1.Acquaintance
-	nil,                      // 15: chord.v1.ObserveResponse.SettingsEntry
-	nil,                      // 16: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 17: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 18: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 19: chord.v1.Inventory
+	(*RelayStatus)(nil),      // 2: chord.v1.RelayStatus
+	(*ConnectionStatus)(nil), // 3: chord.v1.ConnectionStatus
+	(*LoadStatus)(nil),       // 4: chord.v1.LoadStatus
+	(*ForcedStatus)(nil),     // 5: chord.v1.ForcedStatus
+	(*ForcedElection)(nil),   // 6: chord.v1.ForcedElection
+	(*PeerLinks)(nil),        // 7: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 8: chord.v1.PeerLink
+	(*Activity)(nil),         // 9: chord.v1.Activity
+	(*HotName)(nil),          // 10: chord.v1.HotName
+	(*SlowCommand)(nil),      // 11: chord.v1.SlowCommand
+	(*Happening)(nil),        // 12: chord.v1.Happening
+	(*Sample)(nil),           // 13: chord.v1.Sample
+	(*Trouble)(nil),          // 14: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 15: chord.v1.Acquaintance
+	nil,                      // 16: chord.v1.ObserveResponse.SettingsEntry
+	nil,                      // 17: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 18: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 19: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 20: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	17, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	18, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	11, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	12, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	13, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	14, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	19, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	8,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	6,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
-	4,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
-	2,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
-	3,  // 11: chord.v1.ObserveResponse.load:type_name -> chord.v1.LoadStatus
-	15, // 12: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
-	5,  // 13: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
-	7,  // 14: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	16, // 15: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	9,  // 16: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	9,  // 17: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	10, // 18: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 19: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 20: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	20, // [20:21] is the sub-list for method output_type
-	19, // [19:20] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	19, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	12, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	13, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	14, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	15, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	20, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	9,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	7,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	5,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
+	3,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
+	4,  // 11: chord.v1.ObserveResponse.load:type_name -> chord.v1.LoadStatus
+	16, // 12: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
+	2,  // 13: chord.v1.ObserveResponse.relay:type_name -> chord.v1.RelayStatus
+	6,  // 14: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
+	8,  // 15: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	17, // 16: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	10, // 17: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	10, // 18: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	11, // 19: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 20: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 21: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	21, // [21:22] is the sub-list for method output_type
+	20, // [20:21] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1698,7 +1765,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

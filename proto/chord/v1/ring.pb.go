@@ -268,6 +268,7 @@ type HelloResponse struct {
 	PeerToPeer     bool      `protobuf:"varint,55,opt,name=peer_to_peer,json=peerToPeer,proto3" json:"peer_to_peer,omitempty"`  // the server's --peer-to-peer setting; false from older versions
 	CallBack       *CallBack `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`           // only if the request has asked for it; unset from older versions
 	Deltas         bool      `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                              // the server knows Record.delta_version
+	KnowsGuests    bool      `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"` // the server can call guests; see RelayService
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -557,6 +558,13 @@ func (x *HelloResponse) GetCallBack() *CallBack {
 func (x *HelloResponse) GetDeltas() bool {
 	if x != nil {
 		return x.Deltas
+	}
+	return false
+}
+
+func (x *HelloResponse) GetKnowsGuests() bool {
+	if x != nil {
+		return x.KnowsGuests
 	}
 	return false
 }
@@ -1317,7 +1325,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
 	"\x06wanted\x18\b \x03(\tR\x06wanted\x12\x1b\n" +
-	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xac\t\n" +
+	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xcf\t\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1363,7 +1371,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\fpeer_to_peer\x187 \x01(\bR\n" +
 	"peerToPeer\x12/\n" +
 	"\tcall_back\x188 \x01(\v2\x12.chord.v1.CallBackR\bcallBack\x12\x16\n" +
-	"\x06deltas\x189 \x01(\bR\x06deltasJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"8\n" +
+	"\x06deltas\x189 \x01(\bR\x06deltas\x12!\n" +
+	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"8\n" +
 	"\bCallBack\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\"<\n" +

@@ -226,7 +226,7 @@ func (c *Client) visit(s *server) visit {
 	v := visit{server: s}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.AttemptTimeout)
 	defer cancel()
-	conn, err := link.NewConn(s.addr, c.servers.dial...)
+	conn, err := c.servers.newConn(s.addr, c.servers.dial)
 	if err != nil {
 		return v
 	}

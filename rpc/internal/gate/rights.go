@@ -64,6 +64,12 @@ var rights = map[string]roles{
 
 	chordv1.BridgeService_Connect_FullMethodName: processes,
 
+	chordv1.RelayService_Offer_FullMethodName:        processes,
+	chordv1.RelayService_Register_FullMethodName:     processes,
+	chordv1.RelayService_Accept_FullMethodName:       processes,
+	chordv1.RelayService_Dial_FullMethodName:         users, // the guest authenticates the caller again
+	chordv1.RelayService_AnnounceExit_FullMethodName: processes,
+
 	chordv1.ProgramService_Run_FullMethodName:   processes,
 	chordv1.ProgramService_Claim_FullMethodName: processes,
 

@@ -176,6 +176,14 @@ func (s *session) verify(token string) (*access.Token, error) {
 // Authenticated reports whether an RPC has a session. Otherwise SpeaksFor and SpeaksBy always succeed.
 func Authenticated(ctx context.Context) bool { return sessionOf(ctx) != nil }
 
+// ServerID returns the ID in the caller's certificate, or false if the caller has shown none.
+func ServerID(ctx context.Context) (access.ProcessID, bool) {
+	if s := sessionOf(ctx); s != nil && s.hosted != nil {
+		return s.hosted.Process, true
+	}
+	return access.ProcessID{}, false
+}
+
 // SpeaksFor returns an error that wraps access.ErrDenied unless the caller hosts the virtual node. In a plaintext ring
 // it always succeeds.
 func SpeaksFor(ctx context.Context, id ring.ID) error {

@@ -35,6 +35,9 @@ type dialer struct {
 
 // connect opens every outgoing connection of this package.
 func connect(ctx context.Context, addr string) (net.Conn, error) {
+	if network.IsGuest(addr) { // the name must not reach DNS
+		return nil, network.ErrGuest
+	}
 	return dialer{lookup: network.Resolve, dial: network.Dial}.connect(ctx, addr)
 }
 

@@ -85,7 +85,7 @@ type framesStream struct {
 func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 	setup, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	raw, err := l.liveness.connectFor(setup, l.addr, MaxBackpressure)
+	raw, err := l.liveness.connectFor(WithBulk(setup), l.addr, MaxBackpressure)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ const (
 // PeerAgent is the user agent with which servers identify themselves to each other. gRPC appends its own version.
 const PeerAgent = "chord-process"
 
+// GuestAwareAgent is the PeerAgent of the releases that can call guests.
+const GuestAwareAgent = PeerAgent + "/2"
+
 // DialOptions returns the options for an outgoing connection. The connection detects a dead peer with keepalives, and
 // reconnects soon after the peer recovers.
 func DialOptions(maxMessage int) []grpc.DialOption {

@@ -14,7 +14,18 @@ func (l *Link) DialWith(dial func(ctx context.Context, addr string) (net.Conn, e
 }
 
 // Open opens another connection to the peer. Its traffic counts in Received, and Discard closes it.
-func (l *Link) Open(ctx context.Context) (net.Conn, error) { return l.liveness.connect(ctx, l.addr) }
+func (l *Link) Open(ctx context.Context) (net.Conn, error) {
+	return l.liveness.connect(WithBulk(ctx), l.addr)
+}
+
+type bulkKey struct{}
+
+// WithBulk tells a dial function that the connection may carry much data. A function that multiplexes connections must
+// keep it apart from the others, whose pings would otherwise wait behind that data.
+func WithBulk(ctx context.Context) context.Context { return context.WithValue(ctx, bulkKey{}, true) }
+
+// IsBulk reports whether ctx comes from WithBulk.
+func IsBulk(ctx context.Context) bool { return ctx.Value(bulkKey{}) != nil }
 
 // Received returns a number that grows whenever the peer sends something.
 func (l *Link) Received() int64 { return l.liveness.reads.Load() }

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -100,7 +101,7 @@ func (rs *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 // as soon as the server that requested the bridge. The ping also keeps a destination that hangs from being flooded with
 // connections.
 func (rs *routes) CheckDestination(ctx context.Context, addr string) error {
-	if !rs.table.Bridges(addr) {
+	if network.IsGuest(rs.peers.local.Addr) || !rs.table.Bridges(addr) {
 		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
 	}
 	rs.table.Suspect(addr)

@@ -22,7 +22,7 @@ func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallB
 	ctx, cancel := context.WithTimeout(ctx, 3*callBackTime)
 	defer cancel()
 	request := self.HelloRequest(p.local)
-	request.CallBack = true
+	request.CallBack, request.Self.Addr = true, p.directAddr()
 	m, err := p.helloDirectly(ctx, addr, request)
 	if err != nil {
 		return contract.CallBack{}, err
@@ -34,7 +34,9 @@ func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallB
 	if bytes.Equal(m.GetSelf().GetId(), p.local.Identity.Process[:]) {
 		return contract.CallBack{}, fmt.Errorf("%s leads to this server itself", addr)
 	}
-	return contract.CallBack{Failure: wire.Clip(outcome.GetError()), Source: wire.Clip(outcome.GetSource())}, nil
+	return contract.CallBack{
+		Failure: wire.Clip(outcome.GetError()), Source: wire.Clip(outcome.GetSource()), PeerToPeer: m.GetPeerToPeer(), KnowsGuests: m.GetKnowsGuests(),
+	}, nil
 }
 
 // CallBack implements self.Links.
@@ -51,10 +53,9 @@ func (rs *routes) CallBack(ctx context.Context, addr string, id [16]byte) error 
 	return err
 }
 
-// helloDirectly sends a Hello on a new connection, whatever the route to addr. The call does not carry self.FromKey, so
-// a server that cannot call back does not refuse it.
+// helloDirectly sends a Hello on a new connection, whatever the route to addr.
 func (p *Peers) helloDirectly(ctx context.Context, addr string, request *chordv1.HelloRequest) (*chordv1.HelloResponse, error) {
-	conn, err := link.NewConn(addr, p.dial...)
+	conn, err := p.newAnonymousConn(addr)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,6 @@
 //   - peers.go keeps the table of remotes, and remote.go holds the connections to one server.
 //   - unary.go has the unary RPCs, including those of ring maintenance. replica.go has the RPCs on records and ballots,
 //     and ops.go forwards client operations. callbacks.go has the forms of the frequent RPCs that do not block.
-//   - routes.go and bridge.go carry out the decisions of package reach.
+//   - routes.go and bridge.go carry out the decisions of package reach. relaying.go calls guests through their relays.
 //   - assemble.go finds the other servers of a new ring.
 package peers

@@ -36,6 +36,7 @@ type remote struct {
 	ending   atomic.Pointer[reach.Ending] // set when the remote is replaced
 
 	deniesScripts atomic.Bool // see Script
+	relayedBulk   secondConn  // carries the bulk data for guests, if the server is their relay
 }
 
 // newRemote returns a remote that connects with its first call.
@@ -95,6 +96,7 @@ func (r *remote) close() {
 	r.bulk.Close()
 	r.ops.Close()
 	_ = r.conn.Close() // it fails only if the connection is closed already
+	r.relayedBulk.close()
 	r.watching.Wait()
 	r.conn.Discard() // closes the connections that Connect has opened
 }

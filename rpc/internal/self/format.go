@@ -35,6 +35,7 @@ const (
 
 // withoutFence returns the cluster ID in the mark of an RPC. It leaves a fence that this build cannot pass.
 func withoutFence(mark string) string {
+	mark = strings.TrimSuffix(mark, guestsFence)
 	return strings.TrimSuffix(strings.TrimSuffix(mark, fenceSuffix+"8"), fenceSuffix+"9")
 }
 
@@ -64,6 +65,9 @@ func Carried(l *Local, method string) metadata.MD {
 		mark := id.String()
 		if step.Required() > dataformat.Oldest && !hello { // a Hello tells an old server from a foreign one
 			mark += fenceSuffix + strconv.Itoa(step.Required())
+		}
+		if RingHasGuests(l) && !hello {
+			mark += guestsFence
 		}
 		md.Set(clusterKey, mark)
 	}
@@ -147,12 +151,18 @@ func Greeted(l *Local, h *node.Hello) error {
 	if max(h.DataFormat, dataformat.Oldest) < l.step().Required() {
 		return tooOld(h.Addr)
 	}
+	if RingHasGuests(l) && !h.KnowsGuests {
+		return ignorantOfGuests(h.Addr)
+	}
 	return nil
 }
 
-// ExplainFence replaces the error with which an old server rejects fenceSuffix, so that the server counts as down. The
-// error quotes the cluster ID. Other errors are returned unchanged.
+// ExplainFence replaces the error with which an old server rejects fenceSuffix or guestsFence, so that the server counts
+// as down. The error quotes the cluster ID. Other errors are returned unchanged.
 func ExplainFence(addr string, err error) error {
+	if errors.Is(err, wire.ErrWrongCluster) && strings.Contains(err.Error(), guestsFence) {
+		return ignorantOfGuests(addr)
+	}
 	if errors.Is(err, wire.ErrWrongCluster) && strings.Contains(err.Error(), fenceSuffix) {
 		return tooOld(addr)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/chordkv/chord/internal/contract"
 )
 
 // Links is what a server's incoming side needs from its outgoing side to handle partial network faults; see package
@@ -20,6 +22,8 @@ type Links interface {
 	CheckDestination(ctx context.Context, addr string) error
 	// Bridge opens a connection to the server at addr on behalf of another server.
 	Bridge(ctx context.Context, addr string) (net.Conn, error)
+	// EnableRelaying lets this server call guests. If it is a guest itself, it starts to register at relays.
+	EnableRelaying(contract.RelayHooks) Relaying
 	// Busy reports that this server takes part in a slow transfer, which may fill its link. It never blocks.
 	Busy()
 	// PeerBusy is like Busy for the server at addr.

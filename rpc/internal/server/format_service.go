@@ -57,6 +57,9 @@ func (s *Server) admitRing(ctx context.Context, method string) error {
 		}
 		return err
 	}
+	if err := self.AdmitRelease(ctx, s.local); err != nil {
+		return err
+	}
 	return self.AdmitServer(ctx, s.local, method)
 }
 

@@ -46,12 +46,13 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		rule = ring.Unplaced // the server may still join a different ring, and clients cache the placement
 	}
 	wire.SetPlacement(answer, rule, m.GetNewest())
-	if answer.Member && m.GetSelf() != nil {
+	if answer.Member && m.GetSelf() != nil && !m.GetCallBack() { // a caller that is testing its address may not keep it
 		answer.EarlierJoiners = r.enqueue(m.GetSelf())
 	}
 	if m.GetCallBack() {
 		answer.CallBack = r.s.callBack(ctx, m.GetSelf())
 	}
+	answer.KnowsGuests = r.s.knowsGuests
 	answer.Frames = r.s.framed != nil
 	answer.Deltas = err != nil || p.own != nil // a stream may be opened while the server is still starting
 	if err == nil {

@@ -24,6 +24,11 @@ func Bridge(s messages[*chordv1.BridgeData]) Stream {
 	return streamOf(s, func(data []byte) *chordv1.BridgeData { return &chordv1.BridgeData{Data: data} })
 }
 
+// Relay returns the Stream over either end of RelayService.Dial or RelayService.Accept.
+func Relay(s messages[*chordv1.RelayData]) Stream {
+	return streamOf(s, func(data []byte) *chordv1.RelayData { return &chordv1.RelayData{Data: data} })
+}
+
 func streamOf[M interface{ GetData() []byte }](s messages[M], wrap func([]byte) M) Stream {
 	return Stream{
 		send: func(data []byte) error { return s.Send(wrap(data)) },

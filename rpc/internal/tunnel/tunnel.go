@@ -33,11 +33,11 @@ func Over(conn net.Conn, end func()) Tunnel { return Tunnel{pipe: conn, Close: e
 // New returns the two ends of a tunnel to the given address.
 func New(remote string) (*Conn, Tunnel) {
 	outer, inner := net.Pipe()
-	return &Conn{Conn: outer, remote: address(remote)}, Over(inner, func() { _ = inner.Close() })
+	return &Conn{Conn: outer, remote: Addr(remote)}, Over(inner, func() { _ = inner.Close() })
 }
 
-// partBytes is the maximum data in one message. It is below the message size limit of every ring.
-const partBytes = 32 << 10
+// PartBytes is the maximum data in one message. It is below the message size limit of every ring.
+const PartBytes = 32 << 10
 
 // Run copies bytes in both directions until the Conn is closed, the stream ends or Close is called. The caller must
 // then end the stream, which stops the goroutine that receives from it.
@@ -59,7 +59,7 @@ func (t Tunnel) Run(s Stream) {
 			}
 		}
 	}()
-	part := make([]byte, partBytes)
+	part := make([]byte, PartBytes)
 	for {
 		n, err := t.pipe.Read(part)
 		if err != nil {
@@ -121,7 +121,11 @@ func unlessClosed(err error) error {
 // RemoteAddr returns the address of the stream's other end.
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
-type address string
+// Addr is the address of a tunnel's end.
+type Addr string
 
-func (a address) Network() string { return "tcp" }
-func (a address) String() string  { return string(a) }
+// Network implements net.Addr.
+func (a Addr) Network() string { return "tcp" }
+
+// String implements net.Addr.
+func (a Addr) String() string { return string(a) }
