@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
@@ -166,6 +167,9 @@ func (a *app) connect() (client, error) {
 func (a *app) dialServers(addrs ...string) (client, error) {
 	cfg := rpc.DefaultClientConfig(addrs...)
 	cfg.Access = a.pass()
+	if connect.OnlyGuests(addrs) {
+		cfg.DialOptions = append(cfg.DialOptions, rpc.WithRelays(cfg.Access, a.gateways()...))
+	}
 	cfg.Timeout = a.globals.timeout
 	cfg.AttemptTimeout = min(cfg.AttemptTimeout, cfg.Timeout)
 	if cfg.WaitClosed = a.globals.wait; cfg.WaitClosed == 0 {
@@ -173,6 +177,9 @@ func (a *app) dialServers(addrs ...string) (client, error) {
 	}
 	return a.dial(cfg)
 }
+
+// gateways returns the servers through which the command can reach a guest.
+func (a *app) gateways() []string { return slices.Concat(a.choice.Gateways, a.globals.servers) }
 
 // withClient runs f with a connection to the ring and within the time of --timeout, and that of --wait.
 func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c client) error) error {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/base/network"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -55,6 +56,9 @@ type prober struct {
 // diagnose reports what is listening at addr. It uses TLS if pass is not nil. It returns nil if it cannot tell more
 // than the failed RPC did.
 func (p prober) diagnose(ctx context.Context, addr string, pass *access.Pass) error {
+	if network.IsGuest(addr) { // it has no port to examine
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	conn, err := p.dial(ctx, "tcp", addr)

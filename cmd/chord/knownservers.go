@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -26,7 +27,7 @@ func (a *app) refreshContext(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.refreshTimeout)
 	defer cancel()
-	known := a.candidateServers(ctx)
+	known := slices.DeleteFunc(a.candidateServers(ctx), network.IsGuest) // a client cannot enter the ring through a guest
 	answers := make([]rpc.Hello, len(known))
 	var asked sync.WaitGroup
 	for i, addr := range known {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/chordkv/chord/cmd/chord/internal/job"
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/base/platform"
@@ -33,20 +35,23 @@ func main() {
 
 // newApp returns the app of the real process.
 func newApp() *app {
-	return &app{
+	a := &app{
 		Console: cli.NewConsole(), stdin: os.Stdin, stdinTTY: cli.IsTTY(os.Stdin),
 		readHidden:     func(ctx context.Context) (string, error) { return readHidden(ctx, os.Stdin) },
 		dial:           func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
-		dialAdmin:      dialAdmin,
 		diagnose:       prober{platform.Dial, diagnoseTimeout}.diagnose,
 		refreshTimeout: time.Second,
 		contexts:       access.UserContexts(),
 		serverConfig:   connect.InstalledFile(),
 	}
+	a.dialAdmin = func(addr string, pass *access.Pass) (operatorClient, io.Closer, error) {
+		return dialAdmin(addr, pass, rpc.WithRelays(pass, a.gateways()...))
+	}
+	return a
 }
 
-func dialAdmin(addr string, pass *access.Pass) (operatorClient, io.Closer, error) {
-	conn, err := rpc.NewConn(addr, rpc.WithPass(pass)...)
+func dialAdmin(addr string, pass *access.Pass, more ...grpc.DialOption) (operatorClient, io.Closer, error) {
+	conn, err := rpc.NewConn(addr, append(rpc.WithPass(pass), more...)...)
 	if err != nil {
 		return nil, nil, err
 	}

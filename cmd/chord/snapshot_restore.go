@@ -72,7 +72,7 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 	var degraded, tooOld string
 	bar := a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} })
 	err = restore.Run(ctx, restore.Ring{
-		Client: c, Pass: a.pass(), LargestValue: totals.LargestValue,
+		Client: c, Pass: a.pass(), Gateways: a.gateways(), LargestValue: totals.LargestValue,
 		Loaded: func(n int) { loaded.Add(int64(n)) }, Degraded: func(why string) { degraded = why },
 		Unaudited: func(addr string) { tooOld = addr },
 	}, r)

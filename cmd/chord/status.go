@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -208,6 +209,9 @@ func replicationText(s *chordv1.StatusResponse) string {
 	if s.GetAlone() && s.GetReplicas() > 1 {
 		return "1 per key, because this is the only server; configured: " + text
 	}
+	if hasGuests(s) { // gossip does not count them
+		return text
+	}
 	if g := s.GetGossip(); underReplicated(g, s.GetReplicas()) {
 		return fmt.Sprintf("%s; only %d available until a server returns or joins", text, members(g))
 	}
@@ -274,6 +278,13 @@ func members(g *chordv1.GossipStatus) (alive uint32) {
 		alive += z.GetMembers()
 	}
 	return alive
+}
+
+// hasGuests reports whether the server has a successor that accepts no connections.
+func hasGuests(s *chordv1.StatusResponse) bool {
+	return slices.ContainsFunc(s.GetNodes(), func(n *chordv1.NodeStatus) bool {
+		return slices.ContainsFunc(n.GetSuccessors(), func(r *chordv1.Ref) bool { return network.IsGuest(r.GetAddr()) })
+	})
 }
 
 // underReplicated reports whether failures have left fewer servers than a key should have replicas.

@@ -24,6 +24,8 @@ type Choice struct {
 	Addrs []string
 	Login *access.Context // nil for plaintext
 
+	Gateways []string // the servers through which Addrs are reached, if those are all guests
+
 	// Hints for a command that fails. They are empty unless the choice depended on the installed configuration.
 	IfUnreachable string
 	IfRefused     string // the server demands credentials
@@ -36,6 +38,9 @@ type Choice struct {
 func (t Target) Choose(console *cli.Console, contexts access.Contexts) (Choice, error) {
 	if t.Insecure {
 		return Choice{Addrs: t.Addrs}, nil
+	}
+	if OnlyGuests(t.Addrs) {
+		return t.chooseForGuests(console, contexts)
 	}
 	if file, _ := console.LookupEnv(ConfigVariable); file != "" {
 		t.Config = file

@@ -28,6 +28,8 @@ type Ring struct {
 	Client *rpc.Client
 	Pass   *access.Pass      // an operator's; nil for a plaintext ring
 	Loaded func(records int) // reports progress, concurrently; may be nil
+	// Gateways are reachable servers of the ring, through which its guests are called.
+	Gateways []string
 	// Degraded is told why some keys of a successful restore lack replicas. It may be nil.
 	Degraded func(why string)
 	// Unaudited is told of a server that is too old to compare its records with the snapshot. It may be nil.
@@ -58,7 +60,7 @@ type session struct {
 // owners have shown that they still have its records.
 func Run(ctx context.Context, to Ring, from *snapshot.Reader) error {
 	s := &session{Ring: to, header: from.Header(), clock: from.Header().Clock, journals: make(map[string]struct{})}
-	s.servers.pass = to.Pass
+	s.servers.dial = append(rpc.WithPass(to.Pass), rpc.WithRelays(to.Pass, to.Gateways...))
 	defer s.servers.close()
 	hello, err := to.Client.Hello(ctx)
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 
 // servers holds a connection to each server that has been called.
 type servers struct {
-	pass  *access.Pass
+	dial  []grpc.DialOption
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn
 }
@@ -39,7 +39,7 @@ func (s *servers) conn(addr string) (*grpc.ClientConn, error) {
 	if conn := s.conns[addr]; conn != nil {
 		return conn, nil
 	}
-	conn, err := rpc.NewConn(addr, rpc.WithPass(s.pass)...)
+	conn, err := rpc.NewConn(addr, s.dial...)
 	if err != nil {
 		return nil, err
 	}
