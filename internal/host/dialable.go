@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -27,11 +26,18 @@ const (
 	maxCallBacks = 8
 )
 
+// callBack is the attempt of the server at the address peer to connect to this one.
+type callBack struct {
+	contract.CallBack
+	peer string
+}
+
 // undialableError reports that another server could not connect to this one.
 type undialableError struct {
-	contract.CallBack
-	own, peer string // addresses
-	at        time.Time
+	callBack
+	own     string // address
+	at      time.Time
+	noRelay error // why the server has not become a guest, if it could have
 }
 
 func (e *undialableError) evidence() string {
@@ -39,6 +45,9 @@ func (e *undialableError) evidence() string {
 	own, _, _ := net.SplitHostPort(e.own)
 	if net.ParseIP(own) != nil && e.Source != "" && e.Source != own {
 		text += ", and sees this server's connections come from " + e.Source
+	}
+	if e.noRelay != nil {
+		text += "; no peer can relay for it: " + e.noRelay.Error()
 	}
 	return text
 }
@@ -56,8 +65,12 @@ func (e *undialableError) troubles() []*chordv1.Trouble {
 	return []*chordv1.Trouble{{Kind: doctor.Undialable, Addr: e.peer, Text: e.evidence(), Count: 1, FirstMs: at, LastMs: at}}
 }
 
-// watchDialable reports when no other server can connect to this one, until ctx ends.
+// watchDialable reports when no other server can connect to this one, until ctx ends. If the server can become a guest
+// instead, watchDialable makes it restart.
 func (m *member) watchDialable(ctx context.Context) {
+	if m.options.role.isGuest() {
+		return
+	}
 	// Bound: the loop ends with ctx.
 	for pause := minDialCheck; ; {
 		if err := m.live.Sleep(ctx, pause); err != nil {
@@ -69,7 +82,16 @@ func (m *member) watchDialable(ctx context.Context) {
 			continue
 		}
 		pause = min(2*pause, maxDialCheck)
-		_, failure := m.askCallBacks(ctx, m.seeds.candidates(ctx))
+		attempts := m.callBacks(ctx, witnesses(m.seeds.candidates(ctx)))
+		change, refusal := m.seekRelay(ctx, attempts)
+		if change != nil && ctx.Err() == nil {
+			m.fail(change)
+			return
+		}
+		_, failure := m.judgeCallBacks(attempts)
+		if failure != nil {
+			failure.noRelay = refusal
+		}
 		m.undialable.Store(failure)
 		if m.whyUndialable() != nil && ctx.Err() == nil {
 			m.logThrottle.Do("undialable", func() { m.log.Error().Msg(failure.Error()) })
@@ -99,21 +121,37 @@ func (m *member) whyUndialable() *undialableError {
 // askCallBacks asks some of the given servers to connect to this one. It returns a failure only if none of them has
 // succeeded, because a single broken link is bridged. Both results are zero if none has responded.
 func (m *member) askCallBacks(ctx context.Context, addrs []string) (reached bool, failure *undialableError) {
-	order := rand.Perm(len(addrs))[:min(len(addrs), maxCallBacks)]
+	return m.judgeCallBacks(m.callBacks(ctx, witnesses(addrs)))
+}
+
+func (m *member) judgeCallBacks(attempts []callBack) (reached bool, failure *undialableError) {
+	if slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" }) {
+		return true, nil
+	}
+	return false, m.firstFailure(attempts)
+}
+
+// firstFailure returns nil if no attempt has failed.
+func (m *member) firstFailure(attempts []callBack) *undialableError {
+	i := slices.IndexFunc(attempts, func(c callBack) bool { return c.Failure != "" })
+	if i < 0 {
+		return nil
+	}
+	return &undialableError{callBack: attempts[i], own: m.local.Addr, at: time.Now()}
+}
+
+// callBacks asks the given servers to connect to this one, and returns the attempts of those that have responded.
+func (m *member) callBacks(ctx context.Context, addrs []string) (attempts []callBack) {
 	outcomes, errs := make([]contract.CallBack, len(addrs)), make([]error, len(addrs))
 	var calls sync.WaitGroup
-	for _, i := range order {
-		calls.Go(func() { outcomes[i], errs[i] = m.peers.Internal(contract.InModule{}).AskCallBack(ctx, addrs[i]) })
+	for i, addr := range addrs {
+		calls.Go(func() { outcomes[i], errs[i] = m.peers.Internal(contract.InModule{}).AskCallBack(ctx, addr) })
 	}
 	calls.Wait()
-	for _, i := range order {
-		switch {
-		case errs[i] != nil:
-		case outcomes[i].Failure == "":
-			return true, nil
-		default:
-			failure = &undialableError{CallBack: outcomes[i], own: m.local.Addr, peer: addrs[i], at: time.Now()}
+	for i, addr := range addrs {
+		if errs[i] == nil {
+			attempts = append(attempts, callBack{outcomes[i], addr})
 		}
 	}
-	return false, failure
+	return attempts
 }

@@ -72,6 +72,11 @@ func (m *member) enterUnlessDuplicate(ctx context.Context, joiner *node.Joiner) 
 	if !errors.As(context.Cause(ctx), &found) {
 		return err
 	}
+	return m.markDuplicate(found)
+}
+
+// markDuplicate keeps the server out of the ring from now on, and returns the error with which it must stop.
+func (m *member) markDuplicate(found *duplicateError) error {
 	if err := m.data.keep(duplicateName, []byte(found.evidence+"\n")); err != nil {
 		return fmt.Errorf("%w. That file could not be written, so do not restart this server: %w", found, err)
 	}

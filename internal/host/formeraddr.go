@@ -18,8 +18,10 @@ func encodeFormerAddr(addr string) string {
 }
 
 // formerAddr returns the address in that file, or "" if it is unknown. The server must have a data directory.
-func (m *member) formerAddr() string {
-	text, _ := os.ReadFile(filepath.Join(m.cfg.Data, formerAddrName))
+func (m *member) formerAddr() string { return readFormerAddr(m.cfg.Data) }
+
+func readFormerAddr(dir string) string {
+	text, _ := os.ReadFile(filepath.Join(dir, formerAddrName))
 	if addr, _, _ := strings.Cut(string(text), "\n"); encodeFormerAddr(addr) == string(text) {
 		return addr
 	}

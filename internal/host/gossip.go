@@ -148,7 +148,7 @@ func (c *gossiper) join(ctx context.Context) error {
 // lost returns the addresses of processes that gossip does not show: those that the ring knows, seeds and
 // remembered ones.
 func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
-	addrs := append(c.member.seeds.candidates(ctx), c.core.Known()...)
+	addrs := withoutGuests(append(c.member.seeds.candidates(ctx), c.core.Known()...))
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	shown := c.shown(g, now)
@@ -289,9 +289,7 @@ func (c *gossiper) leave() {
 	}
 	if g := c.running(); g != nil {
 		c.meetNeighbors(g)
-		// Peers wait for one that has kept its data, which an in-memory peer cannot do.
-		left := c.member.handedOver.Load() || c.cfg.PeerToPeer && c.cfg.Store == StoreMemory
-		if err := g.LeaveAfter(c.failure, left, gossipLeaveTimeout); err != nil {
+		if err := g.LeaveAfter(c.failure, c.member.hasLeft(), gossipLeaveTimeout); err != nil {
 			c.log.Debug().Err(err).Msg("could not tell all other servers that this server is shutting down")
 		}
 	}

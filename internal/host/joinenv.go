@@ -23,6 +23,7 @@ func (m *member) Hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	switch {
 	case err == nil:
 		m.otherRing.forget(addr)
+		m.relaying.gate.greeted(addr, &h)
 	case errors.Is(err, node.ErrWrongCluster):
 		m.otherRing.reached(addr)
 	}

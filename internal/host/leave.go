@@ -105,6 +105,12 @@ func (m *member) shuttingDown() bool {
 	return m.stopping() && (!m.cfg.mustLeave() || m.handedOver.Load())
 }
 
+// hasLeft reports whether a stopping server tells the others not to wait for it. Peers wait for one that has kept its
+// data, which an in-memory peer cannot do.
+func (m *member) hasLeft() bool {
+	return m.handedOver.Load() || m.cfg.PeerToPeer && m.cfg.Store == StoreMemory
+}
+
 // stopping reports whether the server's shutdown has begun.
 func (m *member) stopping() bool {
 	life := m.life.Load()

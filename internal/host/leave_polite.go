@@ -48,6 +48,10 @@ func (m *member) planHandoff(ctx context.Context) []string {
 	if need == 0 || ringStops || !m.core.Ready() {
 		return nil
 	}
+	if err := m.relaying.checkNotSoleRelay(ctx); err != nil {
+		m.log.Warn().Msgf("stopping without handing off data, because %v; keys are unavailable until it returns", err)
+		return nil
+	}
 	others, stats := m.otherServers(), m.data.records.Stats()
 	receivers := m.findReceivers(ctx, others, need, max(stats.MemoryBytes, stats.DiskBytes))
 	if receivers == nil && len(others) > 0 {

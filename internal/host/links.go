@@ -16,11 +16,17 @@ func (p *process) newReach() *reach.Table {
 	return reach.New(reach.Ring{
 		// The ring protocol remembers only a few dozen addresses.
 		Member: func(addr string) bool {
+			if m.joinsAsGuest() {
+				return true
+			}
 			return slices.Contains(m.core.Known(), addr) || addr != m.local.Addr && view.lists(addr)
 		},
 		Bridges: func(peer string) reach.Candidates {
-			recent := slices.Clone(m.core.Known())
+			recent := withoutGuests(m.core.Known()) // a guest reaches no server that its relay does not
 			slices.Reverse(recent)
+			if m.joinsAsGuest() {
+				recent = append(recent, withoutGuests(m.relaying.knownSeeds())...)
+			}
 			return reach.Around(m.local.Addr, peer, view.positions(), recent)
 		},
 		Lost: func(addr string) { m.live.Go(func() { m.connectionLost(addr) }) },

@@ -57,5 +57,6 @@ type Options struct {
 	ringStop  context.Context // ends when the whole Ring stops; nil outside a Ring
 	id        ring.ServerID   // for a server that has no ID yet; zero means a random one
 	machine   machineAddrs    // Run replaces nil with the operating system
+	role      role            // set by Run
 	walkTime  time.Duration   // replaces maxWalkTime if it is not zero
 }

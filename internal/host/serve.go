@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
@@ -16,7 +17,8 @@ import (
 
 // Run runs a server until stop ends, an operator makes it leave, or it fails. The shutdown is graceful until
 // Config.StopTimeout has passed or now ends. If the ring was re-created without this server, it restarts with an empty
-// store. A peer also restarts when its machine gets another address; see roaming.go.
+// store. A peer also restarts when its machine gets another address, or when it starts or stops needing a relay; see
+// roaming.go and guest.go.
 func Run(stop, now context.Context, cfg Config, o Options) error {
 	if o.id == (ring.ServerID{}) {
 		o.id = firstID(cfg)
@@ -25,6 +27,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		o.machine = systemAddrs{}
 	}
 	ip := ipOf(cfg.Listen)
+	o.role = cfg.firstRole()
 	live := func(p *process) error {
 		if cfg.roams() {
 			p.roamingAt = ip
@@ -40,6 +43,9 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 				return nil
 			}
 			placed = cfg.at(ip)
+		}
+		if o.role.isGuest() {
+			placed.Gossip = Off // memberlist needs an IP address
 		}
 		p, err := startProcess(stop, placed, o, over)
 		if err != nil {
@@ -59,9 +65,12 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 			err = live(p)
 		}
 		var moved *movedError
+		var changed *roleError
 		switch {
 		case errors.As(err, &moved):
-			o.Listener, ip, over = nil, moved.to, false
+			o.Listener, o.role, ip, over = nil, cfg.firstRole(), moved.to, false
+		case errors.As(err, &changed):
+			o.Listener, o.role, over = nil, changed.to, false
 		case errors.Is(err, node.ErrLeftOut) && stop.Err() == nil:
 			o.Listener, o.id, over = nil, firstID(cfg), true
 			if !cfg.roams() {
@@ -133,6 +142,8 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	})
 	tasks.Go(func() { p.watchMemory(life) })
 	tasks.Go(func() { p.member.watchDialable(life) })
+	tasks.Go(func() { p.member.confirmRole(life) })
+	tasks.Go(func() { p.member.relaying.run(life) })
 	if p.data.dir != nil {
 		tasks.Go(func() { p.watchIdentity(life) })
 	}
@@ -173,6 +184,12 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		}
 		if errors.As(broken, new(*movedError)) { // without a handoff, because no peer reaches the old address
 			p.log.Info().Stringer("was", p.roamingAt).Msgf("restarting, because %v", broken)
+			end()
+			tasks.Wait()
+			return cmp.Or(p.release(), broken)
+		}
+		if errors.As(broken, new(*roleError)) { // likewise, and the server is back at once
+			p.log.Info().Msgf("restarting, because %v", broken)
 			end()
 			tasks.Wait()
 			return cmp.Or(p.release(), broken)
@@ -225,6 +242,9 @@ func (p *process) stop(now context.Context) error {
 	if ctx.Err() == nil {
 		p.member.joiner().Note()
 	}
+	if wasMember {
+		p.member.relaying.announceExit(ctx)
+	}
 	p.server.GracefulStop(ctx)
 	p.gossiper.leave()
 	p.admin.stop(ctx)
@@ -235,6 +255,9 @@ func (p *process) stop(now context.Context) error {
 // If the data cannot be handed off, the server keeps running. The caller's context is ignored, because an interrupted
 // leave would leave keys with too few replicas.
 func (p *process) leaveForOperator(context.Context) error {
+	if err := p.member.relaying.checkNotSoleRelay(p.ending); err != nil {
+		return errlike.New(node.ErrConsistency, "%w; first add a peer that accepts connections", err)
+	}
 	if p.forced.keeper.Status().Replaying > 0 { // the handoff covers only the ring's records
 		return fmt.Errorf("%w: %w", node.ErrConsistency, setaside.ErrReplaying)
 	}

@@ -31,9 +31,11 @@ func Collect(ctx context.Context, at []string, r Ring) (doctor.View, error) {
 		if answer, err = c.ask(ctx, addr, true); err != nil {
 			continue
 		}
-		c.view.Cluster, c.view.Gossip = idOf(answer.GetStatus().GetCluster()), answer.GetStatus().GetGossip() != nil
+		hasGuests := answer.GetRelay() != nil // which gossip omits
+		c.view.Cluster, c.view.Gossip = idOf(answer.GetStatus().GetCluster()), answer.GetStatus().GetGossip() != nil && !hasGuests
 		c.answered(new(doctor.Process), answer)
-		if !c.view.Gossip {
+		outside := hasGuests && !answer.GetStatus().GetReady() // a walk would fail, and hide the server's own account
+		if !c.view.Gossip && !outside {
 			err = c.walk(ctx)
 		}
 		break

@@ -119,13 +119,16 @@ func (c *collector) close() {
 	c.tasks.Wait()
 }
 
+// walks reports whether the servers must be found by a walk, because gossip is off or omits the ring's guests.
+func (c *collector) walks() bool { return c.o.Walk != nil && (c.o.Gossips == nil || !c.o.Gossips()) }
+
 // walk finds the processes of a ring without gossip, now and then. The caller holds mu.
 func (c *collector) walk() {
 	wait := walkEvery
 	if c.stirred {
 		wait = walkSoon
 	}
-	if c.o.Walk == nil || time.Since(c.walked) < wait {
+	if !c.walks() || time.Since(c.walked) < wait {
 		return
 	}
 	c.walked, c.stirred = time.Now(), false
@@ -178,7 +181,7 @@ func (c *collector) judge() {
 
 // view returns what is known. The caller holds mu.
 func (c *collector) view(now time.Time) doctor.View {
-	v := doctor.View{At: doctor.TimeOf(now), Self: c.o.Self, Cluster: c.o.Cluster(), Gossip: c.o.Walk == nil, Encrypted: c.o.Encrypted, Processes: make([]doctor.Process, 0, len(c.seen))}
+	v := doctor.View{At: doctor.TimeOf(now), Self: c.o.Self, Cluster: c.o.Cluster(), Gossip: !c.walks(), Encrypted: c.o.Encrypted, Processes: make([]doctor.Process, 0, len(c.seen))}
 	for _, s := range c.seen {
 		v.Processes = append(v.Processes, s.Process)
 	}

@@ -66,6 +66,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Tombstones = doctor.Tombstones{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs(), ConfiguredGraceMS: t.GetConfiguredGraceMs()}
 	p.Evict, p.Group = s.GetEvict(), int(m.GetGroup())
 	p.Settings = m.GetSettings()
+	p.Relays, p.RelayError = m.GetRelay().GetRelays(), m.GetRelay().GetError()
 	p.Gossip = nil
 	if g := s.GetGossip(); g != nil {
 		p.Gossip = &doctor.Gossip{}

@@ -25,8 +25,10 @@ type Options struct {
 	// Ask asks the process at an address how it is.
 	Ask func(ctx context.Context, addr string, request *chordv1.ObserveRequest) (*chordv1.ObserveResponse, error)
 	// Walk returns the addresses of all processes of the ring. nil: gossip says who is there.
-	Walk   func(ctx context.Context) ([]string, error)
-	Client func() (*rpc.Client, error) // of the ring; called once it is needed, and with the same answer each time
+	Walk func(ctx context.Context) ([]string, error)
+	// Gossips reports whether gossip currently lists all servers, so that Walk is not needed. It may be nil.
+	Gossips func() bool
+	Client  func() (*rpc.Client, error) // of the ring; called once it is needed, and with the same answer each time
 	// Lookup finds the owner of an id as the process does for itself.
 	Lookup func(ctx context.Context, id ring.ID) (node.Lookup, error)
 	// Fetch asks a replica what it has.

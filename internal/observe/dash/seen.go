@@ -122,7 +122,7 @@ const maxNodes = 1024
 // forget drops those of whom the own process does not know any more, and nobody else has told lately. The caller holds
 // mu.
 func (c *collector) forget(known []*chordv1.Acquaintance) {
-	if c.o.Walk != nil {
+	if c.walks() {
 		return // nobody is known by gossip
 	}
 	for id, s := range c.seen {
@@ -152,7 +152,7 @@ func (c *collector) take(s *seen, answer *chordv1.ObserveResponse) {
 	s.samples = append(s.samples, answer.GetSamples()...)
 	s.samples = slices.Delete(s.samples, 0, max(0, len(s.samples)-int(samplesFor/samplesEvery)))
 	c.changed(s)
-	if c.o.Walk != nil {
+	if c.walks() {
 		for _, addr := range namedBy(&s.Process) {
 			c.meet(addr)
 		}
@@ -282,7 +282,7 @@ func (c *collector) answered(s *seen, answer *chordv1.ObserveResponse, err error
 		err = errOther
 	}
 	if err != nil {
-		silent(&s.Process, err, there, c.o.Walk == nil)
+		silent(&s.Process, err, there, !c.walks())
 		c.changed(s)
 		return
 	}
@@ -298,7 +298,7 @@ func (c *collector) answered(s *seen, answer *chordv1.ObserveResponse, err error
 		e := eventFromProto(s.ID, m)
 		s.last = m.GetSeq()
 		switch {
-		case e.Kind.Hearsay() && c.o.Walk == nil: // the own process has heard it, too
+		case e.Kind.Hearsay() && !c.walks(): // the own process has heard it, too
 		case first && e.At < c.began.UnixMilli(): // open pages must get later events, such as a new server's join
 			s.past = append(s.past, e)
 		default:

@@ -209,7 +209,7 @@ func fewCopies(x *exam) []Finding {
 
 // more returns the steps that add servers to the ring.
 func (x *exam) more(member *Process, missing int) []Step {
-	start := fmt.Sprintf("start %s with --join %s", count(missing, "more server"), member.Addr)
+	start := fmt.Sprintf("start %s with --join %s", count(missing, "more server"), member.seed())
 	if !x.Encrypted {
 		return []Step{{Text: start}}
 	}

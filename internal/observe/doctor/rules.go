@@ -43,6 +43,12 @@ func ofReplica(aggregate, metric, text string) string {
 func Rules() []Rule {
 	return []Rule{
 		{
+			ID: "no-relay", Severity: Now, find: noRelay,
+			Means:   "A peer accepts no connections, and no other peer relays for it.",
+			Do:      "Start a peer that accepts connections, or repair the network.",
+			Section: natSection,
+		},
+		{
 			ID: "closed", Severity: Now, find: closed,
 			Means:   "Some keys are unavailable because a majority of their replicas is not responding.",
 			Do:      "Run `chord doctor`, because a server that is cut off also reports this while the other servers still serve the keys. Start the missing servers with their data, or repair the network.",
@@ -412,6 +418,18 @@ func Rules() []Rule {
 				Name: "ChordReplayStuck", Expr: "chord_replaying_records > 0", For: "1h",
 				Summary: "{{ $labels.instance }} has not finished giving its records back",
 			}},
+		},
+		{
+			ID: "sole-relay", Severity: Soon, find: soleRelay,
+			Means:   "Some peers accept no connections, and depend on a single relay.",
+			Do:      "Keep the relay running, or make a second peer reachable.",
+			Section: natSection,
+		},
+		{
+			ID: "relayed", Severity: Note, find: relayed,
+			Means:   "Some peers accept no connections, and have several relays.",
+			Do:      "Keep at least one relay of each peer running.",
+			Section: natSection,
 		},
 		{
 			ID: "set-aside", Severity: Note, find: setAside,

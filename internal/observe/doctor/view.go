@@ -102,6 +102,9 @@ type Process struct {
 	Replaying   int64  `json:"replaying,string,omitempty"` // records that a peer has yet to give back
 	ReplayError string `json:"replay_error,omitempty"`
 
+	Relays     []string `json:"relays,omitempty"`      // of a guest
+	RelayError string   `json:"relay_error,omitempty"` // why a guest has no relay
+
 	Group    int       `json:"group"`  // processes known for each of its keys, at least
 	Closed   []Closed  `json:"closed"` // stretches of its nodes' arcs whose keys nobody can serve by quorum
 	Gossip   *Gossip   `json:"gossip"` // nil without

@@ -1,0 +1,94 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/chordkv/chord/node"
+)
+
+const (
+	// surveyFor is how long the result of a survey is reused. A refused guest asks again every second.
+	surveyFor = 5 * time.Second
+	// surveyTimeout leaves time for the response to the guest.
+	surveyTimeout = 8 * time.Second
+	// unknownReleaseFor is how long a silent server of an unknown release keeps guests out, as it delays a new data format.
+	unknownReleaseFor = time.Hour
+	// maxRememberedReleases limits the memory of a server that sees many peers come and go.
+	maxRememberedReleases = 1024
+)
+
+// guestGate admits a ring's first guest only when every member can call guests.
+type guestGate struct {
+	members func(context.Context) ([]string, error) // including the replicas that are down
+	greet   func(context.Context, []string) []node.Greeting
+
+	surveying *semaphore.Weighted // guards the next three fields
+	surveyed  time.Time
+	verdict   error
+	silent    map[string]time.Time // since when each member has failed to respond
+
+	mu       sync.Mutex
+	upgraded map[string]bool // by address, as of the last handshake
+}
+
+// greeted notes a server's release, so that the server does not keep guests out if it is down later.
+func (g *guestGate) greeted(addr string, h *node.Hello) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.upgraded == nil || len(g.upgraded) >= maxRememberedReleases {
+		g.upgraded = map[string]bool{}
+	}
+	g.upgraded[addr] = h.KnowsGuests
+}
+
+func (g *guestGate) isUpgraded(addr string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.upgraded[addr]
+}
+
+// check returns why the ring cannot have guests yet, or nil.
+func (g *guestGate) check(ctx context.Context) error {
+	if err := g.surveying.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer g.surveying.Release(1)
+	if g.verdict != nil && time.Since(g.surveyed) < surveyFor {
+		return g.verdict // an admission is not reused, because an older server may have joined since
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	g.verdict = g.survey(ctx)
+	g.surveyed = time.Now()
+	return g.verdict
+}
+
+func (g *guestGate) survey(ctx context.Context) (verdict error) {
+	members, err := g.members(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot check whether all peers are upgraded: %w", err)
+	}
+	silent := map[string]time.Time{}
+	for _, h := range g.greet(ctx, members) {
+		switch {
+		case h.Err == nil && !h.KnowsGuests:
+			verdict = fmt.Errorf("%s runs an older release; upgrade all peers", h.Asked)
+		case h.Err != nil && !g.isUpgraded(h.Asked):
+			since, known := g.silent[h.Asked]
+			if !known {
+				since = time.Now()
+			}
+			silent[h.Asked] = since
+			if verdict == nil && time.Since(since) < unknownReleaseFor {
+				verdict = fmt.Errorf("%s does not respond, and may run an older release; start that peer, or wait for an hour", h.Asked)
+			}
+		}
+	}
+	g.silent = silent
+	return verdict
+}
