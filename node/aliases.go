@@ -122,6 +122,8 @@ type (
 	Hello = kv.Hello
 	// Greeting is the outcome of a handshake with one address.
 	Greeting = kv.Greeting
+	// PeerSettings holds the settings that a new server adopts from a peer-to-peer ring.
+	PeerSettings = kv.PeerSettings
 	// Candidate is a server that is waiting to bootstrap a ring with other servers.
 	Candidate = kv.Candidate
 	// Config holds the settings of a server.

@@ -21,6 +21,9 @@ type ChosenError struct {
 	Err error
 	// PeerToPeer is true if this server lacks Config.PeerToPeer, but all members that it has reached have it.
 	PeerToPeer bool
+	// PeerSettings holds the settings of the ring if all members that this server has reached have Config.PeerToPeer. It
+	// is nil otherwise, and if all of them run an earlier release.
+	PeerSettings *PeerSettings
 }
 
 func (e *ChosenError) Error() string {
@@ -64,34 +67,23 @@ func (j *Joiner) chooseAsJoiner(ctx context.Context, members []Hello) error {
 	if err == nil {
 		nodes, err = j.awaitTurn(ctx, members, nodes)
 	}
-	peerToPeer := j.findsOnlyPeers(ctx, members, nodes)
+	peers := j.greetPeers(ctx, members, nodes)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	// Nodes at this server's address belong to a server that it replaces.
 	nodes = slices.DeleteFunc(nodes, func(r ring.Ref) bool { return r.Addr == e.Address })
 	replicas := e.Config.Replicas
-	if peerToPeer {
-		replicas = max(replicas, min(members[0].Replicas, e.Config.Successors))
+	if len(peers) > 0 { // the positions must be even for the ring's replica sets, whose size the server is about to adopt
+		replicas = min(peers[0].Replicas, e.Config.Successors+1)
 	}
 	layout := ring.NewLayout(replicas, e.Config.Successors, nodes)
 	self, others := server(e.Identity, e.Address), len(layout.Shares())
 	if e.Identity.Incarnation > 1 { // the data directory may be a copy, and no two servers may have the same Origin
 		binary.BigEndian.PutUint64(self.ID[:], e.Runtime.Uint64())
 	}
-	return &ChosenError{ID: layout.Join(self).ID, Servers: others, Err: err, PeerToPeer: peerToPeer}
-}
-
-// maxAskedSettings is the number of members that findsOnlyPeers asks in addition to the seeds.
-const maxAskedSettings = 32
-
-// findsOnlyPeers computes ChosenError.PeerToPeer. It also asks the servers of the given nodes, so that one misconfigured
-// seed does not spread a setting that can lose writes.
-func (j *Joiner) findsOnlyPeers(ctx context.Context, seeds []Hello, nodes []ring.Ref) bool {
-	if j.Process.env.Config.PeerToPeer || slices.ContainsFunc(seeds, func(h Hello) bool { return !h.PeerToPeer }) {
-		return false
+	return &ChosenError{
+		ID: layout.Join(self).ID, Servers: others, Err: err,
+		PeerToPeer: len(peers) > 0 && !e.Config.PeerToPeer, PeerSettings: safestSettings(peers),
 	}
-	addrs := j.Process.othersIn(nodes)
-	greetings := j.Greet(ctx, addrs[:min(len(addrs), maxAskedSettings)])
-	return !slices.ContainsFunc(greetings, func(g Greeting) bool { return g.Err == nil && g.Member && !g.PeerToPeer })
 }

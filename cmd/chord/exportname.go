@@ -37,7 +37,7 @@ func exportFormatOf(path string) (format.Name, error) {
 	}
 	if compressor != "" {
 		return "", cli.Usagef("export: cannot write %s, because this command does not compress its output", path).
-			WithHint("Use a pipe instead: chord export --format %s | %s > %s", name, compressor, shell.Quote(path))
+			WithHint("Use a pipe instead%s: chord export --format %s | %s > %s", shell.Local().PipeWarning(), name, compressor, shell.Quote(path))
 	}
 	if ext := filepath.Ext(path); slices.Contains([]string{".csv", ".xls", ".xlsx", ".ods"}, strings.ToLower(ext)) {
 		return "", cli.Usagef("export: cannot write %s, because only the json, tsv and rdb formats are supported", path).

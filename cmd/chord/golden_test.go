@@ -218,6 +218,7 @@ var goldenFailures = map[string]error{
 	"timeout":        opError(`get "k"`, false, rpc.NotApplied, 2, testServer, context.DeadlineExceeded),
 	"unknown":        opError(`put "k"`, true, rpc.OutcomeUnknown, 2, testServer, context.DeadlineExceeded),
 	"consistency":    opError(`get "k"`, false, rpc.NotApplied, 1, testServer, fmt.Errorf("1 of 2: %w", node.ErrConsistency)),
+	"scan":           opError("scan", false, rpc.NotApplied, 0, testServer, fmt.Errorf("1 of 2: %w", node.ErrConsistency)),
 	"few-acks":       opError(`put "k"`, true, rpc.OutcomeUnknown, 1, testServer, fmt.Errorf("1 of 2: %w", node.ErrConsistency)),
 	"not-ready":      opError(`get "k"`, false, rpc.NotApplied, 9, testServer, fmt.Errorf("%w; the last attempt failed with: %w", context.DeadlineExceeded, node.ErrNotReady)),
 	"no-route":       opError(`get "k"`, false, rpc.NotApplied, 1, testServer, node.ErrNoRoute),

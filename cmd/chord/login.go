@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
@@ -111,19 +110,9 @@ func (a *app) isPlaintext(ctx context.Context, addr string) bool {
 func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 	var text string
 	if a.stdinTTY {
-		fmt.Fprint(a.Stderr, "Token: ")
-		for rest := true; rest; { // a terminal may have broken the line that was copied
-			line, err := a.readHidden(ctx)
-			fmt.Fprintln(a.Stderr)
-			if err != nil {
-				return nil, err
-			}
-			text += line
-			if _, err = access.ParseToken(text); errors.Is(err, access.ErrShort) && strings.TrimSpace(line) != "" {
-				fmt.Fprint(a.Stderr, "Rest of the token: ")
-			} else {
-				rest = false
-			}
+		var err error
+		if text, err = connect.AskToken(ctx, a.Stderr, a.readHidden); err != nil {
+			return nil, err
 		}
 	} else {
 		raw, err := io.ReadAll(io.LimitReader(a.stdin, maxTokenText))
@@ -152,31 +141,6 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 
 // maxTokenText is more than any token has.
 const maxTokenText = 64 << 10
-
-// readHidden reads a line from a terminal without echo. If ctx ends first, it restores the terminal.
-func readHidden(ctx context.Context, f *os.File) (string, error) {
-	terminal := int(f.Fd())
-	before, err := term.GetState(terminal)
-	if err != nil {
-		return "", err
-	}
-	type read struct {
-		line []byte
-		err  error
-	}
-	done := make(chan read, 1)
-	go func() {
-		line, err := term.ReadPassword(terminal)
-		done <- read{line, err}
-	}()
-	select {
-	case r := <-done:
-		return string(r.line), r.err
-	case <-ctx.Done():
-		_ = term.Restore(terminal, before) // it is about to be somebody else's
-		return "", context.Cause(ctx)
-	}
-}
 
 // underHome shortens a path as a shell does.
 func underHome(path string) string {

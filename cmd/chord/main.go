@@ -37,7 +37,7 @@ func main() {
 func newApp() *app {
 	a := &app{
 		Console: cli.NewConsole(), stdin: os.Stdin, stdinTTY: cli.IsTTY(os.Stdin),
-		readHidden:     func(ctx context.Context) (string, error) { return readHidden(ctx, os.Stdin) },
+		readHidden:     func(ctx context.Context) (string, error) { return connect.ReadHidden(ctx, os.Stdin) },
 		dial:           func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
 		diagnose:       prober{platform.Dial, diagnoseTimeout}.diagnose,
 		refreshTimeout: time.Second,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -95,7 +96,7 @@ type deletedJSON struct {
 
 func (a *app) delPrefix(ctx context.Context, prefix []byte, dryRun bool) error {
 	if len(a.shownKey(prefix)) == 0 {
-		return cli.Usagef("del: the prefix is empty, so it would match every key").WithHint(`To delete all keys, run "chord keys -0 | chord del -0 -".`)
+		return cli.Usagef("del: the prefix is empty, so it would match every key").WithHint(`To delete all keys, run "chord keys -0 | chord del -0 -"%s.`, shell.Local().PipeWarning())
 	}
 	c, _, err := a.openWithLimits(ctx)
 	if err != nil {

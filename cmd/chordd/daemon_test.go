@@ -72,13 +72,20 @@ func startHere(t *testing.T, args ...string) *daemon {
 // startHereIn is startHere with an environment.
 func startHereIn(t *testing.T, environ []string, args ...string) *daemon {
 	t.Helper()
+	return startHereWith(t, environment{args: args, environ: environ})
+}
+
+// startHereWith is startHere with any inputs. It sets the outputs and the signals.
+func startHereWith(t *testing.T, env environment) *daemon {
+	t.Helper()
 	signals := make(chan os.Signal, 2)
 	d := &daemon{log: newLogLines(), stdout: newLogLines(), done: make(chan struct{}), signal: func(s os.Signal) { signals <- s }}
+	env.stdout, env.stderr, env.signals = d.stdout, d.log, func() <-chan os.Signal { return signals }
 	go func() {
 		defer close(d.done)
-		d.code = run(context.Background(), environment{args: args, environ: environ, stdout: d.stdout, stderr: d.log, signals: func() <-chan os.Signal { return signals }})
+		d.code = run(context.Background(), env)
 	}()
-	d.stopAtEnd(t, args)
+	d.stopAtEnd(t, env.args)
 	return d
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
@@ -31,6 +32,9 @@ func launched(args, environ []string) gossip.Launch {
 		return gossip.LaunchedByKubernetes(namespaceIn(string(names)), pod) // Launch.Command refuses what is missing
 	case err != nil || strings.Contains(args[0], "go-build"): // of go run, which removes it
 		return ""
+	}
+	if program, err := os.Executable(); err == nil && shell.Local() == shell.PowerShell {
+		args = append([]string{program}, args[1:]...) // cmd finds a program in the working directory, but PowerShell does not
 	}
 	settings := slices.DeleteFunc(slices.Clone(environ), func(e string) bool {
 		return !strings.HasPrefix(e, envPrefix) || strings.HasPrefix(e, tokenVariable+"=")

@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,10 +29,14 @@ func main() {
 	go hugepages.Maintain()
 	platform.EnableEscapes()
 	stderr := spoolOf(os.Stderr)
-	code := run(context.Background(), environment{
+	env := environment{
 		args: os.Args[1:], environ: os.Environ(), installed: connect.InstalledFile(),
-		stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals,
-	})
+		stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals, killDelay: killDelay(runtime.GOOS),
+	}
+	if cli.IsTTY(os.Stdin) && cli.IsTTY(os.Stderr) {
+		env.readHidden = func(ctx context.Context) (string, error) { return connect.ReadHidden(ctx, os.Stdin) }
+	}
+	code := run(context.Background(), env)
 	stderr.Flush()
 	os.Exit(code)
 }
@@ -50,6 +56,9 @@ type environment struct {
 	stdout, stderr io.Writer
 	columns        int                     // of the terminal that stdout is; 0: it is none
 	signals        func() <-chan os.Signal // asks to stop; the second, to stop now; SIGHUP asks for nothing
+	killDelay      time.Duration           // see killDelay
+
+	readHidden func(context.Context) (string, error) // reads a line without echo; nil unless a user is at a terminal
 }
 
 // page takes text for people.

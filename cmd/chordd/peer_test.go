@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/chordkv/chord/internal/testutil/freeport"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -14,7 +16,13 @@ import (
 // settingsAt returns a running server's --peer-to-peer and --replicas.
 func settingsAt(t *testing.T, d *daemon) string {
 	t.Helper()
-	conn, err := rpc.NewConn(d.ready(t)["advertise"])
+	h := helloAt(t, d.ready(t)["advertise"])
+	return fmt.Sprint(h.GetPeerToPeer(), h.GetReplicas())
+}
+
+func helloAt(t *testing.T, addr string) *chordv1.HelloResponse {
+	t.Helper()
+	conn, err := rpc.NewConn(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +31,7 @@ func settingsAt(t *testing.T, d *daemon) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprint(h.GetPeerToPeer(), h.GetReplicas())
+	return h
 }
 
 func TestJoinerAdoptsPeerToPeer(t *testing.T) {
@@ -60,4 +68,74 @@ func TestJoinerAdoptsPeerToPeer(t *testing.T) {
 			}
 		})
 	}
+}
+
+// peerSettingsAt returns a running server's --replicas and --forget-dead, or "none" if it is not a peer.
+func peerSettingsAt(t *testing.T, addr string) string {
+	t.Helper()
+	s := helloAt(t, addr).GetPeerSettings()
+	if s == nil {
+		return "none"
+	}
+	return fmt.Sprint(s.GetReplicas(), time.Duration(s.GetForgetDeadNs()))
+}
+
+func TestPeerAdoptsSettings(t *testing.T) {
+	const tuned = "--peer-to-peer --replicas 2 --forget-dead 1m"
+	for name, test := range map[string]struct {
+		ring           []string // the flags of each server; the first one is the seed
+		flags, environ string   // of the joiner
+		want           string
+	}{
+		"with the setting":        {[]string{tuned}, "--peer-to-peer", "", "2 1m0s"},
+		"a flag names a default":  {[]string{tuned}, "--replicas 5", "", "5 1m0s"},
+		"a variable names one":    {[]string{tuned}, "", "CHORDD_FORGET_DEAD=0", "2 0s"},
+		"turned off":              {[]string{tuned}, "--peer-to-peer=false", "", "none"},
+		"they conflict":           {[]string{tuned}, "--write-quorum 3", "", "5 10s"},
+		"not from a usual ring":   {[]string{"--replicas 2 --forget-dead 1m"}, "--peer-to-peer", "", "5 10s"},
+		"the safest of the peers": {[]string{tuned, "--replicas 4 --forget-dead 0"}, "", "", "4 0s"},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			var join []string
+			for _, flags := range test.ring {
+				addr := startHere(t, inMemory(slices.Concat(join, strings.Fields(flags))...)...).ready(t)["advertise"]
+				if join == nil {
+					join = []string{"--join", addr}
+				}
+			}
+			d := startHereIn(t, []string{test.environ}, inMemory(slices.Concat(join, strings.Fields(test.flags))...)...)
+			if got := peerSettingsAt(t, d.ready(t)["advertise"]); got != test.want {
+				t.Errorf("got %s, want %s", got, test.want)
+			}
+		})
+	}
+}
+
+// A peer keeps the adopted settings when it restarts with nobody in reach. It takes neither --store nor --sync from a ring.
+func TestAdoptedSettingsLast(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		first := startHere(t, inMemory("--peer-to-peer", "--replicas", "2", "--forget-dead", "0", "--sync", "never")...)
+		addr := freeport.Take(t)
+		args := alone(t, "--join", first.ready(t)["advertise"], "--listen", addr)
+		d := startHere(t, args...)
+		d.ready(t)
+		got := peerSettingsAt(t, addr)
+		d.stop(t)
+		first.stop(t)
+		d = startHere(t, args...)
+		time.Sleep(time.Second) // until it listens
+		if again := peerSettingsAt(t, addr); got != "2 0s" || again != got {
+			t.Errorf("got %s at the first start and %s at the second, want 2 0s", got, again)
+		}
+		d.stop(t)
+
+		_, table, _ := runForTest(t, nil, slices.Concat([]string{"config"}, args, []string{"--forget-dead", "1h"})...)
+		for name, want := range map[string]string{
+			flagReplicas: "2 adopted from the ring", flagForgetDead: "1h0m0s flag --forget-dead", flagStore: "pebble default", "sync": "always default",
+		} {
+			if got := onlyRows(table, []string{name}); got != name+" = "+want+"\n" {
+				t.Errorf("chordd config shows %q, want %q", got, want)
+			}
+		}
+	})
 }

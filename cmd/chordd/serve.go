@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -25,7 +25,7 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 	storeInMemory.Store(s.cfg.Store == host.StoreMemory)
 	boundHeap(s.cfg.Store != host.StoreMemory)
 	log := s.logger(env)
-	stop, now, release := stopContexts(ctx, env.signals(), log)
+	stop, now, lastChance, release := stopContexts(ctx, env.signals(), env.killDelay, log)
 	defer release()
 	if err := reuseVolume(s.cfg.Config, env, log); err != nil {
 		return err
@@ -33,12 +33,13 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 	options := hostOptions(log)
 	options.Launch = launched(s.withData(os.Args), env.environ)
 	options.MayBegin = warnIfNewData(s.cfg.Config, log)
-	if s.origin(flagPeerToPeer) == originDefault {
+	options.LastChance, options.AsksForToken = lastChance, env.readHidden != nil
+	if s.cfg.PeerToPeer || s.origin(flagPeerToPeer) == originDefault {
 		options.AsPeer = s.asPeer
 	}
 	options.Founded = func(secrets []access.Secret, joins access.Token, addr string) {
 		if _, terminal := terminalOf(env.stdout); terminal {
-			showToken(env.stdout, joins, addr)
+			showToken(env.stdout, shell.Local(), joins, addr)
 			return
 		}
 		cfg := s.cfg.Config
@@ -51,14 +52,23 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 			context.AfterFunc(stop, func() { _ = os.RemoveAll(filepath.Dir(file)) }) // what stays is for this user alone
 			cfg.SecretFile = file
 		}
-		log.Info().Msgf("created an encrypted ring; run %q on this machine to get a join token", tokenCommand(cfg))
+		log.Info().Msgf(`created an encrypted ring; run "%s" on this machine to get a join token`, tokenCommand(cfg))
 	}
 	options.Listening = func() {
 		if err := notifySystemd(env.environ); err != nil {
 			log.Error().Err(err).Msg("cannot notify systemd, which will consider the start failed")
 		}
 	}
-	return runInterruptibly(now, func() error { return host.Run(stop, now, s.cfg.Config, options) })
+	serve := func() error { return host.Run(stop, now, s.cfg.Config, options) }
+	err := runInterruptibly(now, serve)
+	// Only the ring can tell that a token is missing, because a ring on this machine may need none.
+	if !options.AsksForToken || !errors.Is(err, host.ErrNoToken) {
+		return err
+	}
+	if err := s.askForToken(stop, env); err != nil {
+		return err
+	}
+	return runInterruptibly(now, serve)
 }
 
 // warnIfNewData returns a hook that logs a warning if the server creates a ring and its data directory did not exist,
@@ -72,15 +82,6 @@ func warnIfNewData(cfg host.Config, log zerolog.Logger) func() error {
 		log.Warn().Msgf("starting a new, empty ring because the data directory %s did not exist", path)
 		return err
 	})
-}
-
-// showToken tells a person at a terminal how other machines join a new encrypted ring. The token must not be in a log.
-func showToken(terminal io.Writer, joins access.Token, addr string) {
-	fmt.Fprintf(terminal, `Created an encrypted ring. To add a server, run the command below on the new machine within an hour. The command contains a join token. Keep the token secret, because anyone who has it can take over the ring.
-
-  %s=%s chordd --join %s
-
-`, tokenVariable, joins.Text(), addr)
 }
 
 // writeTempSecrets writes the secrets of an in-memory ring to a private temporary file, where "chordd token" can read

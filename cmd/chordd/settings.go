@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/internal/input/typed"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -25,6 +26,7 @@ const (
 	originDefault = "default"
 	originDev     = "default of --dev"
 	originPeer    = "default of --peer-to-peer"
+	originRing    = "adopted from the ring"
 )
 
 // settings collects a Config from its sources: a flag beats the environment, which beats the file, which beats the
@@ -202,13 +204,25 @@ func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 	return nil
 }
 
-// adjustForPeerToPeer replaces the defaults that are different for --peer-to-peer.
+// adjustForPeerToPeer applies what the server has adopted from its ring, and the defaults of --peer-to-peer.
 func (s *settings) adjustForPeerToPeer() {
-	if !s.cfg.Dev.on() && s.cfg.Store != host.StoreMemory && host.AdoptedPeerToPeer(s.cfg.Data) {
-		replaceDefault(s, flagPeerToPeer, "adopted from the ring", &s.cfg.PeerToPeer, true)
+	var adopted *node.PeerSettings
+	if !s.cfg.Dev.on() && s.cfg.Store != host.StoreMemory {
+		if host.AdoptedPeerToPeer(s.cfg.Data) {
+			replaceDefault(s, flagPeerToPeer, originRing, &s.cfg.PeerToPeer, true)
+		}
+		adopted, _ = host.AdoptedSettings(s.cfg.Data) // the server refuses to start with a file that it cannot read
 	}
-	if !s.cfg.PeerToPeer {
-		return
+	if s.cfg.PeerToPeer {
+		s.replacePeerDefaults(adopted)
+	}
+}
+
+// replacePeerDefaults replaces the defaults that are different for a peer. The adopted settings may be nil.
+func (s *settings) replacePeerDefaults(adopted *node.PeerSettings) {
+	if adopted != nil {
+		replaceDefault(s, flagReplicas, originRing, &s.cfg.Replicas, adopted.Replicas)
+		replaceDefault(s, flagForgetDead, originRing, &s.cfg.ForgetDead, adopted.ForgetDead)
 	}
 	peer := host.PeerToPeerConfig()
 	replaceDefault(s, flagReplicas, originPeer, &s.cfg.Replicas, peer.Replicas)
@@ -220,10 +234,11 @@ func (s *settings) adjustForPeerToPeer() {
 }
 
 // asPeer implements host.Options.AsPeer.
-func (s *settings) asPeer(cfg host.Config) host.Config {
+func (s *settings) asPeer(cfg host.Config, adopted *node.PeerSettings) host.Config {
 	cfg.PeerToPeer = true
 	peer := settings{cfg: Config{Config: cfg}, origins: maps.Clone(s.origins)}
-	peer.adjustForPeerToPeer()
+	maps.DeleteFunc(peer.origins, func(_, origin string) bool { return origin == originPeer || origin == originRing })
+	peer.replacePeerDefaults(adopted)
 	return peer.cfg.Config
 }
 

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -10,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
@@ -17,7 +20,7 @@ import (
 func TestDuplicateSignalIsIgnored(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		signals := make(chan os.Signal)
-		stop, now, release := stopContexts(t.Context(), signals, zerolog.Nop())
+		stop, now, _, release := stopContexts(t.Context(), signals, 0, zerolog.Nop())
 		defer release()
 		for i, step := range []struct {
 			after     time.Duration
@@ -37,4 +40,45 @@ func TestDuplicateSignalIsIgnored(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Windows kills a peer five seconds after its console has closed. By then, the other peers must know that it has kept its
+// data, however long the handoff would take.
+func TestClosingConsole(t *testing.T) {
+	limit := killDelay("windows")
+	for name, test := range map[string]struct {
+		goos    string
+		signals []os.Signal // a second apart
+		inTime  bool
+	}{
+		"closed":              {"windows", []os.Signal{syscall.SIGTERM}, true},
+		"closed after Ctrl-C": {"windows", []os.Signal{syscall.SIGINT, syscall.SIGTERM}, true},
+		"Ctrl-C has no limit": {"windows", []os.Signal{syscall.SIGINT}, false},
+		"Linux has no limit":  {"linux", []os.Signal{syscall.SIGTERM}, false},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			slow := []string{"--peer-to-peer", "--replicas", "1", "--repair-rate", "10", "--stop-timeout", "7s"}
+			other := startHere(t, inMemory(append(slow, "--log-level", "debug")...)...)
+			seed := other.ready(t)["advertise"]
+			d := startHereWith(t, environment{args: alone(t, append(slow, "--join", seed, "--sync", "never")...), killDelay: killDelay(test.goos)})
+			d.ready(t)
+			time.Sleep(3 * time.Second) // until it owns its key ranges
+			// A key range must need several batches, because the rate limits only the pauses between them.
+			for i := range 30 {
+				put(t, seed, fmt.Sprint(i), strings.Repeat("v", 150<<10))
+			}
+			for _, signal := range test.signals {
+				time.Sleep(time.Second)
+				d.signal(signal)
+			}
+			closed := time.Now()
+			if notice := other.await(t, "gossip: a server is stopping"); notice["left"] != false {
+				t.Errorf("the handoff has finished: %v", notice)
+			}
+			code := d.exit(t)
+			if took := time.Since(closed); code != cli.ExitOK || took < limit != test.inTime {
+				t.Errorf("exit code %d after %v, want 0, and within %v: %v", code, took, limit, test.inTime)
+			}
+		})
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/input/shell"
 	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -26,11 +27,11 @@ const (
 func tokenCommand(cfg host.Config) string {
 	switch {
 	case cfg.SecretFile != "":
-		return "chordd token --secret-file " + cfg.SecretFile
+		return "chordd token --secret-file " + shell.Quote(cfg.SecretFile)
 	case slices.ContainsFunc(usualData, func(dir string) bool { return filepath.Clean(dir) == filepath.Clean(cfg.Data) }):
 		return "chordd token"
 	}
-	return "chordd token --data " + cfg.Data
+	return "chordd token --data " + shell.Quote(cfg.Data)
 }
 
 // newTokenCommand returns "chordd token".
@@ -79,7 +80,7 @@ also pass --ttl, the token needs no login: give it to a program in the CHORD_TOK
 			}
 			switch {
 			case grant.Role == access.Process:
-				fmt.Fprintf(env.stderr, "Set %s to this token on the new machine, and start chordd there with --join set to the address of an existing server. Anyone who has the token can take over the ring.\n", tokenVariable)
+				fmt.Fprintf(env.stderr, "On the new machine, start chordd with --join set to the address of an existing server. Paste this token when it asks, or put the token in %s. Anyone who has the token can take over the ring.\n", tokenVariable)
 			case grant.Login:
 				fmt.Fprintln(env.stderr, `Valid for one hour. Run "chord login" with the address of a server, then paste this token:`)
 			}

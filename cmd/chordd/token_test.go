@@ -127,6 +127,7 @@ func TestTokenCommandOf(t *testing.T) {
 	for want, cfg := range map[string]host.Config{
 		"chordd token":                              {Data: "chord-data"},
 		"chordd token --data /srv/one":              {Data: "/srv/one"},
+		"chordd token --data '/srv/my ring'":        {Data: "/srv/my ring"},
 		"chordd token --secret-file /run/ring/keys": {Data: "/var/lib/chord", SecretFile: "/run/ring/keys"},
 	} {
 		if got := tokenCommand(cfg); got != want {

@@ -27,6 +27,10 @@ func (e *AccessError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *AccessError) Unwrap() error { return e.Err }
 
+// ErrNoToken reports that a new server has no credentials for the encrypted ring that it is to join. The caller can run
+// the server again with Config.Token.
+var ErrNoToken error = &encryptionError{`joining needs a token: run "chordd token" on one of the ring's machines`}
+
 func refused(format string, args ...any) error { return &AccessError{fmt.Errorf(format, args...)} }
 
 // The values of Config.TLS: encrypted where other machines reach the process, or in any case.
@@ -125,7 +129,7 @@ func (c Config) checkSecretSource(known access.File, dir *store.Dir) error {
 	case dir != nil && len(dir.Peers()) > 0:
 		return refused("this server has run before, but its data directory holds no ring secret. If its ring is not encrypted, start it with --insecure. If it was restored from a backup of an encrypted ring, start it with the ring's --secret-file. If its %s was deleted, start it with a join token or a secret file", access.FileName)
 	case len(c.Join) > 0:
-		return refused(`joining needs a token: run "chordd token" on one of the ring's machines`)
+		return &AccessError{ErrNoToken}
 	}
 	return nil
 }
@@ -234,7 +238,7 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	case e.guard == nil && !errors.Is(err, access.ErrLogin):
 		return err
 	case e.guard == nil && !member:
-		return &encryptionError{`joining needs a token: run "chordd token" on one of the ring's machines`}
+		return ErrNoToken
 	case e.guard == nil:
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
 		return &encryptionError{addr + ` has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server

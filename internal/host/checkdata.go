@@ -34,6 +34,9 @@ func (c Config) checkData(dir *store.Dir) error {
 	if err := c.checkSecretSource(known, dir); err != nil {
 		return err
 	}
+	if err := c.checkAdoptedSettings(); err != nil {
+		return err
+	}
 	if err := c.checkLoneStore(dir); err != nil {
 		return err
 	}

@@ -53,14 +53,7 @@ func (w *clockWatch) run(ctx context.Context) {
 	for {
 		answered := w.compare(ctx, w.core.Known())
 		wait, asked := clockInterval, w.asked
-		if err, off := w.Err(), w.Off(); err != nil || off != 0 {
-			w.logThrottle.Do("clock", func() {
-				if err != nil {
-					w.log.Error().Err(err).Msg("rejecting writes because the servers' clocks disagree; synchronize this machine and its peers with NTP")
-				} else {
-					w.log.Error().Stringer("ahead", off.Round(time.Millisecond)).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
-				}
-			})
+		if ok := w.report(answered); !ok {
 			wait = clockSuspicion
 		}
 		if !answered { // however often that is asked for
@@ -73,6 +66,32 @@ func (w *clockWatch) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// report returns true if the server uses the machine's clock, and otherwise logs why not. A sleep stops the monotonic
+// clock, and so looks like a jump of the wall clock. The clock is therefore called wrong only if other servers have
+// answered since its last jump.
+func (w *clockWatch) report(answered bool) (ok bool) {
+	err, off := w.Err(), w.Off().Round(time.Millisecond)
+	if err == nil && off == 0 {
+		return true
+	}
+	_, checked := w.Agreed()
+	switch {
+	case err != nil:
+		w.logThrottle.Do("clock", func() {
+			w.log.Error().Err(err).Msg("rejecting writes because the servers' clocks disagree; synchronize this machine and its peers with NTP")
+		})
+	case answered && checked:
+		w.logThrottle.Do("clock", func() {
+			w.log.Error().Stringer("ahead", off).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
+		})
+	case !checked:
+		w.logThrottle.Do("jump", func() {
+			w.log.Info().Stringer("by", off).Msg("the clock has jumped ahead, as it does after a sleep; writes resume when another server has confirmed the time")
+		})
+	}
+	return false
 }
 
 // compare asks some of the processes at the addresses for their time, and reports whether that was of use.

@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc"
@@ -121,5 +124,36 @@ func testClockOfTheLast(t *testing.T) {
 	clock.compareWith([]node.Greeting{{Err: node.ErrUnreachable}})
 	if err := m.core.Status().ClockError; err != nil {
 		t.Errorf("writes are refused: %v", err)
+	}
+}
+
+// A machine that wakes before its network cannot tell a sleep from a wrong clock, so it blames its clock only after other
+// servers have contradicted it.
+func TestClockErrorNeedsWitnesses(t *testing.T) {
+	for name, test := range map[string]struct {
+		others   []time.Duration // how far their clocks are ahead of the time before the jump
+		answered bool
+		want     string
+	}{
+		"nobody answers":             {nil, false, "as it does after a sleep"},
+		"it sleeps after the answer": {nil, true, "as it does after a sleep"},
+		"the clock was right":        {[]time.Duration{time.Hour, time.Hour}, true, ""},
+		"the clock was set":          {[]time.Duration{0, 0}, true, "this machine's clock is wrong"},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			machine := &sleeper{Live: node.NewLive()}
+			defer machine.Close()
+			var log strings.Builder
+			clock := newClockWatch(&member{env: &env{log: zerolog.New(&log)}}, machine, node.DefaultConfig().MaxClockAhead)
+			machine.slept.Store(int64(time.Hour))
+			if test.others != nil {
+				clock.Compare(test.others)
+			}
+			ok := clock.report(test.answered)
+			lines := strings.Count(log.String(), "\n")
+			if ok != (test.want == "") || ok != (lines == 0) || lines > 1 || !strings.Contains(log.String(), test.want) {
+				t.Errorf("%s: got %v and the log %q, want %q", name, ok, &log, test.want)
+			}
+		})
 	}
 }

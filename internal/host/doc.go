@@ -6,7 +6,7 @@
 //   - access.go: the secrets of an encrypted ring
 //   - source.go, member.go, joinenv.go: resolving --join, and joining the ring
 //   - serverid.go, relay.go: choosing a server ID that keeps the ring even
-//   - peersetting.go: adopting --peer-to-peer from the ring
+//   - peersetting.go: adopting --peer-to-peer and its settings from the ring
 //   - roaming.go, machine.go: following the machine to a new address
 //   - dialable.go: finding out that other servers cannot connect to this one
 //   - leave.go, left.go: leaving the ring, and staying out after a restart

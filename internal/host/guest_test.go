@@ -108,7 +108,7 @@ func (r *resident) launch() *resident {
 	r.mu.Unlock()
 	o := Options{
 		Log: zerolog.New(r.laptop).With().Timestamp().Logger().Level(zerolog.InfoLevel), machine: r.laptop, TuneStore: smallStore,
-		AsPeer: func(c Config) Config {
+		AsPeer: func(c Config, _ *node.PeerSettings) Config {
 			c.PeerToPeer = true
 			return c
 		},

@@ -19,6 +19,21 @@ type machineAddrs interface {
 	first() netip.Addr
 }
 
+// remoteAddrs holds an address of each IP version that normally matches only the default route, because it is reserved for
+// documentation (RFC 5737 and RFC 3849). Nothing is sent to them.
+var remoteAddrs = []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("2001:db8::1")}
+
+// defaultAddress returns the address to advertise if no peer suggests one, or the zero Addr if the machine is offline. It
+// prefers that of the default route, because the first interface is often a bridge for containers or virtual machines.
+func defaultAddress(machine machineAddrs) netip.Addr {
+	for _, to := range remoteAddrs {
+		if from := machine.source(to); from.IsGlobalUnicast() {
+			return from
+		}
+	}
+	return machine.first()
+}
+
 // systemAddrs asks the operating system.
 type systemAddrs struct{}
 

@@ -40,7 +40,7 @@ func (m mirrored) write(d *data, line []byte) error {
 func (m mirrored) read(dir string) (line []byte, agree bool, err error) {
 	path := filepath.Join(dir, m.name)
 	line, marked, err := m.readFile(path)
-	mirror, mirrorErr := readMirror(path + mirrorSuffix)
+	mirror, mirrorErr := readChecksummed(path + mirrorSuffix)
 	switch {
 	case err == nil && (!marked || mirrorErr != nil):
 		return line, false, nil
@@ -66,7 +66,8 @@ func (m mirrored) readFile(path string) (line []byte, marked bool, err error) {
 	return line, bytes.HasSuffix(text, []byte("\n\n")), nil
 }
 
-func readMirror(path string) ([]byte, error) {
+// readChecksummed returns the line of a file that withChecksum has encoded.
+func readChecksummed(path string) ([]byte, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

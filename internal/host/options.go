@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -39,9 +40,16 @@ type Options struct {
 	// for an hour.
 	Founded func(secrets []access.Secret, joins access.Token, addr string)
 
-	// AsPeer turns on PeerToPeer, and changes the defaults that depend on it. A new server applies it if its ring has that
-	// setting. If AsPeer is nil, the server adopts nothing.
-	AsPeer func(Config) Config
+	// AsPeer turns on PeerToPeer, changes the defaults that depend on it, and replaces those with the ring's settings
+	// unless they are nil. A new server applies it if it joins a peer-to-peer ring. If AsPeer is nil, it adopts nothing.
+	AsPeer func(Config, *node.PeerSettings) Config
+
+	// AsksForToken means that the program responds to ErrNoToken by asking the user, so that error is not logged.
+	AsksForToken bool
+
+	// LastChance ends ExitTime before the operating system will kill the program. A stopping peer then abandons its handoff,
+	// and announces its exit. It may be nil.
+	LastChance context.Context
 
 	RenewCertificates time.Duration // interval in an encrypted ring; 0 means daily
 

@@ -17,6 +17,7 @@ import (
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 )
@@ -26,6 +27,8 @@ type laptop struct {
 	t    *testing.T
 	cfg  Config
 	stop func()
+
+	asPeer func(Config, *node.PeerSettings) Config // see Options
 
 	mu    sync.Mutex
 	addrs []string // the first one has the route to all peers
@@ -39,9 +42,17 @@ func (l *laptop) has(ip netip.Addr) bool {
 	return slices.Contains(l.addrs, ip.String())
 }
 
-func (l *laptop) source(netip.Addr) netip.Addr { return l.first() }
-
+// first returns the last address, because the order of interfaces says nothing about routes.
 func (l *laptop) first() netip.Addr {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.addrs) == 0 {
+		return netip.Addr{}
+	}
+	return netip.MustParseAddr(l.addrs[len(l.addrs)-1])
+}
+
+func (l *laptop) source(netip.Addr) netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.addrs) == 0 {
@@ -77,7 +88,7 @@ func newLaptop(t *testing.T, ip string, join ...string) *laptop {
 }
 
 func (l *laptop) start() *laptop {
-	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, TuneStore: smallStore, Ready: func(here *rpc.Here) {
+	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, AsPeer: l.asPeer, TuneStore: smallStore, Ready: func(here *rpc.Here) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.ready = append(l.ready, ipOf(here.Addr).String())
@@ -164,8 +175,10 @@ func TestPeerFollowsItsAddress(t *testing.T) {
 	memnet.Run(t, "listening on all addresses", func(t *testing.T) {
 		l := newLaptop(t, "10.0.0.1")
 		l.cfg.Listen, l.cfg.ChosenListen = ":7400", false
+		l.connect("10.0.0.1", bridgeAddr)
 		l.start().awaitStarts("10.0.0.1")
-		l.connect("10.0.0.44")
+		time.Sleep(2 * addressInterval)
+		l.connect("10.0.0.44", bridgeAddr)
 		l.awaitStarts("10.0.0.1", "10.0.0.44")
 	})
 }

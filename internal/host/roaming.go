@@ -62,7 +62,7 @@ func awaitAddress(ctx context.Context, o Options, last netip.Addr, seeds []strin
 		if last.IsGlobalUnicast() && o.machine.has(last) {
 			return last
 		}
-		if ip := cmp.Or(routedAddress(o.machine, last, seeds), o.machine.first()); ip.IsValid() {
+		if ip := cmp.Or(routedAddress(o.machine, last, seeds), defaultAddress(o.machine)); ip.IsValid() {
 			return ip
 		}
 		if attempt == 0 {
@@ -118,9 +118,9 @@ func (m *member) watchAddress(ctx context.Context, current netip.Addr) {
 		case next == current:
 			continue
 		case !machine.has(current):
-			next = cmp.Or(next, machine.first())
+			next = cmp.Or(next, defaultAddress(machine))
 		case len(m.data.peers())+len(m.cfg.Join) == 0 && m.cfg.Advertise != "" && m.cfg.Advertise != m.cfg.Listen:
-			next = machine.first() // A founder may have moved to a virtual interface while its network was down.
+			next = defaultAddress(machine) // A founder may have moved to a virtual interface while its network was down.
 		case next.IsValid():
 			reached, failure := m.askCallBacks(ctx, m.seeds.candidates(ctx))
 			if reached || failure == nil { // silence says nothing about the address

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract"
@@ -59,9 +60,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 			if p, err = p.adopt(stop, chosen); err != nil {
 				return err
 			}
-			if p.cfg.PeerToPeer && !cfg.PeerToPeer {
-				cfg = o.AsPeer(cfg)
-			}
+			cfg = p.cfg.withAddressesOf(cfg) // a restart keeps what the server has adopted
 			err = live(p)
 		}
 		var moved *movedError
@@ -80,6 +79,12 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 			return err
 		}
 	}
+}
+
+// withAddressesOf undoes Config.at.
+func (c Config) withAddressesOf(given Config) Config {
+	c.Listen, c.Advertise = given.Listen, given.Advertise
+	return c
 }
 
 // withBoundAddresses returns cfg with the addresses that the peers and the hosting program already know.
@@ -198,6 +203,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 			p.log.Warn().Err(broken).Msg("the ring was re-created without this server, so the server is restarting with an empty store")
 			break
 		}
+		if p.options.AsksForToken && errors.Is(broken, ErrNoToken) {
+			break
+		}
 		p.log.Error().Err(broken).Msg("fatal error; stopping")
 		p.gossiper.failure = broken
 	}
@@ -206,6 +214,10 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 
 	return errors.Join(broken, p.stop(now))
 }
+
+// ExitTime is how long a stopping server may still need when it no longer waits: to meet its neighbors, to announce its
+// exit, and to close its store.
+const ExitTime = 2*gossipLeaveTimeout + time.Second
 
 // kill makes run stop the server at once, without notifying anyone.
 func (p *process) kill() { p.killOnce.Do(func() { close(p.killed) }) }
@@ -216,6 +228,9 @@ func (p *process) kill() { p.killOnce.Do(func() { close(p.killed) }) }
 func (p *process) stop(now context.Context) error {
 	ctx, cancel := context.WithTimeout(now, p.cfg.StopTimeout)
 	defer cancel()
+	if p.cfg.PeerToPeer && p.options.LastChance != nil { // the announcement of its exit matters more than the handoff
+		defer context.AfterFunc(p.options.LastChance, cancel)()
+	}
 	defer context.AfterFunc(ctx, p.end)() // ends a leave that an operator has begun, for which the server would wait
 	wasMember := p.core.Ready()
 	receivers := p.member.planHandoff(ctx)

@@ -71,12 +71,9 @@ func (l *Lab) nextID() ring.ServerID {
 // listeners, the store and the secrets, so its ports stay open. Open connections are closed, because a connection of an
 // encrypted ring is bound to the certificate that names the old ID. If adopt fails, it releases everything.
 func (p *process) adopt(ctx context.Context, chosen *node.ChosenError) (*process, error) {
-	cfg := p.cfg
-	if chosen.PeerToPeer { // before the ID is saved, because a server with a final ID adopts nothing
-		var err error
-		if cfg, err = p.adoptPeerToPeer(); err != nil {
-			return nil, errors.Join(err, p.release())
-		}
+	cfg, err := p.adoptSettings(chosen) // before the ID is saved, because a server with a final ID adopts nothing
+	if err != nil {
+		return nil, errors.Join(err, p.release())
 	}
 	if p.data.dir != nil {
 		if err := p.data.dir.SetServerID(chosen.ID); err != nil {

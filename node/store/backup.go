@@ -43,8 +43,8 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if upTo := d.Clock(); err == nil && !upTo.IsZero() {
 		err = replaceFile(filepath.Join(to, clockName), encodeClock(upTo))
 	}
-	if _, missing := os.Stat(filepath.Join(d.path, dataformat.AdoptedFile)); err == nil && missing == nil {
-		err = replaceFile(filepath.Join(to, dataformat.AdoptedFile), nil)
+	if err == nil {
+		err = copyAdopted(d.path, to)
 	}
 	if err == nil {
 		err = writeFileList(to)
@@ -136,6 +136,21 @@ func sameFileSystem(a, b string) error {
 	}
 	if one != other {
 		return fmt.Errorf("%s is not on the same file system as %s", b, a)
+	}
+	return nil
+}
+
+// copyAdopted copies the settings that the server has adopted from its ring. A file that cannot be read is left out,
+// because flags can replace it, and it must not prevent a backup of the records.
+func copyAdopted(from, to string) error {
+	for _, name := range []string{dataformat.AdoptedFile, dataformat.PeerSettingsFile} {
+		content, err := os.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			continue
+		}
+		if err := replaceFile(filepath.Join(to, name), content); err != nil {
+			return err
+		}
 	}
 	return nil
 }

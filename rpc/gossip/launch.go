@@ -1,8 +1,9 @@
 package gossip
 
 import (
-	"path/filepath"
+	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -48,11 +49,16 @@ var (
 	nameOfUnit    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9:_.@-]*\.service$`) // poweroff.target is a unit, too
 	nameInCluster = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
 	nameOfSetting = regexp.MustCompile(`^CHORDD_[A-Z_]+=`)
+
+	// Paths on Windows. A network path is refused, because its sender could put any program there.
+	onDrive        = regexp.MustCompile(`^[A-Za-z]:\\`)
+	windowsProgram = regexp.MustCompile(`^([A-Za-z]:\\)?([^\\/:*?\[\]]+\\)*chordd(\.exe)?$`)
 )
 
 // Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. If the server was
 // started directly, rather than by systemd or Kubernetes, the second result is its process ID. That process must exit
-// before the command is run. In all other cases, the second result is 0.
+// before the command is run. In all other cases, the second result is 0. For a server on Windows, the command is for
+// PowerShell.
 func (l Launch) Command() (command string, pid int) {
 	parts := strings.Split(string(l), betweenParts)
 	if !utf8.ValidString(string(l)) || strings.ContainsFunc(strings.Join(parts, ""), func(r rune) bool { return !unicode.IsPrint(r) }) {
@@ -65,29 +71,29 @@ func (l Launch) Command() (command string, pid int) {
 		return "kubectl --namespace " + parts[1] + " delete pod " + parts[2], 0 // another takes its place, with its data
 	case len(parts) > 3 && parts[0] == byHand:
 		pid, err := strconv.Atoi(parts[1])
-		if words := shellWords(parts[3:]); err == nil && pid > 1 && words != "" {
-			return "cd " + shell.Quote(parts[2]) + " && " + words, pid
+		if command := startCommand(parts[2], parts[3:]); err == nil && pid > 1 && command != "" {
+			return command, pid
 		}
 	}
 	return "", 0
 }
 
-// shellWords returns a command line that begins with settings; empty if it is for anything but chordd.
-func shellWords(parts []string) string {
-	words, named := make([]string, len(parts)), false
-	for i, part := range parts {
-		name, value, _ := strings.Cut(part, "=")
-		switch {
-		case !named && nameOfSetting.MatchString(part):
-			words[i] = name + "=" + shell.Quote(value)
-			continue
-		case !named && (filepath.Base(part) != program || strings.Contains(part, "=")): // A=/chordd would set A, and run what follows
-			return ""
-		}
-		named, words[i] = true, shell.Quote(part)
-	}
-	if !named {
+// startCommand returns the command for a server that was started in dir. parts holds its settings and then its command
+// line. The result is empty if that would start anything but chordd.
+func startCommand(dir string, parts []string) string {
+	first := slices.IndexFunc(parts, func(part string) bool { return !nameOfSetting.MatchString(part) })
+	if first < 0 {
 		return ""
 	}
-	return strings.Join(words, " ")
+	settings, args := parts[:first], parts[first:]
+	if onDrive.MatchString(dir) { // the shell is that of the server's machine, which may differ from this one
+		if !windowsProgram.MatchString(args[0]) {
+			return ""
+		}
+		return shell.PowerShell.Start(dir, settings, args)
+	}
+	if !path.IsAbs(dir) || path.Base(args[0]) != program || strings.Contains(args[0], "=") { // A=/chordd would set A, and run what follows
+		return ""
+	}
+	return shell.POSIX.Start(dir, settings, args)
 }

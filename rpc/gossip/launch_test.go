@@ -26,6 +26,14 @@ func TestLaunch(t *testing.T) {
 		{LaunchedByHand(1, "/", nil, []string{"chordd"}), "", 0},
 		{LaunchedByHand(77, "/\nreboot", nil, []string{"chordd"}), "", 0},
 		{LaunchedByHand(77, "/", nil, []string{"chordd", "\u202e"}), "", 0},
+		{
+			LaunchedByHand(77, `C:\Users\Ann O'Neil`, []string{"CHORDD_ZONE=a"}, []string{`C:\Program Files\chordd.exe`, "--join", "10.0.0.1:7400,10.0.0.2:7400"}),
+			`Set-Location -LiteralPath 'C:\Users\Ann O''Neil' -ErrorAction Stop; $env:CHORDD_ZONE = 'a'; & "C:\Program Files\chordd.exe" --join "10.0.0.1:7400,10.0.0.2:7400"`, 77,
+		},
+		{LaunchedByHand(77, `C:\`, nil, []string{`.\chordd`}), `Set-Location -LiteralPath 'C:\' -ErrorAction Stop; & .\chordd`, 77},
+		{LaunchedByHand(77, `C:\`, nil, []string{"cmd.exe", "/c", "chordd"}), "", 0},
+		{LaunchedByHand(77, `C:\`, nil, []string{`\\host\share\chordd.exe`}), "", 0},
+		{LaunchedByHand(77, `\\host\share`, nil, []string{"./chordd"}), "", 0},
 		{"hand\x00x\x00/\x00chordd", "", 0},
 		{"other\x00chordd", "", 0},
 	} {

@@ -1,2 +1,2 @@
-// Package shell quotes arguments in commands that users will paste into a shell. The arguments may be untrusted.
+// Package shell writes commands that users will paste into a shell. Their arguments may be untrusted.
 package shell

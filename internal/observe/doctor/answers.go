@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-
-	"github.com/chordkv/chord/internal/input/shell"
 )
 
 // did describes a wrong response, by the consistency rule that it broke.
@@ -56,7 +54,7 @@ func (x *exam) blame(last caught, answers int) Finding {
 		f.Do = []Step{last.by.readLog(reportBug)}
 	} else {
 		f.Why = fmt.Sprintf("the key's history is saved in %s on %s", last.File, last.by.Addr)
-		move := "mv " + shell.Quote(last.File) + " ."
+		move := "mv " + last.by.shell().Quote(last.File) + " ."
 		f.Do = []Step{{
 			On: last.by.machine(), Command: last.by.byHand(move, "sudo "+move),
 			Text: "move the file to clear this finding, and attach it to a bug report; to view the history, run chordsim replay on the file",

@@ -21,6 +21,9 @@ func (p *Process) machine() string {
 	return host
 }
 
+// shell returns the syntax of commands for the server's machine.
+func (p *Process) shell() shell.Shell { return shell.Of(p.Run.Command) }
+
 // restart returns the step that brings back an unresponsive server, which the text calls name. Unless the server
 // announced its shutdown, it may still be running behind a network partition.
 func (p *Process) restart(name string) Step {
@@ -31,7 +34,7 @@ func (p *Process) restart(name string) Step {
 	switch {
 	case p.Hangs && p.Run.PID > 0 && p.Run.Command != "": // it still holds its port, so its PID has not been reused
 		s.Text = "kill and restart " + name
-		s.Command = fmt.Sprintf("kill -9 %d; sleep 1; %s", p.Run.PID, p.Run.Command)
+		s.Command = p.shell().Kill(p.Run.PID) + "; " + p.Run.Command
 	case p.Hangs:
 		s.Text = "restart " + name
 	case p.failed():
@@ -83,9 +86,9 @@ func forEach(text, command string, at []*Process) Step {
 	}
 	addrs := make([]string, len(at))
 	for i, p := range at {
-		addrs[i] = shell.Quote(p.Addr)
+		addrs[i] = p.Addr
 	}
-	return Step{Text: text, Command: fmt.Sprintf("for p in %s; do chord %s --server \"$p\"; done", strings.Join(addrs, " "), command)}
+	return Step{Text: text, Command: shell.Local().ForEach("chord "+command+" --server", addrs)}
 }
 
 // dataOf finds the working directory and the data directory in a server's restart command. Shell words may be quoted.
@@ -102,4 +105,18 @@ func (p *Process) dataFlag() string {
 		return " --data " + m[2]
 	}
 	return " --data " + m[1] + "/" + m[2]
+}
+
+// powerShellStart finds the same in a command for PowerShell: everything up to the program, and the flag --data. It
+// matches whole words, so that no result ends inside quotes.
+var powerShellStart = regexp.MustCompile(strings.ReplaceAll(
+	`^((?:WORD )*?& WORD)(?:(?: WORD)*?( --data WORD| --data=[^\s'"]+| "--data=[^"]*"| (?:'--data=[^']*')(?:'[^']*')*))?`,
+	"WORD", `(?:'[^']*'|"[^"]*"|[^\s'"])+`))
+
+// tokenCommand returns the command that prints a join token on the server's machine.
+func (p *Process) tokenCommand() string {
+	if m := powerShellStart.FindStringSubmatch(p.Run.Command); m != nil && p.shell() == shell.PowerShell {
+		return m[1] + " token" + m[2]
+	}
+	return "sudo chordd token" + p.dataFlag()
 }

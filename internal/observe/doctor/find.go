@@ -214,7 +214,7 @@ func (x *exam) more(member *Process, missing int) []Step {
 		return []Step{{Text: start}}
 	}
 	return []Step{
-		{On: member.machine(), Text: "create a join token, because the ring is encrypted", Command: "sudo chordd token" + member.dataFlag()},
+		{On: member.machine(), Text: "create a join token, because the ring is encrypted", Command: member.tokenCommand()},
 		{Text: start + " and the token in CHORDD_TOKEN"},
 	}
 }

@@ -263,12 +263,13 @@ type HelloResponse struct {
 	FormatStep    uint64 `protobuf:"varint,33,opt,name=format_step,json=formatStep,proto3" json:"format_step,omitempty"`          // how far the ring has come in switching its data format; it only grows
 	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a switch back: the server stores no more records of the newer format
 	// From a member to a server that has yet to choose its ID: the addresses of the joining servers that came before it.
-	EarlierJoiners []string  `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
-	MemoryLimit    int64     `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // of the in-memory store of a server with --evict; otherwise 0, as from older versions
-	PeerToPeer     bool      `protobuf:"varint,55,opt,name=peer_to_peer,json=peerToPeer,proto3" json:"peer_to_peer,omitempty"`  // the server's --peer-to-peer setting; false from older versions
-	CallBack       *CallBack `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`           // only if the request has asked for it; unset from older versions
-	Deltas         bool      `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                              // the server knows Record.delta_version
-	KnowsGuests    bool      `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"` // the server can call guests; see RelayService
+	EarlierJoiners []string      `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
+	MemoryLimit    int64         `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`   // of the in-memory store of a server with --evict; otherwise 0, as from older versions
+	PeerToPeer     bool          `protobuf:"varint,55,opt,name=peer_to_peer,json=peerToPeer,proto3" json:"peer_to_peer,omitempty"`    // the server's --peer-to-peer setting; false from older versions
+	CallBack       *CallBack     `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`             // only if the request has asked for it; unset from older versions
+	Deltas         bool          `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                                // the server knows Record.delta_version
+	PeerSettings   *PeerSettings `protobuf:"bytes,58,opt,name=peer_settings,json=peerSettings,proto3" json:"peer_settings,omitempty"` // only with peer_to_peer; unset from older versions
+	KnowsGuests    bool          `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"`   // the server can call guests; see RelayService
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -562,11 +563,71 @@ func (x *HelloResponse) GetDeltas() bool {
 	return false
 }
 
+func (x *HelloResponse) GetPeerSettings() *PeerSettings {
+	if x != nil {
+		return x.PeerSettings
+	}
+	return nil
+}
+
 func (x *HelloResponse) GetKnowsGuests() bool {
 	if x != nil {
 		return x.KnowsGuests
 	}
 	return false
+}
+
+// PeerSettings holds the settings that a new server adopts from a peer-to-peer ring.
+type PeerSettings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replicas      uint32                 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	ForgetDeadNs  int64                  `protobuf:"varint,2,opt,name=forget_dead_ns,json=forgetDeadNs,proto3" json:"forget_dead_ns,omitempty"` // 0 if the server never gives up on failed replicas
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerSettings) Reset() {
+	*x = PeerSettings{}
+	mi := &file_chord_v1_ring_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerSettings) ProtoMessage() {}
+
+func (x *PeerSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_ring_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerSettings.ProtoReflect.Descriptor instead.
+func (*PeerSettings) Descriptor() ([]byte, []int) {
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PeerSettings) GetReplicas() uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *PeerSettings) GetForgetDeadNs() int64 {
+	if x != nil {
+		return x.ForgetDeadNs
+	}
+	return 0
 }
 
 // CallBack is the outcome of an attempt to connect to the advertised address of a calling server.
@@ -580,7 +641,7 @@ type CallBack struct {
 
 func (x *CallBack) Reset() {
 	*x = CallBack{}
-	mi := &file_chord_v1_ring_proto_msgTypes[3]
+	mi := &file_chord_v1_ring_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +653,7 @@ func (x *CallBack) String() string {
 func (*CallBack) ProtoMessage() {}
 
 func (x *CallBack) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[3]
+	mi := &file_chord_v1_ring_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +666,7 @@ func (x *CallBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallBack.ProtoReflect.Descriptor instead.
 func (*CallBack) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CallBack) GetError() string {
@@ -632,7 +693,7 @@ type NeighborsRequest struct {
 
 func (x *NeighborsRequest) Reset() {
 	*x = NeighborsRequest{}
-	mi := &file_chord_v1_ring_proto_msgTypes[4]
+	mi := &file_chord_v1_ring_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +705,7 @@ func (x *NeighborsRequest) String() string {
 func (*NeighborsRequest) ProtoMessage() {}
 
 func (x *NeighborsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[4]
+	mi := &file_chord_v1_ring_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +718,7 @@ func (x *NeighborsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeighborsRequest.ProtoReflect.Descriptor instead.
 func (*NeighborsRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NeighborsRequest) GetNode() []byte {
@@ -688,7 +749,7 @@ type NeighborsResponse struct {
 
 func (x *NeighborsResponse) Reset() {
 	*x = NeighborsResponse{}
-	mi := &file_chord_v1_ring_proto_msgTypes[5]
+	mi := &file_chord_v1_ring_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +761,7 @@ func (x *NeighborsResponse) String() string {
 func (*NeighborsResponse) ProtoMessage() {}
 
 func (x *NeighborsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[5]
+	mi := &file_chord_v1_ring_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +774,7 @@ func (x *NeighborsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeighborsResponse.ProtoReflect.Descriptor instead.
 func (*NeighborsResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NeighborsResponse) GetHash() uint64 {
@@ -771,7 +832,7 @@ type NotifyRequest struct {
 
 func (x *NotifyRequest) Reset() {
 	*x = NotifyRequest{}
-	mi := &file_chord_v1_ring_proto_msgTypes[6]
+	mi := &file_chord_v1_ring_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +844,7 @@ func (x *NotifyRequest) String() string {
 func (*NotifyRequest) ProtoMessage() {}
 
 func (x *NotifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[6]
+	mi := &file_chord_v1_ring_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +857,7 @@ func (x *NotifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRequest.ProtoReflect.Descriptor instead.
 func (*NotifyRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NotifyRequest) GetNode() []byte {
@@ -828,7 +889,7 @@ type NotifyResponse struct {
 
 func (x *NotifyResponse) Reset() {
 	*x = NotifyResponse{}
-	mi := &file_chord_v1_ring_proto_msgTypes[7]
+	mi := &file_chord_v1_ring_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +901,7 @@ func (x *NotifyResponse) String() string {
 func (*NotifyResponse) ProtoMessage() {}
 
 func (x *NotifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[7]
+	mi := &file_chord_v1_ring_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +914,7 @@ func (x *NotifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyResponse.ProtoReflect.Descriptor instead.
 func (*NotifyResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{8}
 }
 
 type RouteRequest struct {
@@ -868,7 +929,7 @@ type RouteRequest struct {
 
 func (x *RouteRequest) Reset() {
 	*x = RouteRequest{}
-	mi := &file_chord_v1_ring_proto_msgTypes[8]
+	mi := &file_chord_v1_ring_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +941,7 @@ func (x *RouteRequest) String() string {
 func (*RouteRequest) ProtoMessage() {}
 
 func (x *RouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[8]
+	mi := &file_chord_v1_ring_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +954,7 @@ func (x *RouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRequest.ProtoReflect.Descriptor instead.
 func (*RouteRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RouteRequest) GetNode() []byte {
@@ -938,7 +999,7 @@ type RouteResponse struct {
 
 func (x *RouteResponse) Reset() {
 	*x = RouteResponse{}
-	mi := &file_chord_v1_ring_proto_msgTypes[9]
+	mi := &file_chord_v1_ring_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1011,7 @@ func (x *RouteResponse) String() string {
 func (*RouteResponse) ProtoMessage() {}
 
 func (x *RouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[9]
+	mi := &file_chord_v1_ring_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1024,7 @@ func (x *RouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteResponse.ProtoReflect.Descriptor instead.
 func (*RouteResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RouteResponse) GetCovered() bool {
@@ -1008,7 +1069,7 @@ type PassedHop struct {
 
 func (x *PassedHop) Reset() {
 	*x = PassedHop{}
-	mi := &file_chord_v1_ring_proto_msgTypes[10]
+	mi := &file_chord_v1_ring_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1081,7 @@ func (x *PassedHop) String() string {
 func (*PassedHop) ProtoMessage() {}
 
 func (x *PassedHop) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[10]
+	mi := &file_chord_v1_ring_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1094,7 @@ func (x *PassedHop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassedHop.ProtoReflect.Descriptor instead.
 func (*PassedHop) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PassedHop) GetNode() *Ref {
@@ -1085,7 +1146,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_chord_v1_ring_proto_msgTypes[11]
+	mi := &file_chord_v1_ring_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1158,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[11]
+	mi := &file_chord_v1_ring_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1171,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ForwardRequest) GetNode() []byte {
@@ -1163,7 +1224,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_chord_v1_ring_proto_msgTypes[12]
+	mi := &file_chord_v1_ring_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1236,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[12]
+	mi := &file_chord_v1_ring_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1249,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{13}
 }
 
 type ArrivedRequest struct {
@@ -1204,7 +1265,7 @@ type ArrivedRequest struct {
 
 func (x *ArrivedRequest) Reset() {
 	*x = ArrivedRequest{}
-	mi := &file_chord_v1_ring_proto_msgTypes[13]
+	mi := &file_chord_v1_ring_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1277,7 @@ func (x *ArrivedRequest) String() string {
 func (*ArrivedRequest) ProtoMessage() {}
 
 func (x *ArrivedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[13]
+	mi := &file_chord_v1_ring_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1290,7 @@ func (x *ArrivedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArrivedRequest.ProtoReflect.Descriptor instead.
 func (*ArrivedRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ArrivedRequest) GetNumber() uint64 {
@@ -1275,7 +1336,7 @@ type ArrivedResponse struct {
 
 func (x *ArrivedResponse) Reset() {
 	*x = ArrivedResponse{}
-	mi := &file_chord_v1_ring_proto_msgTypes[14]
+	mi := &file_chord_v1_ring_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1348,7 @@ func (x *ArrivedResponse) String() string {
 func (*ArrivedResponse) ProtoMessage() {}
 
 func (x *ArrivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_ring_proto_msgTypes[14]
+	mi := &file_chord_v1_ring_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1361,7 @@ func (x *ArrivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArrivedResponse.ProtoReflect.Descriptor instead.
 func (*ArrivedResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_ring_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_ring_proto_rawDescGZIP(), []int{15}
 }
 
 var File_chord_v1_ring_proto protoreflect.FileDescriptor
@@ -1325,7 +1386,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
 	"\x06wanted\x18\b \x03(\tR\x06wanted\x12\x1b\n" +
-	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xcf\t\n" +
+	"\tcall_back\x18\t \x01(\bR\bcallBack\"\x8c\n" +
+	"\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1371,8 +1433,12 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\fpeer_to_peer\x187 \x01(\bR\n" +
 	"peerToPeer\x12/\n" +
 	"\tcall_back\x188 \x01(\v2\x12.chord.v1.CallBackR\bcallBack\x12\x16\n" +
-	"\x06deltas\x189 \x01(\bR\x06deltas\x12!\n" +
-	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"8\n" +
+	"\x06deltas\x189 \x01(\bR\x06deltas\x12;\n" +
+	"\rpeer_settings\x18: \x01(\v2\x16.chord.v1.PeerSettingsR\fpeerSettings\x12!\n" +
+	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"P\n" +
+	"\fPeerSettings\x12\x1a\n" +
+	"\breplicas\x18\x01 \x01(\rR\breplicas\x12$\n" +
+	"\x0eforget_dead_ns\x18\x02 \x01(\x03R\fforgetDeadNs\"8\n" +
 	"\bCallBack\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\"<\n" +
@@ -1448,61 +1514,63 @@ func file_chord_v1_ring_proto_rawDescGZIP() []byte {
 	return file_chord_v1_ring_proto_rawDescData
 }
 
-var file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_chord_v1_ring_proto_goTypes = []any{
 	(*Process)(nil),           // 0: chord.v1.Process
 	(*HelloRequest)(nil),      // 1: chord.v1.HelloRequest
 	(*HelloResponse)(nil),     // 2: chord.v1.HelloResponse
-	(*CallBack)(nil),          // 3: chord.v1.CallBack
-	(*NeighborsRequest)(nil),  // 4: chord.v1.NeighborsRequest
-	(*NeighborsResponse)(nil), // 5: chord.v1.NeighborsResponse
-	(*NotifyRequest)(nil),     // 6: chord.v1.NotifyRequest
-	(*NotifyResponse)(nil),    // 7: chord.v1.NotifyResponse
-	(*RouteRequest)(nil),      // 8: chord.v1.RouteRequest
-	(*RouteResponse)(nil),     // 9: chord.v1.RouteResponse
-	(*PassedHop)(nil),         // 10: chord.v1.PassedHop
-	(*ForwardRequest)(nil),    // 11: chord.v1.ForwardRequest
-	(*ForwardResponse)(nil),   // 12: chord.v1.ForwardResponse
-	(*ArrivedRequest)(nil),    // 13: chord.v1.ArrivedRequest
-	(*ArrivedResponse)(nil),   // 14: chord.v1.ArrivedResponse
-	(*Ref)(nil),               // 15: chord.v1.Ref
-	(Via)(0),                  // 16: chord.v1.Via
+	(*PeerSettings)(nil),      // 3: chord.v1.PeerSettings
+	(*CallBack)(nil),          // 4: chord.v1.CallBack
+	(*NeighborsRequest)(nil),  // 5: chord.v1.NeighborsRequest
+	(*NeighborsResponse)(nil), // 6: chord.v1.NeighborsResponse
+	(*NotifyRequest)(nil),     // 7: chord.v1.NotifyRequest
+	(*NotifyResponse)(nil),    // 8: chord.v1.NotifyResponse
+	(*RouteRequest)(nil),      // 9: chord.v1.RouteRequest
+	(*RouteResponse)(nil),     // 10: chord.v1.RouteResponse
+	(*PassedHop)(nil),         // 11: chord.v1.PassedHop
+	(*ForwardRequest)(nil),    // 12: chord.v1.ForwardRequest
+	(*ForwardResponse)(nil),   // 13: chord.v1.ForwardResponse
+	(*ArrivedRequest)(nil),    // 14: chord.v1.ArrivedRequest
+	(*ArrivedResponse)(nil),   // 15: chord.v1.ArrivedResponse
+	(*Ref)(nil),               // 16: chord.v1.Ref
+	(Via)(0),                  // 17: chord.v1.Via
 }
 var file_chord_v1_ring_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.HelloRequest.self:type_name -> chord.v1.Process
 	0,  // 1: chord.v1.HelloRequest.gathered:type_name -> chord.v1.Process
 	0,  // 2: chord.v1.HelloResponse.self:type_name -> chord.v1.Process
 	0,  // 3: chord.v1.HelloResponse.gathered:type_name -> chord.v1.Process
-	15, // 4: chord.v1.HelloResponse.nodes:type_name -> chord.v1.Ref
-	3,  // 5: chord.v1.HelloResponse.call_back:type_name -> chord.v1.CallBack
-	15, // 6: chord.v1.NeighborsResponse.predecessor:type_name -> chord.v1.Ref
-	15, // 7: chord.v1.NeighborsResponse.successors:type_name -> chord.v1.Ref
-	15, // 8: chord.v1.NotifyRequest.from:type_name -> chord.v1.Ref
-	15, // 9: chord.v1.RouteResponse.nodes:type_name -> chord.v1.Ref
-	15, // 10: chord.v1.PassedHop.node:type_name -> chord.v1.Ref
-	16, // 11: chord.v1.PassedHop.via:type_name -> chord.v1.Via
-	10, // 12: chord.v1.ForwardRequest.hops:type_name -> chord.v1.PassedHop
-	10, // 13: chord.v1.ArrivedRequest.hops:type_name -> chord.v1.PassedHop
-	15, // 14: chord.v1.ArrivedRequest.owner:type_name -> chord.v1.Ref
-	15, // 15: chord.v1.ArrivedRequest.predecessor:type_name -> chord.v1.Ref
-	15, // 16: chord.v1.ArrivedRequest.successors:type_name -> chord.v1.Ref
-	1,  // 17: chord.v1.RingService.Hello:input_type -> chord.v1.HelloRequest
-	4,  // 18: chord.v1.RingService.Neighbors:input_type -> chord.v1.NeighborsRequest
-	6,  // 19: chord.v1.RingService.Notify:input_type -> chord.v1.NotifyRequest
-	8,  // 20: chord.v1.RingService.Route:input_type -> chord.v1.RouteRequest
-	11, // 21: chord.v1.RingService.Forward:input_type -> chord.v1.ForwardRequest
-	13, // 22: chord.v1.RingService.Arrived:input_type -> chord.v1.ArrivedRequest
-	2,  // 23: chord.v1.RingService.Hello:output_type -> chord.v1.HelloResponse
-	5,  // 24: chord.v1.RingService.Neighbors:output_type -> chord.v1.NeighborsResponse
-	7,  // 25: chord.v1.RingService.Notify:output_type -> chord.v1.NotifyResponse
-	9,  // 26: chord.v1.RingService.Route:output_type -> chord.v1.RouteResponse
-	12, // 27: chord.v1.RingService.Forward:output_type -> chord.v1.ForwardResponse
-	14, // 28: chord.v1.RingService.Arrived:output_type -> chord.v1.ArrivedResponse
-	23, // [23:29] is the sub-list for method output_type
-	17, // [17:23] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	16, // 4: chord.v1.HelloResponse.nodes:type_name -> chord.v1.Ref
+	4,  // 5: chord.v1.HelloResponse.call_back:type_name -> chord.v1.CallBack
+	3,  // 6: chord.v1.HelloResponse.peer_settings:type_name -> chord.v1.PeerSettings
+	16, // 7: chord.v1.NeighborsResponse.predecessor:type_name -> chord.v1.Ref
+	16, // 8: chord.v1.NeighborsResponse.successors:type_name -> chord.v1.Ref
+	16, // 9: chord.v1.NotifyRequest.from:type_name -> chord.v1.Ref
+	16, // 10: chord.v1.RouteResponse.nodes:type_name -> chord.v1.Ref
+	16, // 11: chord.v1.PassedHop.node:type_name -> chord.v1.Ref
+	17, // 12: chord.v1.PassedHop.via:type_name -> chord.v1.Via
+	11, // 13: chord.v1.ForwardRequest.hops:type_name -> chord.v1.PassedHop
+	11, // 14: chord.v1.ArrivedRequest.hops:type_name -> chord.v1.PassedHop
+	16, // 15: chord.v1.ArrivedRequest.owner:type_name -> chord.v1.Ref
+	16, // 16: chord.v1.ArrivedRequest.predecessor:type_name -> chord.v1.Ref
+	16, // 17: chord.v1.ArrivedRequest.successors:type_name -> chord.v1.Ref
+	1,  // 18: chord.v1.RingService.Hello:input_type -> chord.v1.HelloRequest
+	5,  // 19: chord.v1.RingService.Neighbors:input_type -> chord.v1.NeighborsRequest
+	7,  // 20: chord.v1.RingService.Notify:input_type -> chord.v1.NotifyRequest
+	9,  // 21: chord.v1.RingService.Route:input_type -> chord.v1.RouteRequest
+	12, // 22: chord.v1.RingService.Forward:input_type -> chord.v1.ForwardRequest
+	14, // 23: chord.v1.RingService.Arrived:input_type -> chord.v1.ArrivedRequest
+	2,  // 24: chord.v1.RingService.Hello:output_type -> chord.v1.HelloResponse
+	6,  // 25: chord.v1.RingService.Neighbors:output_type -> chord.v1.NeighborsResponse
+	8,  // 26: chord.v1.RingService.Notify:output_type -> chord.v1.NotifyResponse
+	10, // 27: chord.v1.RingService.Route:output_type -> chord.v1.RouteResponse
+	13, // 28: chord.v1.RingService.Forward:output_type -> chord.v1.ForwardResponse
+	15, // 29: chord.v1.RingService.Arrived:output_type -> chord.v1.ArrivedResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_ring_proto_init() }
@@ -1517,7 +1585,7 @@ func file_chord_v1_ring_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_ring_proto_rawDesc), len(file_chord_v1_ring_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
