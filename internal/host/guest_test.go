@@ -89,6 +89,8 @@ type resident struct {
 	here *rpc.Here // of the latest start that has joined the ring; guarded by mu
 	kill func()    // likewise guarded
 	done chan error
+
+	lastChance context.Context // see Options
 }
 
 // add prepares a peer. An empty home makes it reachable.
@@ -108,6 +110,7 @@ func (r *resident) launch() *resident {
 	r.mu.Unlock()
 	o := Options{
 		Log: zerolog.New(r.laptop).With().Timestamp().Logger().Level(zerolog.InfoLevel), machine: r.laptop, TuneStore: smallStore,
+		LastChance: r.lastChance,
 		AsPeer: func(c Config, _ *node.PeerSettings) Config {
 			c.PeerToPeer = true
 			return c

@@ -15,20 +15,27 @@ import (
 // therefore travel by RPC.
 
 const (
-	// exitNoticeTimeout limits how long a stop waits for peers that do not respond.
-	exitNoticeTimeout = 2 * time.Second
+	// exitNoticeTimeout limits how long a stop waits for guests that do not respond. It is part of ExitTime.
+	exitNoticeTimeout = time.Second
+	// guestExitNoticeTimeout replaces it on a guest, which needs no time for gossip.
+	guestExitNoticeTimeout = 2 * gossipLeaveTimeout
 	// A peer that has announced its exit is polled until it has stopped, for at most exitWait.
 	exitPoll = 100 * time.Millisecond
 	exitWait = time.Minute
 )
 
 // announceExit sends the notices that gossip does not carry. It must run while the RPC server does, because a relay's
-// connections to its guests end with that server.
+// connections to its guests end with that server. It ignores the end of ctx, because the notices matter most when the
+// handoff has run out of time.
 func (r *relaying) announceExit(ctx context.Context) {
 	if !r.hasGuests.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, exitNoticeTimeout)
+	timeout := exitNoticeTimeout
+	if r.options.role.isGuest() {
+		timeout = guestExitNoticeTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, addr := range r.member.otherServers() {

@@ -215,9 +215,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	return errors.Join(broken, p.stop(now))
 }
 
-// ExitTime is how long a stopping server may still need when it no longer waits: to meet its neighbors, to announce its
-// exit, and to close its store.
-const ExitTime = 2*gossipLeaveTimeout + time.Second
+// ExitTime is how long a stopping server may still need when it no longer waits: to announce its exit to guests, to meet
+// its neighbors, to announce its exit by gossip, and to close its store.
+const ExitTime = exitNoticeTimeout + 2*gossipLeaveTimeout + time.Second
 
 // kill makes run stop the server at once, without notifying anyone.
 func (p *process) kill() { p.killOnce.Do(func() { close(p.killed) }) }
