@@ -59,6 +59,7 @@ func (r *relaying) exiting(id node.Identity, addr string, left bool) {
 		stopped := r.awaitStop(ctx, id, addr)
 		switch {
 		case stopped && left:
+			r.noteLeft(addr, true)
 			r.upgrade.Left(id.String())
 			r.core.HearLeft(ctx, id.Refs(addr))
 		case stopped:
@@ -82,18 +83,44 @@ func (r *relaying) awaitStop(ctx context.Context, id node.Identity, addr string)
 	return false
 }
 
+// noteLeft records whether a guest has left the ring. The list of known servers keeps its address for a long time even so.
+func (r *relaying) noteLeft(guest string, left bool) {
+	known := r.core.Known()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.left = slices.DeleteFunc(r.left, func(addr string) bool { return addr == guest || !slices.Contains(known, addr) })
+	if left && network.IsGuest(guest) {
+		r.left = append(r.left, guest)
+	}
+}
+
+// dependents returns the guests that may need this relay. A guest that sleeps is not registered, and may not be a replica
+// any more, but it returns with its data.
+func (r *relaying) dependents() []string {
+	guests := slices.Concat(r.member.otherServers(), r.replicaGuests())
+	r.mu.Lock()
+	guests = slices.DeleteFunc(guests, func(addr string) bool { return !network.IsGuest(addr) || slices.Contains(r.left, addr) })
+	r.mu.Unlock()
+	guests = append(guests, r.rpc.Guests()...)
+	slices.Sort(guests)
+	return slices.Compact(guests)
+}
+
 // checkNotSoleRelay returns an error if several guests would lose each other without this server. A single guest can
 // continue alone.
 func (r *relaying) checkNotSoleRelay(ctx context.Context) error {
-	if !r.enabled() {
+	if !r.enabled() || !r.cfg.PeerToPeer || r.options.role.isGuest() {
 		return nil
 	}
-	guests := r.rpc.Guests()
+	guests := r.dependents()
 	if len(guests) < 2 {
 		return nil
 	}
-	others := r.member.joiner().Greet(ctx, withoutGuests(r.member.otherServers()))
-	if slices.ContainsFunc(others, func(g node.Greeting) bool { return g.Err == nil && g.Member && g.PeerToPeer }) {
+	// A guest in this server's own network responds at its former address too.
+	canRelay := func(g node.Greeting) bool {
+		return g.Err == nil && g.Member && g.PeerToPeer && !network.IsGuest(g.Addr)
+	}
+	if slices.ContainsFunc(r.member.joiner().Greet(ctx, withoutGuests(r.member.otherServers())), canRelay) {
 		return nil
 	}
 	return fmt.Errorf("this peer is the only relay of %d others, which cannot reach each other without it", len(guests))

@@ -2,12 +2,17 @@ package host
 
 import (
 	"context"
+	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // Without the notice, the remaining peer reaches nobody, and so never gives up on the other replica.
@@ -47,4 +52,64 @@ func TestExitIsAnnouncedWithoutTimeLeft(t *testing.T) {
 			stays.wantAll("1")
 		})
 	}
+}
+
+// wantSoleRelay checks that a relay refuses to leave, and keeps its data when it is then stopped.
+func (w *town) wantSoleRelay(relay *resident) {
+	w.t.Helper()
+	const want = "only relay of 2 others"
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	admin := chordv1.NewAdminServiceClient(w.conn(relay.cfg.Listen, w.pass(access.Operator, "op")))
+	if _, err := admin.Leave(ctx, new(chordv1.LeaveRequest)); !strings.Contains(fmt.Sprint(err), want) {
+		w.t.Fatalf("the only relay is told to leave: %v, want a refusal", err)
+	}
+	relay.stop()
+	if log := relay.log(); !strings.Contains(log, want) || strings.Contains(log, "left the ring") {
+		w.t.Fatalf("the only relay must warn, and keep its data:\n%s", log)
+	}
+}
+
+func TestWhichRelayMayLeave(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Run(t, "one of two guests sleeps", func(t *testing.T) {
+		w := newTown(t)
+		relay, a, b := w.relayAndGuests()
+		unplug(memnet.Server(2), true)
+		defer unplug(memnet.Server(2), false)
+		time.Sleep(3 * time.Minute)
+		w.wantSoleRelay(relay)
+		unplug(memnet.Server(2), false)
+		share("2", relay.launch().await(false), a, b)
+	})
+	memnet.Run(t, "one of two guests has left", func(t *testing.T) {
+		w := newTown(t)
+		relay, a, b := w.relayAndGuests()
+		for _, r := range []*resident{b, relay} {
+			time.Sleep(20 * time.Second)
+			r.stop()
+			if log := r.log(); !strings.Contains(log, "left the ring") {
+				t.Fatalf("%s must hand off its data:\n%s", r.cfg.Listen, log)
+			}
+		}
+		a.wantAll("1")
+	})
+	memnet.Run(t, "a guest responds at its former address", func(t *testing.T) {
+		w := newTown(t)
+		relay := w.add("203.0.113.1", "").launch().await(false)
+		beside := w.add("192.168.1.10", "", relay).launch().await(false)
+		stack := network.Current()
+		dial := stack.Dial
+		stack.Dial = func(ctx context.Context, kind, to string) (net.Conn, error) {
+			if to == beside.cfg.Listen && network.Caller(ctx) != relay.cfg.Listen {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return dial(ctx, kind, to)
+		}
+		t.Cleanup(network.Replace(stack))
+		away := w.add("192.168.2.10", "away", relay).launch().await(true)
+		share("1", beside.await(true), away)
+		w.wantSoleRelay(relay)
+	})
 }

@@ -52,6 +52,9 @@ type relaying struct {
 	directAddr string
 	hasGuests  atomic.Bool
 	seeds      atomic.Pointer[[]string] // of a guest
+
+	mu   sync.Mutex
+	left []string // see noteLeft
 }
 
 func (r *relaying) enabled() bool { return r.rpc != nil }
@@ -86,7 +89,7 @@ func (r *relaying) refresh() (hasGuests bool) {
 	if !r.cfg.PeerToPeer && !r.options.role.isGuest() {
 		return false
 	}
-	hasGuests = r.options.role.isGuest() || len(r.rpc.Guests()) > 0 || r.neighborsIncludeGuest() || r.replicasIncludeGuest()
+	hasGuests = r.options.role.isGuest() || len(r.rpc.Guests()) > 0 || r.neighborsIncludeGuest() || len(r.replicaGuests()) > 0
 	r.hasGuests.Store(hasGuests)
 	r.rpc.SetRingHasGuests(hasGuests)
 	return hasGuests
@@ -99,17 +102,25 @@ func (r *relaying) neighborsIncludeGuest() bool {
 	})
 }
 
-// replicasIncludeGuest covers the guests that are down, and a ring that is restarting.
-func (r *relaying) replicasIncludeGuest() bool {
+// replicaGuests returns the guests in this server's replica sets, with repetitions. It covers the guests that are down,
+// and a ring that is restarting.
+func (r *relaying) replicaGuests() (guests []string) {
 	if !slices.ContainsFunc(r.core.Known(), network.IsGuest) { // which spares most rings the read
-		return false
+		return nil
 	}
 	promises, _ := r.member.data.records.Deeds() // the store reports its own failures
 	self := r.core.Nodes()[0].ID
-	return slices.ContainsFunc(promises, func(p node.Promise) bool {
-		return slices.ContainsFunc(p.Group, func(m node.Member) bool { return m.Process == self }) &&
-			slices.ContainsFunc(p.Group, func(m node.Member) bool { return network.IsGuest(m.Addr) })
-	})
+	for _, p := range promises {
+		if !slices.ContainsFunc(p.Group, func(m node.Member) bool { return m.Process == self }) {
+			continue
+		}
+		for _, m := range p.Group {
+			if network.IsGuest(m.Addr) {
+				guests = append(guests, m.Addr)
+			}
+		}
+	}
+	return guests
 }
 
 // admit implements contract.RelayHooks.Admit.
@@ -117,6 +128,7 @@ func (r *relaying) admit(ctx context.Context, guest string) error {
 	if !r.cfg.PeerToPeer {
 		return errors.New("only a server with --peer-to-peer relays")
 	}
+	r.noteLeft(guest, false)
 	if hasGuests := r.refresh(); hasGuests { // older servers are refused already
 		return nil
 	}
