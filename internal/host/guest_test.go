@@ -650,3 +650,19 @@ func TestNeededRelays(t *testing.T) {
 		}
 	}
 }
+
+// The peer chooses its ID as a guest, and keeps the settings of that moment for its restarts within the program.
+func TestFormerGuestGossips(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := newTown(t)
+		relay := w.add("203.0.113.1", "").launch().await(false)
+		r := w.add("192.168.1.10", "home", relay).launch().await(true)
+		r.connect("203.0.113.2")
+		conn := w.conn(r.await(false).joined().Addr, w.pass(access.Operator, "op"))
+		hello, err := chordv1.NewRingServiceClient(conn).Hello(t.Context(), &chordv1.HelloRequest{Protocol: 1})
+		if got, want := hello.GetGossipAddr(), "203.0.113.2:7401"; got != want {
+			t.Errorf("the peer gossips at %q (%v), want %q", got, err, want)
+		}
+	})
+}

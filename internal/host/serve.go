@@ -81,9 +81,9 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	}
 }
 
-// withAddressesOf undoes Config.at.
+// withAddressesOf undoes Config.at, and restores the gossip address that a guest does without.
 func (c Config) withAddressesOf(given Config) Config {
-	c.Listen, c.Advertise = given.Listen, given.Advertise
+	c.Listen, c.Advertise, c.Gossip = given.Listen, given.Advertise, given.Gossip
 	return c
 }
 
