@@ -91,7 +91,7 @@ func TestPeerAdoptsSettings(t *testing.T) {
 		"a flag names a default":  {[]string{tuned}, "--replicas 5", "", "5 1m0s"},
 		"a variable names one":    {[]string{tuned}, "", "CHORDD_FORGET_DEAD=0", "2 0s"},
 		"turned off":              {[]string{tuned}, "--peer-to-peer=false", "", "none"},
-		"they conflict":           {[]string{tuned}, "--write-quorum 3", "", "5 10s"},
+		"they conflict":           {[]string{tuned}, "--write-quorum 3", "", "5 1m0s"},
 		"not from a usual ring":   {[]string{"--replicas 2 --forget-dead 1m"}, "--peer-to-peer", "", "5 10s"},
 		"the safest of the peers": {[]string{tuned, "--replicas 4 --forget-dead 0"}, "", "", "4 0s"},
 	} {

@@ -221,7 +221,9 @@ func (s *settings) adjustForPeerToPeer() {
 // replacePeerDefaults replaces the defaults that are different for a peer. The adopted settings may be nil.
 func (s *settings) replacePeerDefaults(adopted *node.PeerSettings) {
 	if adopted != nil {
-		replaceDefault(s, flagReplicas, originRing, &s.cfg.Replicas, adopted.Replicas)
+		if adopted.Replicas > 0 {
+			replaceDefault(s, flagReplicas, originRing, &s.cfg.Replicas, adopted.Replicas)
+		}
 		replaceDefault(s, flagForgetDead, originRing, &s.cfg.ForgetDead, adopted.ForgetDead)
 	}
 	peer := host.PeerToPeerConfig()

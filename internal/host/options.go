@@ -41,7 +41,8 @@ type Options struct {
 	Founded func(secrets []access.Secret, joins access.Token, addr string)
 
 	// AsPeer turns on PeerToPeer, changes the defaults that depend on it, and replaces those with the ring's settings
-	// unless they are nil. A new server applies it if it joins a peer-to-peer ring. If AsPeer is nil, it adopts nothing.
+	// unless they are nil. A Replicas of 0 replaces nothing. A new server applies AsPeer if it joins a peer-to-peer ring.
+	// If AsPeer is nil, it adopts nothing.
 	AsPeer func(Config, *node.PeerSettings) Config
 
 	// AsksForToken means that the program responds to ErrNoToken by asking the user, so that error is not logged.

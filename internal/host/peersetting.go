@@ -27,7 +27,7 @@ func AdoptedPeerToPeer(dir string) bool {
 // savedPeerSettings is node.PeerSettings in dataformat.PeerSettingsFile. A field that is added later must mean by its zero
 // value that the setting is off, because older files lack it.
 type savedPeerSettings struct {
-	Replicas   int           `json:"replicas"`
+	Replicas   int           `json:"replicas"` // 0 if it is not adopted
 	ForgetDead time.Duration `json:"forget_dead_ns"`
 }
 
@@ -78,8 +78,9 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 	}
 	cfg := p.options.AsPeer(p.cfg, theirs)
 	if err := cfg.nodeConfig().Validate(); err != nil && theirs != nil {
-		p.log.Warn().Err(err).Msg("not adopting the ring's --replicas and --forget-dead, because they conflict with this server's settings")
-		cfg, theirs = p.options.AsPeer(p.cfg, nil), nil
+		p.log.Warn().Err(err).Msg("not adopting the ring's --replicas, because it conflicts with this server's settings")
+		theirs = &node.PeerSettings{ForgetDead: theirs.ForgetDead}
+		cfg = p.options.AsPeer(p.cfg, theirs)
 	}
 	if err := cfg.nodeConfig().Validate(); err != nil {
 		p.log.Warn().Err(err).Msg(declined)
