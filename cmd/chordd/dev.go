@@ -37,7 +37,7 @@ const (
 // runDev implements chordd --dev. It runs several servers in this process until it receives a signal.
 func runDev(ctx context.Context, s *settings, env environment) error {
 	log := s.logger(env)
-	stop, now, _, release := stopContexts(ctx, env.signals(), 0, log)
+	stop, now, _, release := stopContexts(ctx, env.signals(), 0, nil, log)
 	defer release()
 	d, err := startDev(stop, s.cfg, log)
 	if err != nil {

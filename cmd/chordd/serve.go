@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -25,7 +26,9 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 	storeInMemory.Store(s.cfg.Store == host.StoreMemory)
 	boundHeap(s.cfg.Store != host.StoreMemory)
 	log := s.logger(env)
-	stop, now, lastChance, release := stopContexts(ctx, env.signals(), env.killDelay, log)
+	var isPeer atomic.Bool
+	isPeer.Store(s.cfg.PeerToPeer)
+	stop, now, lastChance, release := stopContexts(ctx, env.signals(), env.killDelay, &isPeer, log)
 	defer release()
 	if err := reuseVolume(s.cfg.Config, env, log); err != nil {
 		return err
@@ -35,7 +38,7 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 	options.MayBegin = warnIfNewData(s.cfg.Config, log)
 	options.LastChance, options.AsksForToken = lastChance, env.readHidden != nil
 	if s.cfg.PeerToPeer || s.origin(flagPeerToPeer) == originDefault {
-		options.AsPeer = s.asPeer
+		options.AsPeer, options.BecamePeer = s.asPeer, func() { isPeer.Store(true) }
 	}
 	options.Founded = func(secrets []access.Secret, joins access.Token, addr string) {
 		if _, terminal := terminalOf(env.stdout); terminal {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,9 +30,10 @@ func killDelay(goos string) time.Duration {
 // shutdown, and the second ends now. SIGHUP ends neither, because closing terminals and log rotators send it. release
 // ends the goroutine that watches the signals.
 //
-// With a killDelay, SIGTERM never ends now, because a user may close the console after Ctrl-C. It ends lastChance
-// instead, as host.Options.LastChance requires.
-func stopContexts(parent context.Context, signals <-chan os.Signal, killDelay time.Duration, log zerolog.Logger) (stop, now, lastChance context.Context, release func()) {
+// On a peer with a killDelay, SIGTERM never ends now, because a user may close the console after Ctrl-C. It ends
+// lastChance instead, as host.Options.LastChance requires. isPeer can change while the server runs, and may be nil
+// without a killDelay.
+func stopContexts(parent context.Context, signals <-chan os.Signal, killDelay time.Duration, isPeer *atomic.Bool, log zerolog.Logger) (stop, now, lastChance context.Context, release func()) {
 	stop, cancelStop := context.WithCancelCause(parent)
 	now, cancelNow := context.WithCancelCause(parent)
 	lastChance, cancelLastChance := context.WithCancel(parent)
@@ -49,7 +51,7 @@ func stopContexts(parent context.Context, signals <-chan os.Signal, killDelay ti
 			switch {
 			case sig == syscall.SIGHUP:
 				log.Info().Msg("ignoring SIGHUP; send SIGTERM to stop the server")
-			case sig == syscall.SIGTERM && killDelay > 0:
+			case sig == syscall.SIGTERM && killDelay > 0 && isPeer.Load():
 				cancelStop(signaled{sig})
 				time.AfterFunc(killDelay-host.ExitTime, cancelLastChance)
 			case first.IsZero():

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -20,7 +23,7 @@ import (
 func TestDuplicateSignalIsIgnored(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		signals := make(chan os.Signal)
-		stop, now, _, release := stopContexts(t.Context(), signals, 0, zerolog.Nop())
+		stop, now, _, release := stopContexts(t.Context(), signals, 0, nil, zerolog.Nop())
 		defer release()
 		for i, step := range []struct {
 			after     time.Duration
@@ -49,17 +52,22 @@ func TestClosingConsole(t *testing.T) {
 	for name, test := range map[string]struct {
 		goos    string
 		signals []os.Signal // a second apart
+		adopts  bool        // --peer-to-peer
 		inTime  bool
 	}{
-		"closed":              {"windows", []os.Signal{syscall.SIGTERM}, true},
-		"closed after Ctrl-C": {"windows", []os.Signal{syscall.SIGINT, syscall.SIGTERM}, true},
-		"Ctrl-C has no limit": {"windows", []os.Signal{syscall.SIGINT}, false},
-		"Linux has no limit":  {"linux", []os.Signal{syscall.SIGTERM}, false},
+		"closed":              {"windows", []os.Signal{syscall.SIGTERM}, false, true},
+		"closed after Ctrl-C": {"windows", []os.Signal{syscall.SIGINT, syscall.SIGTERM}, false, true},
+		"a joiner, likewise":  {"windows", []os.Signal{syscall.SIGINT, syscall.SIGTERM}, true, true},
+		"Ctrl-C has no limit": {"windows", []os.Signal{syscall.SIGINT}, false, false},
+		"Linux has no limit":  {"linux", []os.Signal{syscall.SIGTERM}, false, false},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			slow := []string{"--peer-to-peer", "--replicas", "1", "--repair-rate", "10", "--stop-timeout", "7s"}
 			other := startHere(t, inMemory(append(slow, "--log-level", "debug")...)...)
 			seed := other.ready(t)["advertise"]
+			if test.adopts {
+				slow = slow[1:]
+			}
 			d := startHereWith(t, environment{args: alone(t, append(slow, "--join", seed, "--sync", "never")...), killDelay: killDelay(test.goos)})
 			d.ready(t)
 			time.Sleep(3 * time.Second) // until it owns its key ranges
@@ -81,4 +89,20 @@ func TestClosingConsole(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server that is not a peer has no exit to announce, so the closing console is a second signal like any other.
+func TestClosingConsoleInterruptsOrdinaryServer(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		signals := make(chan os.Signal)
+		_, now, _, release := stopContexts(t.Context(), signals, killDelay("windows"), new(atomic.Bool), zerolog.Nop())
+		defer release()
+		signals <- syscall.SIGINT
+		time.Sleep(2 * cli.EchoTime)
+		signals <- syscall.SIGTERM
+		synctest.Wait()
+		if cause := context.Cause(now); !errors.Is(cause, errInterrupted) {
+			t.Errorf("got %v, want an immediate stop", cause)
+		}
+	})
 }

@@ -45,6 +45,9 @@ type Options struct {
 	// If AsPeer is nil, it adopts nothing.
 	AsPeer func(Config, *node.PeerSettings) Config
 
+	// BecamePeer is called when the server has adopted PeerToPeer. It may be nil.
+	BecamePeer func()
+
 	// AsksForToken means that the program responds to ErrNoToken by asking the user, so that error is not logged.
 	AsksForToken bool
 

@@ -96,6 +96,9 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 		if err := p.data.keep(dataformat.AdoptedFile, nil); err != nil {
 			return cfg, fmt.Errorf("cannot save the adoption of --peer-to-peer: %w", err)
 		}
+		if p.options.BecamePeer != nil {
+			p.options.BecamePeer()
+		}
 		p.log.Warn().Int("replicas", cfg.Replicas).Stringer("forget-dead", cfg.ForgetDead).
 			Msg("adopted --peer-to-peer from the ring, which trades consistency for availability; --peer-to-peer=false turns it off")
 	case cfg.nodeConfig() != p.cfg.nodeConfig():
