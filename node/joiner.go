@@ -44,6 +44,9 @@ type Joiner struct {
 	// [ChosenError]. The value limits the time for learning the positions of a running ring's nodes. The server then
 	// waits up to three times as long for the choices of servers that began to join before it.
 	Choose time.Duration
+	// FreshID means that the provisional ID was drawn by the running program, so that no copy of the data directory will
+	// keep it. The final ID then has the same seed, even if the server has restarted within that program.
+	FreshID bool
 }
 
 // Surroundings is the environment that a Joiner depends on. It provides handshakes, peer discovery, and the state that

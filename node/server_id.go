@@ -79,7 +79,7 @@ func (j *Joiner) chooseAsJoiner(ctx context.Context, members []Hello) error {
 	}
 	layout := ring.NewLayout(replicas, e.Config.Successors, nodes)
 	self, others := server(e.Identity, e.Address), len(layout.Shares())
-	if e.Identity.Incarnation > 1 { // the data directory may be a copy, and no two servers may have the same Origin
+	if e.Identity.Incarnation > 1 && !j.FreshID { // the data directory may be a copy, and no two servers may have the same Origin
 		binary.BigEndian.PutUint64(self.ID[:], e.Runtime.Uint64())
 	}
 	return &ChosenError{

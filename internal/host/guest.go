@@ -102,6 +102,21 @@ func (m *member) checkNewAddress(ctx context.Context) error {
 	return nil
 }
 
+// prepareRole runs before a restart in another role. A guest's name follows from the seed of its ID, and other joiners wait
+// for it under that name. A provisional ID from an earlier run of the program may be a copy, and would get another seed
+// with the final ID, so a future guest replaces it now; see node.Joiner.FreshID.
+func (m *member) prepareRole(to role) error {
+	_, belongs := m.local.Cluster()
+	id, fresh := ring.ServerID(m.local.Identity.Process), m.options.id.Seed()
+	if !to.isGuest() || belongs || m.legacy != nil || !id.Provisional() || id == fresh {
+		return nil
+	}
+	if err := m.data.dir.SetServerID(fresh); err != nil {
+		return fmt.Errorf("cannot save the server ID: %w", err)
+	}
+	return nil
+}
+
 // witnesses returns a sample of addrs whose attempts to connect decide a server's role.
 func witnesses(addrs []string) []string {
 	guests := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return !network.IsGuest(addr) })

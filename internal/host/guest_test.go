@@ -27,6 +27,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -91,6 +92,7 @@ type resident struct {
 	done chan error
 
 	lastChance context.Context // see Options
+	id         ring.ServerID   // likewise
 }
 
 // add prepares a peer. An empty home makes it reachable.
@@ -110,7 +112,7 @@ func (r *resident) launch() *resident {
 	r.mu.Unlock()
 	o := Options{
 		Log: zerolog.New(r.laptop).With().Timestamp().Logger().Level(zerolog.InfoLevel), machine: r.laptop, TuneStore: smallStore,
-		LastChance: r.lastChance,
+		LastChance: r.lastChance, id: r.id,
 		AsPeer: func(c Config, _ *node.PeerSettings) Config {
 			c.PeerToPeer = true
 			return c
@@ -665,4 +667,26 @@ func TestFormerGuestGossips(t *testing.T) {
 			t.Errorf("the peer gossips at %q (%v), want %q", got, err, want)
 		}
 	})
+}
+
+// Servers that join later wait for a guest under the name that follows from its provisional ID.
+func TestGuestKeepsItsFirstName(t *testing.T) {
+	testtier.FullOnly(t)
+	for name, startedBefore := range map[string]bool{"at the first start": false, "after a start without a ring": true} {
+		memnet.Run(t, name, func(t *testing.T) {
+			w := newTown(t)
+			relay := w.add("127.0.0.2", "")
+			guest := w.add("127.0.0.3", "a", relay)
+			if startedBefore {
+				guest.launch()
+				time.Sleep(time.Second)
+				guest.stop()
+			}
+			relay.launch().await(false)
+			guest.id = randomID().Seed()
+			if got, want := guest.launch().await(true).joined().Addr, network.GuestAddr(guest.id); got != want {
+				t.Errorf("the guest has joined as %s, want %s", got, want)
+			}
+		})
+	}
 }

@@ -193,11 +193,11 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 			tasks.Wait()
 			return cmp.Or(p.release(), broken)
 		}
-		if errors.As(broken, new(*roleError)) { // likewise, and the server is back at once
+		if changed := (*roleError)(nil); errors.As(broken, &changed) { // likewise, and the server is back at once
 			p.log.Info().Msgf("restarting, because %v", broken)
 			end()
 			tasks.Wait()
-			return cmp.Or(p.release(), broken)
+			return cmp.Or(p.member.prepareRole(changed.to), p.release(), broken)
 		}
 		if errors.Is(broken, node.ErrLeftOut) {
 			p.log.Warn().Err(broken).Msg("the ring was re-created without this server, so the server is restarting with an empty store")
