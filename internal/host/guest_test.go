@@ -690,3 +690,23 @@ func TestGuestKeepsItsFirstName(t *testing.T) {
 		})
 	}
 }
+
+// Only a server that has chosen its address can become a guest, and so asks its seeds whether they are peers.
+func TestSilentSeedDoesNotDelayOrdinaryJoin(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		w := newTown(t)
+		first, silent := w.add("127.0.0.2", ""), w.add("127.0.0.9", "gone")
+		first.cfg.PeerToPeer = false
+		first.launch().await(false)
+		join := func(ip string, chosen bool) time.Duration {
+			r, began := w.add(ip, "", first, silent), time.Now()
+			r.cfg.PeerToPeer, r.cfg.ChosenListen = false, chosen
+			r.launch().await(false)
+			return time.Since(began)
+		}
+		if chosen, fixed := join("127.0.0.3", true), join("127.0.0.4", false); chosen > fixed+time.Second {
+			t.Errorf("the join takes %v with a chosen address, but %v with a fixed one", chosen, fixed)
+		}
+	})
+}

@@ -37,7 +37,7 @@ type relayRPC interface {
 	Status() contract.GuestStatus
 	Guests() []string
 	SetRingHasGuests(has bool)
-	IsPeerToPeer(ctx context.Context, addr string) bool
+	IsPeerToPeer(ctx context.Context, addr string) (peer, member bool)
 	AskOffer(ctx context.Context, addr string) error
 	AnnounceExit(ctx context.Context, addr string, left bool) error
 }
@@ -141,7 +141,8 @@ func (r *relaying) admit(ctx context.Context, guest string) error {
 	return errors.New("the server has not joined its ring yet")
 }
 
-// findsPeer reports whether one of the servers at addrs has the setting --peer-to-peer.
+// findsPeer reports whether one of the servers at addrs has the setting --peer-to-peer. It does not wait for the
+// others once a member has responded, because a single member without the setting prevents its adoption.
 func (r *relaying) findsPeer(ctx context.Context, addrs []string) bool {
 	ctx, found := context.WithTimeout(ctx, maxWalkTime)
 	defer found()
@@ -149,8 +150,11 @@ func (r *relaying) findsPeer(ctx context.Context, addrs []string) bool {
 	var isPeer atomic.Bool
 	for _, addr := range sample(addrs, maxCallBacks) {
 		calls.Go(func() {
-			if r.rpc.IsPeerToPeer(ctx, addr) {
+			peer, member := r.rpc.IsPeerToPeer(ctx, addr)
+			if peer {
 				isPeer.Store(true)
+			}
+			if peer || member {
 				found()
 			}
 		})

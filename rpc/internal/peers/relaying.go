@@ -147,14 +147,14 @@ func (r *relaying) Incoming() net.Listener {
 }
 
 // IsPeerToPeer implements self.Relaying.
-func (r *relaying) IsPeerToPeer(ctx context.Context, addr string) bool {
+func (r *relaying) IsPeerToPeer(ctx context.Context, addr string) (peer, member bool) {
 	conn, err := r.peers.newAnonymousConn(addr)
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer conn.Close()
 	hello, _ := link.Greeting(ctx, addr, conn) // nil after an error
-	return hello.GetPeerToPeer()
+	return hello.GetPeerToPeer(), hello.GetMember()
 }
 
 // AskOffer implements self.Relaying.

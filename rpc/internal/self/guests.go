@@ -38,8 +38,9 @@ type HostRelaying interface {
 	Guests() []string
 	// SetRingHasGuests starts or stops refusing the servers that cannot call guests.
 	SetRingHasGuests(has bool)
-	// IsPeerToPeer reports whether a peer responds at addr. This server does not introduce itself.
-	IsPeerToPeer(ctx context.Context, addr string) bool
+	// IsPeerToPeer reports whether a peer responds at addr, and whether a member of a ring does. This server does not
+	// introduce itself.
+	IsPeerToPeer(ctx context.Context, addr string) (peer, member bool)
 	// AskOffer returns why the server at addr would not relay for this one, or nil if it would.
 	AskOffer(ctx context.Context, addr string) error
 	// AnnounceExit tells the server at addr that this one is about to stop.
