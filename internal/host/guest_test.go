@@ -710,3 +710,56 @@ func TestSilentSeedDoesNotDelayOrdinaryJoin(t *testing.T) {
 		}
 	})
 }
+
+// Clients must not use up the connections of the ring's servers by calling a server that is not the guest's relay.
+func TestForwardedClientsCountAsClients(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		const limit = 256 // of a relay, for the connections of clients to one guest
+		w := newTown(t)
+		first := w.add("127.0.0.2", "").launch().await(false)
+		reachable := []string{first.cfg.Listen}
+		for i := range 3 {
+			reachable = append(reachable, w.add(fmt.Sprint("127.0.0.", 3+i), "", first).launch().await(false).cfg.Listen)
+		}
+		guest := w.add("127.0.0.9", "a", first).launch().await(true).joined().Addr
+		time.Sleep(30 * time.Second) // until the guest has chosen among all four
+		operator := w.operator(first)
+		view, err := dash.Collect(t.Context(), reachable, operator)
+		mustSucceed(t, err)
+		operator.Close()
+		time.Sleep(time.Second) // until its connections no longer count
+		var relays []string
+		for _, p := range view.Processes {
+			relays = append(relays, p.Relays...)
+		}
+		gateways := slices.DeleteFunc(reachable, func(addr string) bool { return slices.Contains(relays, addr) })
+		if len(gateways) != 1 {
+			t.Fatalf("the guest has the relays %v, want three", relays)
+		}
+
+		pass := w.pass(access.Client, "web")
+		open := func(conn *grpc.ClientConn) error {
+			stream, err := chordv1.NewRelayServiceClient(conn).Dial(t.Context())
+			if err == nil {
+				_ = stream.Send(&chordv1.RelayData{Guest: guest}) // if it fails, Recv returns the reason
+				_, err = stream.Recv()
+			}
+			return err
+		}
+		for range limit { // with a handshake each, because the guest closes connections that have none
+			toGuest := chordv1.NewRingServiceClient(w.conn(guest, pass, rpc.WithRelays(pass, gateways[0])))
+			_, err := toGuest.Hello(t.Context(), &chordv1.HelloRequest{Protocol: 1})
+			mustSucceed(t, err)
+		}
+		var refusals []error
+		for _, addr := range relays {
+			if err := open(w.conn(addr, pass)); err != nil {
+				refusals = append(refusals, err)
+			}
+		}
+		if len(refusals) != 1 || !strings.Contains(refusals[0].Error(), fmt.Sprint("limit of ", limit)) {
+			t.Errorf("the relays refuse another client with %v; want one of them at its limit for clients", refusals)
+		}
+	})
+}

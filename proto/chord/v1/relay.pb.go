@@ -235,6 +235,7 @@ type RelayData struct {
 	// In the server's first message to Dial only: the guest is not registered here, and probably is at one of these
 	// addresses. The call then ends.
 	Relays        []string `protobuf:"bytes,5,rep,name=relays,proto3" json:"relays,omitempty"`
+	ForClient     bool     `protobuf:"varint,6,opt,name=for_client,json=forClient,proto3" json:"for_client,omitempty"` // in the first message to Dial only: the calling server forwards a client's request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +303,13 @@ func (x *RelayData) GetRelays() []string {
 		return x.Relays
 	}
 	return nil
+}
+
+func (x *RelayData) GetForClient() bool {
+	if x != nil {
+		return x.ForClient
+	}
+	return false
 }
 
 type AnnounceExitRequest struct {
@@ -409,7 +417,7 @@ const file_chord_v1_relay_proto_rawDesc = "" +
 	"connection\x18\x03 \x01(\x04R\n" +
 	"connection\x12\x16\n" +
 	"\x06source\x18\x04 \x01(\tR\x06source\x12\x12\n" +
-	"\x04bulk\x18\x05 \x01(\bR\x04bulk\"\x81\x01\n" +
+	"\x04bulk\x18\x05 \x01(\bR\x04bulk\"\xa0\x01\n" +
 	"\tRelayData\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
 	"\x05guest\x18\x02 \x01(\tR\x05guest\x12\x1e\n" +
@@ -417,7 +425,9 @@ const file_chord_v1_relay_proto_rawDesc = "" +
 	"connection\x18\x03 \x01(\x04R\n" +
 	"connection\x12\x12\n" +
 	"\x04bulk\x18\x04 \x01(\bR\x04bulk\x12\x16\n" +
-	"\x06relays\x18\x05 \x03(\tR\x06relays\"P\n" +
+	"\x06relays\x18\x05 \x03(\tR\x06relays\x12\x1d\n" +
+	"\n" +
+	"for_client\x18\x06 \x01(\bR\tforClient\"P\n" +
 	"\x13AnnounceExitRequest\x12%\n" +
 	"\x04self\x18\x01 \x01(\v2\x11.chord.v1.ProcessR\x04self\x12\x12\n" +
 	"\x04left\x18\x02 \x01(\bR\x04left\"\x16\n" +

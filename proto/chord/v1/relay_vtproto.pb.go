@@ -233,6 +233,16 @@ func (m *RelayData) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ForClient {
+		i--
+		if m.ForClient {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if len(m.Relays) > 0 {
 		for iNdEx := len(m.Relays) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Relays[iNdEx])
@@ -449,6 +459,9 @@ func (m *RelayData) SizeVT() (n int) {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.ForClient {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1016,6 +1029,26 @@ func (m *RelayData) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Relays = append(m.Relays, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ForClient", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ForClient = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

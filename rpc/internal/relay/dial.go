@@ -70,6 +70,15 @@ type Referral struct {
 
 func (r *Referral) Error() string { return r.from + ": the peer is not connected to this relay" }
 
+type forClientKey struct{}
+
+// ForClient marks a request that a server forwards for a client. The relay then counts it toward the limits of clients.
+func ForClient(ctx context.Context) context.Context {
+	return context.WithValue(ctx, forClientKey{}, true)
+}
+
+func isForClient(ctx context.Context) bool { return ctx.Value(forClientKey{}) != nil }
+
 // Open asks the server at addr, to which conn leads, for a connection to a guest. ctx limits only the wait.
 func Open(ctx context.Context, conn grpc.ClientConnInterface, addr, guest string) (Leg, error) {
 	life, end := context.WithCancel(context.Background())
@@ -77,7 +86,7 @@ func Open(ctx context.Context, conn grpc.ClientConnInterface, addr, guest string
 	stream, err := chordv1.NewRelayServiceClient(conn).Dial(life)
 	var first *chordv1.RelayData
 	if err == nil {
-		_ = stream.Send(&chordv1.RelayData{Guest: guest, Bulk: link.IsBulk(ctx)}) // if it fails, Recv returns the reason
+		_ = stream.Send(&chordv1.RelayData{Guest: guest, Bulk: link.IsBulk(ctx), ForClient: isForClient(ctx)}) // if it fails, Recv returns the reason
 		first, err = stream.Recv()
 	}
 	if inTime := stop(); !inTime {

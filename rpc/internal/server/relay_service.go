@@ -124,7 +124,7 @@ func (r relayService) Dial(stream chordv1.RelayService_DialServer) error {
 	if !self.RingHasGuests(r.s.local) && !slices.Contains(r.hooks.Known(), guest) {
 		return errlike.New(node.ErrNoRoute, "the server knows no peer with that address")
 	}
-	release, err := hub.Reserve(guest, client)
+	release, err := hub.Reserve(guest, client || first.GetForClient())
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (r relayService) Dial(stream chordv1.RelayService_DialServer) error {
 	}
 	open := hub.Call
 	if client {
-		open = r.relaying.Open
+		ctx, open = relay.ForClient(ctx), r.relaying.Open
 	}
 	leg, err := open(ctx, guest, from.Addr.String())
 	if err != nil {
