@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 func TestOnlyChangedKeysAreLeftToPebble(t *testing.T) {
@@ -197,7 +199,7 @@ func TestForget(t *testing.T) {
 }
 
 func TestRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		d := openDatabase(t, testConfig(), nil)
 		var failing bool
 		d.reader.config.FS = failingFS{d.config.FS, &failing}
