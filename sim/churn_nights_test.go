@@ -106,3 +106,21 @@ func TestReturningPeersWritePages(t *testing.T) {
 		t.Errorf("the hash is a single record of %d bytes", len(head.Value))
 	}
 }
+
+// While one of two peers is paused, the other has every key, and its operations fail. Those of the paused peer do not
+// count, and neither do those of keys that nobody has.
+func TestPeerTotals(t *testing.T) {
+	s := peersScenario(t, `
+faults: [{kind: pause, at: 20s, for: 40s, nodes: [1]}]
+workload: [{op: put, rate: 5, keys: 5, until: 10s}, {op: get, rate: 2, keys: 10, from: 25s, until: 45s}]`)
+	s.Nodes = 2
+	failed := 0
+	res := runScenario(t, s, sim.Observer{Counted: func(op *sim.Operation) {
+		if op.Kind == sim.OpGet && op.From == 0 && string(op.Key) < "key-5" && op.Outcome == sim.Failed {
+			failed++
+		}
+	}})
+	if got := res.Peers; failed == 0 || got.Failed != failed || got.Reachable <= failed || got.Reachable > failed+res.Totals.Puts.Done {
+		t.Errorf("got %+v, want %d failed gets, and the puts that overwrote a key", got, failed)
+	}
+}

@@ -61,6 +61,7 @@ type traits struct {
 
 	archive  *setaside.Archive  // of a peer; a part of the disk
 	replayer *setaside.Replayer // of the latest process
+	forced   int                // the forced elections of all its processes
 
 	held    []event   // while the process is paused
 	visits  []*visit  // of the harness

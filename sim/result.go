@@ -22,6 +22,7 @@ type Result struct {
 	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
 	Ring     RingState     // the ring at the end of Scenario.Duration; empty if the run ended earlier
 	Keys     KeyState      // the keys when the run ended; without Scenario.Heal, at the end of Scenario.Duration
+	Peers    PeerTotals    // what the users of a peer-to-peer ring notice
 	Revived  int           // servers that had crashed for good, and were restarted because of Scenario.Revive
 	Effects  []Effect      // what each churn, fault and workload entry did; empty if the run ended before Scenario.Duration
 	Traffic  []Traffic     // by host number
@@ -148,6 +149,8 @@ type Operation struct {
 	Result   node.Result // unset for a lookup
 	owed     ackedWrite  // for a get: the newest acknowledged write at its start
 	counted  bool        // its outcome has been reported to the meter
+
+	reachesCopy bool // see PeerTotals.Reachable
 }
 
 // puts reports whether the operation stores Value.

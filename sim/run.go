@@ -29,6 +29,7 @@ func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 	if s.Heal > 0 || !r.calm {
 		r.keys = r.keyState()
 	}
+	r.peers = r.peerTotals()
 	if closed := r.w.Close(); err == nil {
 		err = closed
 	}
@@ -73,6 +74,7 @@ type runner struct {
 	revived     int      // see Result.Revived
 
 	meter    meter
+	peers    PeerTotals
 	samples  keySamples
 	recovery recovery
 	slice    time.Duration // of virtual time, after which the end of the context is looked for
@@ -357,7 +359,7 @@ func (r *runner) result() *Result {
 	}
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
-		Ring: r.ring, Keys: r.keys, Revived: r.revived, Traffic: r.meter.traffic,
+		Ring: r.ring, Keys: r.keys, Peers: r.peers, Revived: r.revived, Traffic: r.meter.traffic,
 	}
 	res.Totals.Unavailable, res.Totals.Inspections = r.samples.unavailable/float64(max(1, r.samples.withKeys)), r.samples.withKeys
 	if r.calm {

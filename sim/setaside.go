@@ -30,6 +30,7 @@ func (h *Host) installForcedHooks(p *node.Process) {
 			_, err := replayer.Add(ctx, h.serverStore(), arc)
 			return err
 		}
+		hooks.Electing = func(forced.Election) { t.forced++ }
 		t.replayer = replayer
 		h.Go(func() { replayer.Run(context.Background()) })
 	}

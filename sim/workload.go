@@ -184,6 +184,7 @@ func (c *client) issue(host, key int, preload bool, then func(*Operation)) {
 	if op.puts() {
 		op.Value = c.value(op.Number)
 	}
+	op.reachesCopy = r.reachesCopy(op)
 	r.open++
 	c.await(op)
 	r.inspectBeforeWrite(op)

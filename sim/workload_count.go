@@ -32,7 +32,7 @@ func (c *client) giveUp(op *Operation) {
 	op.counted = true
 	seen := &Operation{
 		Number: op.Number, Workload: op.Workload, Kind: op.Kind, From: op.From, Key: op.Key, ID: op.ID, Value: op.Value, TTL: op.TTL,
-		Level: op.Level, Preload: op.Preload, Begin: op.Begin,
+		Level: op.Level, Preload: op.Preload, Begin: op.Begin, reachesCopy: op.reachesCopy,
 		End: op.Begin + c.w.timeout(), Outcome: Unknown, Attempts: 1, Err: context.DeadlineExceeded,
 	}
 	if op.Kind == OpLookup || op.Kind == OpGet || c.w.ReadOnly {
@@ -60,6 +60,7 @@ func (c *client) unserved(preload bool) {
 
 func (r *runner) report(op *Operation) {
 	r.meter.count(op)
+	r.peers.count(op)
 	if r.observer.Counted != nil {
 		r.observer.Counted(op)
 	}

@@ -207,7 +207,7 @@ func runSeed(ctx context.Context, s sim.Scenario, at *experiment.Point, prepare 
 	}
 	r := seedResult{Seed: s.Seed, Header: s.Header(), Events: res.Stats.Steps, Checksum: fmt.Sprintf("%016x", res.Checksum)}
 	r.checked, r.answers = res.Checked, experiment.AnswersOf(&res.Totals)
-	r.keys, r.revived = res.Keys, res.Revived
+	r.keys, r.peers, r.revived = res.Keys, res.Peers, res.Revived
 	r.effects = res.Effects
 	if unchecked := new(sim.UncheckedError); err != nil && !errors.As(err, &unchecked) { // of all seeds together that is an error
 		r.Violation, r.err = err.Error(), err

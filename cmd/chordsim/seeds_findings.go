@@ -27,6 +27,7 @@ type seedResult struct {
 	checked []sim.Coverage
 	answers experiment.Answers
 	keys    sim.KeyState
+	peers   sim.PeerTotals
 	revived int
 	effects []sim.Effect
 }
@@ -45,6 +46,7 @@ type findings struct {
 	checked []sim.Coverage // sums of all
 	answers experiment.Answers
 	keys    keyTotals
+	peers   sim.PeerTotals
 	faults  map[string]int // realized events by sim.Effect.Event
 }
 
@@ -79,6 +81,7 @@ func (f *findings) add(r seedResult) error {
 	f.done++
 	f.events += r.Events
 	f.answers.Add(r.answers)
+	f.peers.Add(r.peers)
 	f.keys.Keys += r.keys.Written
 	f.keys.Unavailable += r.keys.Unavailable
 	f.keys.Lost += r.keys.EverLost
@@ -130,6 +133,7 @@ type seedsJSON struct {
 	Checked  []checkedJSON `json:"checked"`
 	experiment.Answers
 	keyTotals
+	sim.PeerTotals
 	Ineffective []string `json:"ineffective_faults,omitempty"`
 }
 
@@ -146,7 +150,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 		for _, c := range found.checked {
 			checked = append(checked, checkedJSON{c.Check, c.Active.Seconds(), c.Of.Seconds()})
 		}
-		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers, found.keys, found.ineffective()})
+		return a.PrintJSON(seedsJSON{s.Name, f.first, f.count, found.done, found.events, append([]seedResult{}, found.failed...), checked, found.answers, found.keys, found.peers, found.ineffective()})
 	}
 	for _, r := range found.failed {
 		a.Printf("%s\n  %s\n  %s\n", r.Header, firstLine(r.Violation), replayLine(f.again(r.Scenario)))
@@ -156,7 +160,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 	}
 	a.Printf("%s: %s starting at %d, %d failed, %s events\n", s.Name, cli.Plural(int64(found.done), "seed"), f.first, len(found.failed),
 		cli.GroupDigits(int64(found.events)))
-	for _, text := range []string{experiment.CoverageText(found.checked), found.answers.String(), found.keys.text()} {
+	for _, text := range []string{experiment.CoverageText(found.checked), found.answers.String(), found.keys.text(), experiment.PeersText(found.peers)} {
 		if text != "" {
 			a.Printf("%s\n", text)
 		}

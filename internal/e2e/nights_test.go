@@ -33,6 +33,9 @@ type nights struct {
 	peers  []*chordd
 	secret string // the file
 
+	// The operations that clients have sent while a copy of their key was running, and those of them that have failed.
+	reachable, failed int
+
 	writes      int
 	acked       map[string][]string // the values of each touched key, from old to new
 	uncertain   map[string][]string // the values of failed writes since the last of those
@@ -97,6 +100,8 @@ func TestFiveNights(t *testing.T) {
 			return n.recovered()
 		})
 		t.Logf("night %d: the ring had recovered %v after the last peer started", night, time.Since(began).Round(time.Second))
+		t.Logf("%d of %d operations have failed so far, although their peer reached a copy of the key", n.failed, n.reachable)
+		n.logFindings()
 		if conflicts := n.judge(before); night > 0 && conflicts == 0 {
 			t.Error("no conflict is reported")
 		}
@@ -209,17 +214,23 @@ func (n *nights) write(through []*chordd, period time.Duration) {
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		n.writeKey(c, key)
+		err = n.writeKey(c, key)
 		c.Close()
+		if len(through) > 1 { // Five of the six peers have each key, and keep it when they stop.
+			n.reachable++
+			if err != nil && !errors.Is(err, node.ErrCondition) {
+				n.failed++
+			}
+		}
 	}
 }
 
-func (n *nights) writeKey(c *rpc.Client, key string) {
+func (n *nights) writeKey(c *rpc.Client, key string) error {
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Second)
 	defer cancel()
 	seen, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(key)})
 	if err != nil {
-		return
+		return err
 	}
 	n.writes++
 	value := fmt.Sprint("write", n.writes)
@@ -233,9 +244,10 @@ func (n *nights) writeKey(c *rpc.Client, key string) {
 	case errors.Is(err, node.ErrUnknown):
 		n.uncertain[key] = append(n.uncertain[key], value)
 	default:
-		return
+		return err
 	}
 	n.overwritten[string(seen.Value)] = true
+	return err
 }
 
 func replayingOn(d *chordd) (bool, error) {
@@ -250,17 +262,37 @@ func (n *nights) recovered() error {
 			return err
 		}
 	}
-	var report doctor.Report
-	out := chord(n.t, "doctor", "-o", "json", "--server", n.peers[0].listen, "--context", n.secret)
-	if err := json.Unmarshal([]byte(out.stdout), &report); err != nil {
-		return fmt.Errorf("%w: %s", err, out.stderr)
+	findings, err := n.findings()
+	if err != nil {
+		return err
 	}
-	for _, f := range report.Findings {
+	for _, f := range findings {
 		if f.Severity != doctor.Note && f.ID != "forced" {
 			return fmt.Errorf("%s: %s (%s)", f.ID, f.What, f.Why)
 		}
 	}
 	return nil
+}
+
+func (n *nights) findings() ([]doctor.Finding, error) {
+	var report doctor.Report
+	out := chord(n.t, "doctor", "-o", "json", "--server", n.peers[0].listen, "--context", n.secret)
+	if err := json.Unmarshal([]byte(out.stdout), &report); err != nil {
+		return nil, fmt.Errorf("%w: %s", err, out.stderr)
+	}
+	return report.Findings, nil
+}
+
+// logFindings shows what is left for an operator when all peers are back.
+func (n *nights) logFindings() {
+	findings, err := n.findings()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Logf("doctor has %d findings", len(findings))
+	for _, f := range findings {
+		n.t.Logf("  %s: %s", f.ID, f.What)
+	}
 }
 
 // export returns the values of each key.

@@ -48,6 +48,9 @@ func keysText(res *sim.Result) string {
 	if res.Revived > 0 {
 		text += " Before the end, the simulator revived servers that had crashed for good."
 	}
+	if peers := PeersText(res.Peers); peers != "" {
+		text += " " + peers
+	}
 	return text
 }
 

@@ -17,10 +17,13 @@ faults:
   - {kind: pause, at: 20s, every: 4m, for: 25s, count: 1}
   - {kind: partition, at: 20s, every: 4m, for: 25s, count: 1}
   - {kind: reject, at: 20s, every: 4m, for: 25s, count: 1}
+  - {kind: pause, at: 20s, every: 3m, for: 90s, count: 1} # long enough for the replica sets to change twice
+  - {kind: pause, at: 55s, every: 3m, for: 60s, count: 1}
 workload: # Most keys are rarely written, because a later write would hide a loss.
   - {op: put, rate: 0.5, keys: 150, from: 3s, preload: 10s}
   - {op: put, rate: 0.1, keys: 150, ttl: 30s}
   - {op: put, rate: 0.1, keys: 150, ttl: 1h}
+  - {op: put, rate: 1, keys: 1} # overwritten many times while a peer is away
   - {op: delete, rate: 0.2, keys: 150}
   - {op: get, rate: 0.5, keys: 150}
   - {op: hash, rate: 10, keys: 2, from: 3s, until: 18s} # fills the hashes until they have pages
