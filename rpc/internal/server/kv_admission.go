@@ -211,7 +211,7 @@ func (q *callQueue) admitSome(w waitingCalls) (n int) {
 	// If the waiting calls fill the server's memory for requests, further calls wait in their sockets, where their
 	// timeouts run unnoticed. Earlier refusals keep that wait short.
 	part := time.Duration(2)
-	if q.s.accounts.load.stalled.Load() > 0 && !w.calls[0].Op.Retry {
+	if q.s.accounts.load.scarce() && !w.calls[0].Op.Retry {
 		part = 8
 	}
 	// A longer timeout does not count, because the calls that follow may not have it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -21,8 +22,9 @@ const maxLoad = 1 << 30
 type requestBytes struct {
 	limit    int64
 	capacity *semaphore.Weighted
-	waiting  atomic.Int64 // total size of the unary RPCs that are waiting
-	stalled  atomic.Int64 // streams that are not read for lack of capacity
+	waiting  atomic.Int64              // total size of the unary RPCs that are waiting
+	stalled  atomic.Int64              // streams that are not read for lack of capacity
+	resumed  atomic.Pointer[time.Time] // when the last of them got its capacity
 }
 
 // minLoad leaves room for several full batches.
@@ -52,9 +54,22 @@ func (l *requestBytes) take(ctx context.Context, bytes int) {
 	}
 
 	l.stalled.Add(1)
-	defer l.stalled.Add(-1)
+	defer func() {
+		l.resumed.Store(new(time.Now()))
+		l.stalled.Add(-1)
+	}()
 	defer frames.Hold(ctx)()
 	_ = l.capacity.Acquire(context.Background(), int64(bytes)) // calls in flight have deadlines, so this returns
+}
+
+// scarce reports whether a stream is waiting for capacity, or has just done so. Its further messages may then still be
+// in its socket.
+func (l *requestBytes) scarce() bool {
+	if l.stalled.Load() > 0 {
+		return true
+	}
+	resumed := l.resumed.Load()
+	return resumed != nil && time.Since(*resumed) < time.Second
 }
 
 func (l *requestBytes) release(bytes int) {
