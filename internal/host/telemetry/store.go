@@ -91,19 +91,19 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.CacheBytes) },
 	},
 	{
-		desc("store_cache_hits_total", "Blocks read from the cache."), prometheus.CounterValue,
+		desc("store_cache_hits_total", "Blocks read from the block cache, which direct reads bypass."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.CacheHits) },
 	},
 	{
-		desc("store_cache_misses_total", "Blocks read from disk."), prometheus.CounterValue,
+		desc("store_cache_misses_total", "Blocks read from disk, except by direct reads."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.CacheMisses) },
 	},
 	{
-		desc("store_filter_hits_total", "Table reads avoided by a Bloom filter."), prometheus.CounterValue,
+		desc("store_filter_hits_total", "Table reads avoided by a Bloom filter, except in direct reads."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.FilterHits) },
 	},
 	{
-		desc("store_filter_misses_total", "Table reads that a Bloom filter did not avoid."), prometheus.CounterValue,
+		desc("store_filter_misses_total", "Table reads that a Bloom filter did not avoid, except in direct reads."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.FilterMisses) },
 	},
 	{
