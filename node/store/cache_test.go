@@ -10,13 +10,14 @@ import (
 
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/node/store"
 )
 
 // The block cache gets its eighth of CacheBytes less the half memtable that it passes to the version index, and the
-// memory of the two memtables that are rarely needed.
+// memory of the two memtables that are rarely needed. Direct reads take three quarters of that.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	testtier.FullOnly(t)
-	opts := smallOptions()
+	opts := store.Manual(smallOptions())
 	opts.FS, opts.CacheBytes, opts.MemTableBytes = vfs.NewMem(), 32<<20, 4<<20
 	p := openPebble(t, "store", opts)
 	rng := rand.NewChaCha8([32]byte{})
@@ -40,6 +41,10 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	}
 	if got := p.Metrics().CacheBytes; got < 9<<20 || got > 11<<20 {
 		t.Errorf("%d bytes of blocks in a cache of %d after 20 MB were read", got, opts.CacheBytes)
+	}
+	noError(t, p.RefreshDirectReads())
+	if got := p.Metrics().CacheBytes; got < 2<<20 || got > 3<<20 {
+		t.Errorf("%d bytes of blocks remain beside direct reads", got)
 	}
 }
 
