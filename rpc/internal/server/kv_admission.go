@@ -124,6 +124,8 @@ type callQueue struct {
 	// Retries do not queue behind the first attempts, because a refusal would leave their outcomes unknown. Each lane has
 	// its own goroutine, so neither delays the refusals of the other.
 	firsts, retries lane
+
+	starting sync.Mutex // an opStream starts calls on one goroutine at a time
 }
 
 type lane struct {
@@ -184,6 +186,8 @@ func (q *callQueue) enqueue(l *lane, w waitingCalls) {
 func (q *callQueue) startAdmitted(w waitingCalls, ticket load.Ticket) {
 	room := &admittedCalls{ticket: ticket}
 	room.pending.Store(int32(len(w.calls)))
+	q.starting.Lock()
+	defer q.starting.Unlock()
 	q.startAt(w.arrived, w.message, w.calls, w.entered, room)
 }
 
