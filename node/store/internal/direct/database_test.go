@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -195,11 +196,11 @@ func (d *database) openFiles() (n int) {
 // failingFS fails to open tables while its flag is set.
 type failingFS struct {
 	vfs.FS
-	failing *bool
+	failing *atomic.Bool
 }
 
 func (f failingFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	if *f.failing && strings.HasSuffix(name, ".sst") {
+	if f.failing.Load() && strings.HasSuffix(name, ".sst") {
 		return nil, os.ErrPermission
 	}
 	return f.FS.Open(name, opts...)

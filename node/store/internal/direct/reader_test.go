@@ -201,7 +201,7 @@ func TestForget(t *testing.T) {
 func TestRun(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		d := openDatabase(t, testConfig(), nil)
-		var failing bool
+		var failing atomic.Bool
 		d.reader.config.FS = failingFS{d.config.FS, &failing}
 		var refusing atomic.Bool
 		ctx, cancel := context.WithCancel(t.Context())
@@ -234,10 +234,10 @@ func TestRun(t *testing.T) {
 		refusing.Store(false)
 		after(settleTime, 90)
 
-		failing = true
+		failing.Store(true)
 		d.set(0, 100, "newer")
 		after(0, 0)
-		failing = false
+		failing.Store(false)
 		after(retryInterval, 100)
 	})
 }
