@@ -298,7 +298,7 @@ func (c *collector) answered(s *seen, answer *chordv1.ObserveResponse, err error
 		e := eventFromProto(s.ID, m)
 		s.last = m.GetSeq()
 		switch {
-		case e.Kind.Hearsay() && !c.walks(): // the own process has heard it, too
+		case e.Kind.Hearsay() && !c.walks(): // the local server has received the same event
 		case first && e.At < c.began.UnixMilli(): // open pages must get later events, such as a new server's join
 			s.past = append(s.past, e)
 		default:
