@@ -65,7 +65,7 @@ func TestRejectedPeerNeverGivesUp(t *testing.T) {
 }
 
 // The last of three peers continues by itself only if both others have announced their exits. Otherwise it takes an
-// operator. Config.ForgetDead alone needs no announcement.
+// operator, as long as the first is still a replica. Config.ForgetDead alone needs no announcement.
 func TestLonePeerNeedsEveryAnnouncement(t *testing.T) {
 	for first, continues := range map[string]bool{"announces": true, "crashes": false, "returns and crashes": false, "is not a peer": true} {
 		t.Run("the first "+first, func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestLonePeerNeedsEveryAnnouncement(t *testing.T) {
 				default:
 					c.kill(procs[0])
 				}
-				time.Sleep(6 * giveUpTime)
+				time.Sleep(silentTime - 2*time.Second) // The guard has forgotten the first peer, but the replica sets have not.
 				c.stopWithData(procs[1])
 				time.Sleep(4 * giveUpTime)
 				if !continues {

@@ -297,6 +297,20 @@ const (
 	DropTooMany
 	// DropLowersQuorum: an owner drops replicas even if writes are then acknowledged by fewer of them.
 	DropLowersQuorum
+	// SilentKept: a silent peer stays a replica until another replaces it.
+	SilentKept
+	// SilentDroppedEarly: a silent peer is dropped at once, even without Config.ForgetDead.
+	SilentDroppedEarly
+	// SilentBelowQuorum: silent peers are dropped even if fewer replicas remain than a configured quorum.
+	SilentBelowQuorum
+	// SilentOutlastsHandoff: a handoff removes a running peer from a replica set, and keeps the silent ones.
+	SilentOutlastsHandoff
+	// SelfUncounted: a peer does not count itself when it compares its side with the silent neighbors.
+	SelfUncounted
+	// AbsentCounted: a peer that may have been dropped counts itself against peers that may have kept their quorum.
+	AbsentCounted
+	// TieWins: half of the servers count as the larger side.
+	TieWins
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

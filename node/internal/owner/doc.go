@@ -119,6 +119,7 @@
 //	tombstones_early.go  purging the tombstones of a cache before the grace period has passed
 //	tombstones_grace.go  which tombstone grace period is in effect
 //	drop.go              dropping a replica that is down before tombstones fill the stores
+//	drop_peers.go        dropping a silent replica from a peer-to-peer ring
 //	outdated.go          replicas that start from an old disk snapshot
 //	expiry.go            notifications of expired keys
 //

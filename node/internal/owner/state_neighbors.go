@@ -28,6 +28,7 @@ type neighborhood struct {
 	polled  time.Time // when the last poll began
 	judged  time.Time // when the poll behind the verdict began
 	cutOff  time.Time // since when the server has been in the minority; zero if it is not
+	woke    time.Time // when the last long pause ended
 	last    verdict
 }
 
@@ -124,7 +125,7 @@ func (h *neighborhood) heard(addr string, now time.Time) (endsPartition bool) {
 func (h *neighborhood) resumed(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.last.rejoined = now
+	h.last.rejoined, h.woke = now, now
 }
 
 // nextPoll returns the time until the next poll. Ordinary churn needs one only when a tenth of the neighbors has
@@ -182,7 +183,23 @@ func (h *neighborhood) inconclusive(p *poll) bool {
 			silent++
 		}
 	}
-	return h.cutOff.IsZero() && reached <= late+silent && reached+late > silent
+	return h.cutOff.IsZero() && !h.outnumbers(reached, late+silent) && h.outnumbers(reached+late, silent)
+}
+
+// outnumbers reports whether a server that reaches some of its known neighbors is on the larger side. A peer counts
+// itself, or else two of three peers would be a minority (mutant SelfUncounted). Its side must still be strictly larger,
+// so that two sides that know each other never both pass, and neither does a lone peer (mutant TieWins).
+//
+// A peer that has been cut off, stopped or paused since it was last in the majority may have been dropped. Two silent
+// peers may then have kept their quorum, which a forced election would outrank, so the peer does not count itself against
+// them (mutant AbsentCounted). Drops never leave a quorum to a single peer. The caller must hold mu.
+func (h *neighborhood) outnumbers(reached, silent int) bool {
+	restarted := h.awaited > 0 && h.judged.IsZero()
+	wasAbsent := !h.cutOff.IsZero() || restarted || h.woke.After(h.judged)
+	if h.config.PeerToPeer && (!wasAbsent || silent < 2 || mutant.AbsentCounted.On()) && !mutant.SelfUncounted.On() {
+		reached++
+	}
+	return reached > silent || reached == silent && mutant.TieWins.On()
 }
 
 // judge derives the verdict from a poll. The known neighbors change only while the server is in the majority. Otherwise
@@ -221,7 +238,7 @@ func (h *neighborhood) judge(p *poll) {
 		}
 		intact = intact && (r.inSync || !slices.Contains(p.current, r.addr))
 	}
-	majority := reached > silent || silent == 0
+	majority := h.outnumbers(reached, silent) || silent == 0
 	// Most of the known neighbors may really be gone, for example if this server was away for a week. It starts afresh
 	// if the ring is intact, or if its new neighbors vouch for their side long after they would have noticed a partition.
 	readmitted := !h.cutOff.IsZero() && p.began.Sub(h.cutOff) > 3*h.config.HealInterval && 2*vouching > len(p.current)
