@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
@@ -50,6 +51,80 @@ func TestReplayKeepsNewestAndLosers(t *testing.T) {
 	})
 }
 
+// A value that the ring has overwritten is no conflict, however often that happened after the forced election. A value
+// that the ring has never seen is one.
+func TestReplayDropsOverwrittenValues(t *testing.T) {
+	inFork(t, true, func(f *fork) {
+		for _, key := range []string{"before", "once", "busy", "deleted", "{tag}transaction", "both", "away"} {
+			f.set(f.away, key, "shared")
+		}
+		f.share(anyRecord, f.stores()...)
+		f.set(f.away, "both", "away")
+		f.set(f.away, "away", "away")
+		f.set(f.ring, "before", "ring")
+		f.kill(f.peers[1])
+		f.kill(f.peers[2])
+		time.Sleep(time.Minute)
+		f.recoverOn(f.ring)
+		f.set(f.ring, "once", "ring")
+		for i := range 3 * kv.MaxOutcomes {
+			f.set(f.ring, "busy", fmt.Sprint(i))
+			f.set(f.ring, "both", fmt.Sprint(i))
+		}
+		f.do(f.ring, node.Op{Kind: node.OpDelete, Key: []byte("deleted")})
+		f.redis(f.ring, "set {tag}transaction ring", "set {tag}other ring")
+		f.comeBack()
+		f.wantValue(f.ring, "away", "away")
+		f.wantKept("both=away")
+	})
+}
+
+// A tombstone keeps only two outcomes of a key that was often overwritten. The value from before the forced election is
+// still no conflict.
+func TestTombstonesHaveShortHistories(t *testing.T) {
+	inFork(t, true, func(f *fork) {
+		writes := map[string]int{"calm": 3, "busy": 2 * kv.MaxOutcomes}
+		for key := range writes {
+			f.set(f.away, key, "shared")
+		}
+		f.share(anyRecord, f.stores()...)
+		f.kill(f.peers[1])
+		f.kill(f.peers[2])
+		time.Sleep(time.Minute)
+		f.recoverOn(f.ring)
+		for key, count := range writes {
+			for i := range count {
+				f.set(f.ring, key, fmt.Sprint(i))
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		for key := range writes {
+			f.do(f.ring, node.Op{Kind: node.OpDelete, Key: []byte(key)})
+			if r, _, _ := f.ring.store.GetAt(ring.BySlot.Of([]byte(key)), []byte(key)); !r.Tombstone || r.History.Len() != 2 {
+				f.t.Errorf("%s: got %d outcomes (deleted: %v), want a tombstone with 2", key, r.History.Len(), r.Tombstone)
+			}
+		}
+		f.comeBack()
+		f.wantKept()
+	})
+}
+
+// Only one side has updated each large collection.
+func TestReplayDropsUpdatedCollections(t *testing.T) {
+	inFork(t, true, func(f *fork) {
+		f.fill(f.away, "rpush here #")
+		f.fill(f.away, "rpush there #")
+		f.share(anyRecord, f.stores()...)
+		f.redis(f.ring, "rpush here more")
+		f.redis(f.away, "rpush there more")
+		f.comeBack()
+		if got := f.redis(f.ring, "llen here") + f.redis(f.ring, "llen there"); got != ":101\r\n:101\r\n" {
+			f.t.Errorf("the lengths are %q, want 101", got)
+		}
+		f.wantKept()
+	})
+}
+
 // The order in which disks return does not matter, and a key can have several losing values.
 func TestReplayInAnyOrder(t *testing.T) {
 	inFork(t, true, func(f *fork) {
@@ -57,6 +132,11 @@ func TestReplayInAnyOrder(t *testing.T) {
 		for i, disk := range disks {
 			f.set(f.away, "key", fmt.Sprint(i))
 			f.share(anyRecord, disk)
+			// Each disk stands for another side, which has not seen the earlier values.
+			entries, _ := disk.List(ring.FullArc(), node.Cursor{}, 1)
+			if _, err := f.away.store.Drop(entries); err != nil {
+				f.t.Fatal(err)
+			}
 		}
 		for _, i := range []int{1, 2, 0} {
 			f.setAside(disks[i])

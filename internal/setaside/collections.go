@@ -54,7 +54,10 @@ func (p *pass) replayCollection(e *entry) error {
 	// After a new TTL, the owner no longer suspects a torn collection, and accepts updates of its other pages.
 	ours, _ := e.Pages()
 	if theirs, _ := current.Pages(); paged(current) && theirs == ours {
-		if err := p.heal(*current, newestOf(p.do, p.pagesOf(e)), current); err != nil && err != errTorn {
+		switch err := p.heal(*current, newestOf(p.do, p.pagesOf(e)), current); {
+		case err == nil && updates(current, &e.Record):
+			return nil
+		case err != nil && err != errTorn:
 			return err
 		}
 	}
@@ -62,6 +65,15 @@ func (p *pass) replayCollection(e *entry) error {
 		return nil
 	}
 	return p.keepCollection(&e.Record, p.pagesOf(e))
+}
+
+// updates reports whether a head results from updates of the collection in another head. If it is also intact, which the
+// caller must check, it lacks only the elements that clients have removed, so the older head is no conflict (mutant
+// updatedKept). A delete or a new collection shows nothing of the kind, because it also succeeds on a torn one.
+func updates(newer, older *node.Record) bool {
+	ours, _ := newer.Pages()
+	theirs, _ := older.Pages()
+	return paged(newer) && paged(older) && ours == theirs && forced.Succeeds(newer, older.Version) && !updatedKept.on()
 }
 
 // heal rebuilds the ring's collection if it is torn.
@@ -98,7 +110,7 @@ func (p *pass) rebuild(head node.Record, pages collection.Ring, current *node.Re
 	if err := verifyCopy(&head, pages); err != nil {
 		return err
 	}
-	if p.conflicts(current, &head) && !displacedDropped.on() {
+	if p.conflicts(current, &head) && !updates(&head, current) && !displacedDropped.on() {
 		if err := p.keepDisplaced(current); err != nil {
 			return err
 		}

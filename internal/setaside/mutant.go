@@ -32,4 +32,6 @@ const (
 	tornKept
 	// tornUnconfirmed: ordinary reads decide that the ring's collection is torn, and need not be kept.
 	tornUnconfirmed
+	// updatedKept: a large collection is kept as a conflict although the winner is an update of it.
+	updatedKept
 )

@@ -63,22 +63,12 @@ func (p *pass) postpone(e *entry, err error) {
 	}
 }
 
-// succeeds reports whether a record is known to be the write with version v, or to have overwritten that write. Only
-// a History can show the latter, so the overwritten value of a key without one counts as a conflict.
-func succeeds(r *node.Record, v node.Version) bool {
-	for i := range r.History.Len() {
-		if forced.SameWrite(r.History.At(i).Version, v) {
-			return true
-		}
-	}
-	return forced.SameWrite(r.Version, v)
-}
-
-// conflicts reports whether a record must be kept although another one outranks it.
+// conflicts reports whether a record must be kept although another one outranks it. It must, unless the winner's History
+// shows that it was overwritten.
 func (p *pass) conflicts(loser, winner *node.Record) bool {
 	kind := keyspace.KindOf(loser.Key)
 	isData := kind != keyspace.Upload && kind != keyspace.Setting
-	overwritten := succeeds(winner, loser.Version)
+	overwritten := forced.Succeeds(winner, loser.Version)
 	if paged(loser) { // The winner's author may have had the head without all of its pages.
 		overwritten = forced.SameWrite(winner.Version, loser.Version)
 	}

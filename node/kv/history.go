@@ -10,7 +10,7 @@ import (
 // replicated as part of the record, so deduplication also works after the owner has changed.
 //
 // A key's history is empty until the key's first conditional operation. At that point, the history is initialized with
-// the write that preceded the conditional operation.
+// the write that preceded the conditional operation. In a peer-to-peer ring, any overwrite starts a history.
 //
 // The encoding is the same in memory, on disk and on the wire. It starts with one flag byte, whose lowest bit is set if
 // older outcomes were discarded. The outcomes follow, oldest first, with big-endian integers:

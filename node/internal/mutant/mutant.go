@@ -369,6 +369,12 @@ const (
 	ReplayPurgedUnelected
 	// RewriteOutranks: on a peer, a record with unchanged contents gets a version with the current time.
 	RewriteOutranks
+	// OverwriteUnrecorded: a plain write on a peer does not record the version that it replaces.
+	OverwriteUnrecorded
+	// AnchorNever: a busy key forgets the version that it had before a forced election.
+	AnchorNever
+	// TombstonesUnshortened: on a peer, a tombstone inherits the whole History of its key.
+	TombstonesUnshortened
 	// TornUpdated: a peer changes a collection that has lost pages in a forced election.
 	TornUpdated
 	// DamagedOwnerReads: an owner trusts a record in a key range in which its store has lost records.

@@ -52,7 +52,7 @@ var names = []string{
 	"log-shown", "purge-unfenced", "reply-before-created", "reply-before-announced", "near-behind-journal",
 	"journal-unlisted", "listed-once",
 	"inspect-uncommitted", "missing-undeleted", "deletes-forgotten", "deletes-unlimited", "replay-purged-unelected",
-	"rewrite-outranks", "torn-updated",
+	"rewrite-outranks", "overwrite-unrecorded", "anchor-never", "tombstones-unshortened", "torn-updated",
 	"damaged-owner-reads", "damaged-replica-reads", "damaged-near-reads", "damaged-votes", "damaged-merged",
 	"damaged-certifies", "damaged-overwrites", "damaged-refills", "refill-trusts-owner", "damaged-range-held",
 	"damaged-filled", "damaged-listed",

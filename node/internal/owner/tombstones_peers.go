@@ -15,8 +15,10 @@ import (
 // DeletesForgotten). Other tombstones, such as those of a busy queue's pages, are purged as in any ring.
 
 const (
-	// maxKeptBytes is the space for those tombstones on one server. It holds about a million.
-	maxKeptBytes = 64 << 20
+	// maxKept is the number of those tombstones on one server.
+	maxKept = 1 << 20
+	// maxKeptBytes is the space for them, which suffices if each has the shortest History; see forced.Shortened.
+	maxKeptBytes = 192 << 20
 	// minTombstoneBytes applies to stores that do not count their bytes.
 	minTombstoneBytes = 64
 	// keptShare is the reciprocal of the largest share of the memory limit, or of the free disk space, that they take.
@@ -49,7 +51,7 @@ func (o *Owner) roomForKept(stats *kv.StoreStats) int64 {
 	case stats.DiskBytes > 0:
 		room = min(room, stats.FreeBytes/keptShare)
 	}
-	return room * stats.Tombstones / max(stats.TombstoneBytes, stats.Tombstones*minTombstoneBytes, 1)
+	return min(maxKept, room*stats.Tombstones/max(stats.TombstoneBytes, stats.Tombstones*minTombstoneBytes, 1))
 }
 
 // chooseKept decides which tombstones a peer keeps. It reports whether a round of Collect is worthwhile.

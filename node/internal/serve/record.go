@@ -4,7 +4,9 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -23,7 +25,7 @@ type historyRule uint8
 const (
 	// keepHistory appends the write to the key's History, and starts one if there is none.
 	keepHistory historyRule = iota
-	// continueHistory is like keepHistory, but starts a History only for a value with pages or blocks.
+	// continueHistory is like keepHistory, but starts a History only for a value with pages or blocks, or on a peer.
 	continueHistory
 	// briefHistory reduces the History to this one write. It is for pages and journals, which are written often, and
 	// whose writers never need an old outcome.
@@ -110,7 +112,10 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 		next.History = withoutAnonymous(latest.History).With(outcome)
 	case latest.History != "":
 		next.History = how.window.extend(latest.History, outcome)
-	case how.history == keepHistory || paged || next.Manifest:
+		if s.Config.PeerToPeer {
+			next.History = s.peerHistory(latest, next)
+		}
+	case how.history == keepHistory || paged || next.Manifest || s.recordsOverwrite(latest):
 		previous := kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: visible.Exists()}
 		next.History = next.History.With(previous).With(outcome)
 	}
@@ -121,4 +126,19 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 		s.Gave(began, next, kv.NoteBuilt, latest.Version)
 	}
 	return outcome, nil
+}
+
+// peerHistory adapts the History that next has inherited from latest to the replays of peers. A long History would cost
+// a tombstone the space of ten others (mutant.TombstonesUnshortened).
+func (s *Server) peerHistory(latest, next *kv.Record) kv.History {
+	var election uint64
+	if !mutant.AnchorNever.On() {
+		election = s.replica.Promises.At(next.Place).Lineage.Forced
+	}
+	h := forced.Anchored(latest.History, next.History, election)
+	if !next.Tombstone || !s.keepsDeletes(next.Key) || mutant.TombstonesUnshortened.On() {
+		return h
+	}
+	retried := hlc.SpanOf(replica.RequestMemory + replica.RequestDelay)
+	return forced.Shortened(h, next.Version.Time-min(retried, next.Version.Time), election)
 }

@@ -111,6 +111,16 @@ func (s *Server) keepsDeletes(key []byte) bool {
 		!mutant.MissingUndeleted.On()
 }
 
+// recordsOverwrite reports whether any write that replaces a record must start a History, by which a returning peer tells
+// an overwritten value from a conflict (mutant.OverwriteUnrecorded). That cannot wait for a forced election, because the
+// peer may have left long before it.
+//
+// Blocks are left out. A client deletes them without knowing whether a manifest that is away still needs them.
+func (s *Server) recordsOverwrite(latest *kv.Record) bool {
+	return s.Config.PeerToPeer && latest.Exists() && keyspace.KindOf(latest.Key) == keyspace.User && !s.Cached(latest) &&
+		!mutant.OverwriteUnrecorded.On()
+}
+
 // KeepsDeletes implements contract.OwnerTag.
 func (v view) KeepsDeletes(key []byte) bool { return v.server.keepsDeletes(key) }
 

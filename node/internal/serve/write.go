@@ -13,8 +13,8 @@ import (
 // previous one. A new owner continues the chain from the newest record that its election finds at a quorum.
 //
 // From a key's first conditional operation on, each record inherits the History of the previous one, with which the
-// owner recognizes retries. A plain write, which is a put or delete without a condition, starts no History. See
-// docs/decisions/0009-conditional-operations.md.
+// owner recognizes retries. A plain write, which is a put or delete without a condition, starts no History, except
+// on a peer (recordsOverwrite). See docs/decisions/0009-conditional-operations.md.
 
 // write is the state of one write while a turn evaluates it.
 type write struct {
@@ -120,7 +120,7 @@ func (t *turn) writeOne(j *job, space *space) error {
 		}
 	}
 	w := write{job: j, turn: t}
-	if !j.Conditional() && latest.History == "" {
+	if !j.Conditional() && latest.History == "" && !t.server.recordsOverwrite(latest) {
 		err = w.evaluatePlain(latest)
 	} else {
 		err = w.evaluate(latest)
