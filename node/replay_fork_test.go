@@ -32,6 +32,7 @@ type fork struct {
 	sender     *node.Sender
 	hook       atomic.Pointer[func(*process, node.Record) error]
 	merging    bool // see mergingRing
+	discarded  bool // see setaside.Server.Discarding
 }
 
 var forkSizes = collection.Sizes{Small: 256, Page: 192, Most: 6 << 10, Read: 32 << 20}
@@ -51,7 +52,7 @@ func inFork(t *testing.T, peerToPeer bool, test func(f *fork)) {
 		f.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m})
 		f.replayer = setaside.NewReplayer(f.archive, setaside.Server{
 			Ring: mergingRing{f.ring.Internal(contract.InModule{}).Replays(), f}, Runtime: f.ring.clock, Ready: f.ring.Ready, Placement: f.ring.Placement,
-			Sizes: forkSizes, Report: func(setaside.Report) {},
+			Sizes: forkSizes, Report: func(setaside.Report) {}, Discarding: func() { f.discarded = true },
 			MergeAccess: func(a, b []byte) []byte { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) },
 		})
 		time.Sleep(5 * time.Second)

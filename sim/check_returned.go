@@ -18,6 +18,8 @@ import (
 //
 //   - Every key has its newest acknowledged write or delete, or a later attempt whose outcome was unknown.
 //   - Every other acknowledged value has expired, was overwritten by an owner that had it, or is set aside.
+//
+// The ring must also report a possible loss for as long as it lacks an acknowledged value; see lossesCleared.
 const checkReturned = "Returned"
 
 // returnedCheck is the state of checkReturned.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -61,7 +62,7 @@ type traits struct {
 
 	archive  *setaside.Archive  // of a peer; a part of the disk
 	replayer *setaside.Replayer // of the latest process
-	forced   int                // the forced elections of all its processes
+	partners forced.Partners    // a part of the disk
 
 	held    []event   // while the process is paused
 	visits  []*visit  // of the harness

@@ -114,10 +114,12 @@ var mutants = []mutant{
 	{node: "snapshot-unpaused", scenario: "snapshots", seed: 1, check: "Snapshot"},
 
 	// Peers that return. The tests of package node detect every rule of the replay.
-	{node: "abandoned-deleted", scenario: "returning-peers", seed: 66, check: "Returned"},
-	{replay: "versions-renewed", scenario: "returning-peers", seed: 66, check: "Returned"},
-	{replay: "tombstones-skipped", scenario: "returning-peers", seed: 153, check: "Returned"},
-	{replay: "losers-dropped", scenario: "returning-peers", seed: 66, check: "Returned"},
+	{node: "abandoned-deleted", scenario: "returning-peers", seed: 6, check: "Returned"},
+	{replay: "versions-renewed", scenario: "returning-peers", seed: 6, check: "Returned"},
+	{replay: "tombstones-skipped", scenario: "returning-peers", seed: 6, check: "Returned"},
+	{replay: "losers-dropped", scenario: "returning-peers", seed: 6, check: "Returned"},
+	{replay: "pending-confirmed", scenario: "returning-peers", seed: 26, check: "Returned"},
+	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 26, check: "Returned"},
 
 	// Corrupt disks.
 	{node: "damaged-owner-reads", scenario: "corruption", seed: 270, check: sim.CheckAnswers},

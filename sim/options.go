@@ -88,6 +88,8 @@ type Options struct {
 	applying   func(*Host, []node.Record)
 	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
 
+	lossesCleared func() // if not nil, called when peers have confirmed the replays for all forced elections
+
 	// corrupted receives the records of a corrupt block that a server has found. It is nil unless disks can be corrupt.
 	corrupted func(h *Host, lost []node.Entry)
 	looking   func(h *Host) // if not nil, called before a server reads its seeds

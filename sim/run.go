@@ -123,7 +123,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	if s.promisesReturn() {
 		r.returned = &returnedCheck{r: r, keys: make(map[string]*forkedKey)}
-		events.Notes, o.applying = r.returned.notes(), r.returned.applying
+		events.Notes, o.applying, o.lossesCleared = r.returned.notes(), r.returned.applying, r.returned.lossesCleared
 	}
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {

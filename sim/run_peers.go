@@ -81,9 +81,6 @@ func (r *runner) peerTotals() PeerTotals {
 	}
 	seen := make(map[value]bool)
 	for _, h := range r.w.hosts {
-		if h.traits != nil {
-			t.Forced += h.traits.forced
-		}
 		for _, record := range h.setAside() {
 			v := value{string(record.Key), record.Version.Time}
 			if seen[v] || keyspace.KindOf(record.Key) != keyspace.User {
@@ -97,6 +94,11 @@ func (r *runner) peerTotals() PeerTotals {
 			}
 		}
 	}
-	t.Losses = t.Forced
+	t.Forced = len(r.w.losses)
+	for _, l := range r.w.losses {
+		if l.open() {
+			t.Losses++
+		}
+	}
 	return t
 }

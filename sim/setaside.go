@@ -25,14 +25,21 @@ func (h *Host) installForcedHooks(p *node.Process) {
 		replayer := setaside.NewReplayer(t.archive, setaside.Server{
 			Ring: server.Replays(), Runtime: hostRuntime{h}, Ready: p.Ready, Placement: p.Placement, Sizes: smallSizes,
 			Report: func(setaside.Report) {},
+			Discarding: func() {
+				t.partners = t.partners.With(uint64(hostRuntime{h}.Now().UnixMilli())<<16, forced.LostRecords)
+			},
 		})
 		hooks.SetAside = func(ctx context.Context, arc ring.Arc) error {
 			_, err := replayer.Add(ctx, h.serverStore(), arc)
 			return err
 		}
-		hooks.Electing = func(forced.Election) { t.forced++ }
+		hooks.Electing = func(e forced.Election) { h.w.losses = append(h.w.losses, &possibleLoss{Loss: e.Loss}) }
+		hooks.Abandoning = func(epoch uint64, partners []forced.Disk) { t.partners = t.partners.With(epoch, partners...) }
 		t.replayer = replayer
 		h.Go(func() { replayer.Run(context.Background()) })
+		if o.lossesCleared != nil {
+			h.Go(func() { h.confirmReplays(replayer, server.Replays()) })
+		}
 	}
 	server.SetForcedHooks(hooks)
 }

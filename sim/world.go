@@ -42,6 +42,8 @@ type World struct {
 	running    int // processes
 	busy       bool
 	err        error
+
+	losses []*possibleLoss // the forced elections of peers
 }
 
 // New returns a world at time 0 with no hosts. The caller must call Close.

@@ -123,7 +123,7 @@ func explainSetAside(c adminConn, err error) error {
 }
 
 // checkNothingAway returns an error if blocks may only look orphaned, because their value is on a peer's disk that is
-// away, or has been set aside.
+// away, or has been set aside. A peer that keeps a chunked value as a conflict leaves its loss open for this check.
 func (a *app) checkNothingAway(ctx context.Context, c client) error {
 	view, err := dash.Collect(ctx, a.globals.servers, c)
 	if err != nil {

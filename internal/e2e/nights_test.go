@@ -116,7 +116,10 @@ func TestFiveNights(t *testing.T) {
 	for _, d := range n.peers {
 		n.run(d, "recover", "--discard-set-aside", "--yes")
 	}
-	n.run(first, "recover", "--acknowledge-loss", "--yes")
+	// A loss stays if its election has failed, or did not know the replicas that it missed.
+	if out := chord(t, "recover", "--acknowledge-loss", "--yes", "--server", first.listen, "--context", n.secret); out.code != cli.ExitOK && out.code != cli.ExitPrecondition {
+		t.Fatalf("acknowledging the remaining losses: %+v", out)
+	}
 	n.run(first, "gc-chunks", "--yes", "--older-than", "1m")
 	if n.run(n.peers[0], "get", "photo") != string(photo) {
 		t.Error("the chunked value has changed")

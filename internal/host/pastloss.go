@@ -83,7 +83,9 @@ type ledgerServer struct{ p *process }
 
 func (s ledgerServer) Save(r *chordv1.LossRecord) error {
 	cluster, _ := s.p.local.Cluster()
-	text, err := protojson.Marshal(&chordv1.LossRecord{Open: r.GetOpen(), Acknowledged: r.GetAcknowledged(), Cluster: cluster[:]})
+	text, err := protojson.Marshal(&chordv1.LossRecord{
+		Open: r.GetOpen(), Acknowledged: r.GetAcknowledged(), Confirmations: r.GetConfirmations(), Partners: r.GetPartners(), Cluster: cluster[:],
+	})
 	if err != nil {
 		return err
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/node"
@@ -18,7 +20,7 @@ func (f *forcedElections) newReplayer() *setaside.Replayer {
 	sizes.Upgrade = f.upgrade
 	return setaside.NewReplayer(f.data.aside, setaside.Server{
 		Ring: f.core.Internal(contract.InModule{}).Replays(), Runtime: f.live, Ready: f.core.Ready, Placement: f.core.Placement,
-		Sizes: sizes, MergeAccess: mergeRevocations, Report: f.replayed,
+		Sizes: sizes, MergeAccess: mergeRevocations, Report: f.replayed, Discarding: f.cannotReplay,
 	})
 }
 
@@ -28,6 +30,29 @@ func (f *forcedElections) replay(ctx context.Context) {
 	if s := f.replayer.Status(); s.Replaying+s.Kept > 0 {
 		f.log.Warn().Int64("replaying", s.Replaying).Int64("set_aside", s.Kept).Msg("stopping with records that may have no other copy; keep the data directory, and start this peer again")
 	}
+}
+
+// confirmEvery is how often a peer looks for a replay to confirm.
+const confirmEvery = 2 * time.Second
+
+// confirmReplays tells the ring which forced elections this peer has replayed its records for, until the server stops.
+func (f *forcedElections) confirmReplays(ctx context.Context) {
+	server := f.core.Internal(contract.InModule{}).Replays()
+	// Bound: the loop ends when ctx does.
+	for f.live.Sleep(ctx, confirmEvery) == nil {
+		f.losses.Confirm(server.Disk(), func(loss *forced.Loss) bool { return f.replayer.Confirms(ctx, loss) })
+	}
+}
+
+func (f *forcedElections) abandoning(epoch uint64, partners []forced.Disk) {
+	f.losses.AddPartners(epoch, partners)
+	f.flushLosses()
+}
+
+// cannotReplay records that some abandoned records of this peer will never reach the ring, so that the loss stays reported.
+func (f *forcedElections) cannotReplay() {
+	f.losses.AddLostRecords(uint64(time.Now().UnixMilli()) << 16) // Epochs start from the clock, like versions.
+	f.flushLosses()
 }
 
 func (f *forcedElections) replayed(r setaside.Report) {

@@ -161,6 +161,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.sweepPages(life) })
 	if p.forced.replayer != nil {
 		tasks.Go(func() { p.forced.replay(life) })
+		tasks.Go(func() { p.forced.confirmReplays(life) })
 	}
 	if p.cache != nil {
 		tasks.Go(func() { p.cache.Run(life) })

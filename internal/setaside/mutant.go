@@ -34,4 +34,8 @@ const (
 	tornUnconfirmed
 	// updatedKept: a large collection is kept as a conflict although the winner is an update of it.
 	updatedKept
+	// pendingConfirmed: a peer confirms its replay while records are pending.
+	pendingConfirmed
+	// discardUntold: records that an operator has discarded count as replayed.
+	discardUntold
 )

@@ -11,7 +11,7 @@ import (
 var mutantNames = []string{
 	"", "replay-never", "versions-renewed", "tombstones-skipped", "expired-skipped", "journals-skipped",
 	"dropped-unconfirmed", "losers-dropped", "displaced-dropped", "revocations-replaced", "pages-reused",
-	"copies-merged", "torn-kept", "torn-unconfirmed", "updated-kept",
+	"copies-merged", "torn-kept", "torn-unconfirmed", "updated-kept", "pending-confirmed", "discard-untold",
 }
 
 var activeMutant atomic.Uint32

@@ -98,6 +98,9 @@ func (p *pass) replayBatch(entries []entry) error {
 			asked, keys = append(asked, e), append(keys, e.Key)
 		}
 	}
+	if len(d.losers) > 0 { // The ring may lack these collections, so the loss must stay reported.
+		p.server.Discarding()
+	}
 	for i, current := range p.inspect(keys, true) {
 		err := current.Err
 		if err == nil {

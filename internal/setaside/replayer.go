@@ -38,6 +38,8 @@ type Server struct {
 	MergeAccess func(current, returned []byte) []byte
 	// Report receives the result of each pass.
 	Report func(Report)
+	// Discarding durably records that some records will never be replayed, before they are deleted or become conflicts.
+	Discarding func()
 }
 
 // Report describes one pass over the pending records.
@@ -61,6 +63,8 @@ type Replayer struct {
 
 	built  map[node.Version]built // by the version of the source; only passes use it
 	failed map[ring.Arc]uint32    // the copies that Add has not completed; only Add uses it
+
+	manifestAt ring.ID // where a conflict was last seen to be a manifest; only Confirms uses it
 }
 
 // NewReplayer returns a Replayer, which does nothing until Run is called.
@@ -151,6 +155,38 @@ func (r *Replayer) Status() Status {
 	return s
 }
 
+// Confirms reports whether the server has given back all its records that a forced election has abandoned. The order of
+// the checks matters, because the records are pending by the time that the server has rejoined. A torn collection, or a
+// record that is never replayed, may be the loss itself (mutant pendingConfirmed). Calls must not overlap.
+func (r *Replayer) Confirms(ctx context.Context, loss *forced.Loss) bool {
+	if !r.server.Ready() {
+		return false
+	}
+	ctx, cancel := r.server.Runtime.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	rejoined := r.server.Ring.Rejoined(ctx, loss)
+	replayed := r.archive.pending.size()+r.archive.unmerged.size() == 0 || pendingConfirmed.on()
+	return rejoined && replayed && !r.mayKeepManifest()
+}
+
+var errManifest = errors.New("a conflict is the manifest of a chunked value")
+
+// mayKeepManifest reports whether a conflict may be a chunked value, whose blocks are in the ring. While this peer is
+// away, only the possible loss keeps "chord gc-chunks" from deleting them. A manifest stays until an operator discards
+// it, so the search starts where it last ended.
+func (r *Replayer) mayKeepManifest() bool {
+	search := func(entries []entry) error {
+		i := slices.IndexFunc(entries, func(e entry) bool { return e.Manifest })
+		if i < 0 {
+			return nil
+		}
+		r.manifestAt = entries[i].Place
+		return errManifest
+	}
+	conflicts, last := &r.archive.conflicts, ring.Arc{After: r.manifestAt.Prev(), Through: r.manifestAt}
+	return conflicts.scan(last, search) != nil || conflicts.scan(ring.FullArc(), search) != nil
+}
+
 // ErrReplaying refuses an operation that has to wait for the end of a replay.
 var ErrReplaying = errors.New(`this peer is still replaying records that may have no other copy; try again when "chord doctor" no longer reports that`)
 
@@ -170,6 +206,10 @@ func (r *Replayer) Discard() (int64, error) {
 	unreadable := errors.Is(stopped, node.ErrCorrupt) || stopped != nil && r.archive.pending.broken.Load()
 	if s.Replaying > 0 && !unreadable && !errors.Is(s.Err, node.ErrStoreFull) {
 		return 0, ErrReplaying
+	}
+	unreplayed := r.archive.unmerged.size() > 0 || r.archive.pending.size() > 0 && (unreadable || r.settled())
+	if unreplayed && !discardUntold.on() {
+		r.server.Discarding()
 	}
 	return r.archive.discard(func() bool { return unreadable || r.settled() })
 }

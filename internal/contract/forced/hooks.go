@@ -18,6 +18,9 @@ type Election struct {
 	// with the newest readable record of each key.
 	Salvaged []ring.Arc
 	Damaged  []string // the addresses of the replicas that did not count because of corruption
+
+	// Loss is nil unless a replay of known disks can undo all that the election gives up.
+	Loss *Loss
 }
 
 // Hooks connects a server to the program that hosts it. Any field may be nil.
@@ -29,6 +32,9 @@ type Hooks struct {
 	// SetAside durably copies the server's records in a key range to a place where the ring does not use them. The
 	// originals stay until a call has succeeded. Calls do not overlap.
 	SetAside func(ctx context.Context, arc ring.Arc) error
+	// Abandoning durably records the last replica set that the server knows of a history, before the server accepts that
+	// the forced election with the given epoch has abandoned it. Calls may repeat and overlap.
+	Abandoning func(epoch uint64, partners []Disk)
 	// Refuses reports whether the machine at addr responds to a new connection by refusing it.
 	Refuses func(ctx context.Context, addr string) bool
 }

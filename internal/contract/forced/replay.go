@@ -18,6 +18,12 @@ type Ring interface {
 	// DoBatch executes ordinary operations.
 	DoBatch(ctx context.Context, ops []kv.Op) []kv.Answer
 
+	// Disk identifies the local store.
+	Disk() Disk
+	// Rejoined reports whether the server has set aside all its records that a forced election has abandoned, and will
+	// accept no more of them.
+	Rejoined(ctx context.Context, loss *Loss) bool
+
 	// Journaled returns the records of the transaction in a journal of the local store. It returns none if the store
 	// may lack a part of the journal, or if the record is only a segment.
 	Journaled(journal *kv.Record) ([]kv.Record, error)

@@ -50,7 +50,9 @@ type Ledger struct {
 
 // New returns a Ledger that continues a saved record, which may be nil.
 func New(server Server, saved *chordv1.LossRecord) *Ledger {
-	record := &chordv1.LossRecord{Open: saved.GetOpen(), Acknowledged: saved.GetAcknowledged()}
+	record := &chordv1.LossRecord{
+		Open: saved.GetOpen(), Acknowledged: saved.GetAcknowledged(), Confirmations: saved.GetConfirmations(), Partners: saved.GetPartners(),
+	}
 	return &Ledger{server: server, changed: make(chan struct{}, 1), record: record, saved: record}
 }
 
@@ -58,6 +60,12 @@ func (l *Ledger) current() *chordv1.LossRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.record
+}
+
+// shared returns the part of the record that concerns other servers.
+func (l *Ledger) shared() *chordv1.LossRecord {
+	r := l.current()
+	return &chordv1.LossRecord{Open: r.GetOpen(), Acknowledged: r.GetAcknowledged(), Confirmations: r.GetConfirmations()}
 }
 
 // Open returns the entries that have not been acknowledged, the oldest first. The caller must not modify them.
@@ -72,28 +80,38 @@ func (l *Ledger) Add(e *chordv1.ForcedElection) {
 func (l *Ledger) merge(other *chordv1.LossRecord) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	next, seen := new(chordv1.LossRecord), map[uint64]bool{0: true}
+	next, seen := &chordv1.LossRecord{Partners: l.record.GetPartners()}, map[uint64]bool{0: true}
 	for _, id := range slices.Concat(l.record.GetAcknowledged(), other.GetAcknowledged()) {
 		if !seen[id] {
 			next.Acknowledged, seen[id] = append(next.Acknowledged, id), true
 		}
 	}
-	for _, e := range slices.Concat(l.record.GetOpen(), other.GetOpen()) {
-		if !seen[e.GetId()] {
-			next.Open, seen[e.GetId()] = append(next.Open, e), true
+	// An earlier release loses the field Replay when it restarts, so an entry that has the field goes first.
+	open := slices.Concat(l.record.GetOpen(), other.GetOpen())
+	replayable := slices.DeleteFunc(slices.Clone(open), func(e *chordv1.ForcedElection) bool { return e.GetReplay() == nil })
+	confirmations := slices.Concat(l.record.GetConfirmations(), other.GetConfirmations())
+	for _, e := range slices.Concat(replayable, open) {
+		switch {
+		case seen[e.GetId()]:
+		case undone(e, confirmations):
+			next.Acknowledged = append(next.Acknowledged, e.GetId())
+		default:
+			next.Open = append(next.Open, e)
 		}
+		seen[e.GetId()] = true
 	}
 	slices.SortFunc(next.Open, func(a, b *chordv1.ForcedElection) int {
 		return cmp.Or(cmp.Compare(a.GetAtMs(), b.GetAtMs()), cmp.Compare(a.GetId(), b.GetId()))
 	})
 	next.Open = next.Open[max(0, len(next.Open)-maxOpen):]
 	next.Acknowledged = next.Acknowledged[max(0, len(next.Acknowledged)-maxAcknowledged):]
+	next.Confirmations = stillNeeded(confirmations, next.Open)
 	if proto.Equal(next, l.record) {
 		return
 	}
 	// Only the open entries converge. Full lists of acknowledgements can keep displacing each other's IDs, which must not
 	// start another exchange.
-	news := !slices.Equal(next.Open, l.record.GetOpen())
+	news := !slices.Equal(next.Open, l.record.GetOpen()) || len(next.Confirmations) != len(l.record.GetConfirmations())
 	l.record = next
 	if news {
 		select {
@@ -121,7 +139,7 @@ func (l *Ledger) Flush() error {
 // ShareLosses implements LossService.
 func (l *Ledger) ShareLosses(_ context.Context, theirs *chordv1.LossRecord) (*chordv1.LossRecord, error) {
 	l.merge(theirs)
-	return l.current(), nil
+	return l.shared(), nil
 }
 
 // AcknowledgeLosses implements LossService.
@@ -161,7 +179,7 @@ func (l *Ledger) share(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, i := range rand.Perm(len(peers))[:min(len(peers), sharePeers)] {
 		calls.Go(func() {
-			theirs, err := l.server.Share(ctx, peers[i], l.current())
+			theirs, err := l.server.Share(ctx, peers[i], l.shared())
 			if err == nil { // a later round reaches a peer that is down or not upgraded yet
 				l.merge(theirs)
 			}

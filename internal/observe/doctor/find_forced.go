@@ -92,7 +92,11 @@ func forcedElections(x *exam) []Finding {
 	}
 	f.What = DescribeForced(all)
 	if slices.ContainsFunc(all, ForcedElection.Lasting) {
-		f.Do = append(f.Do, x.members[0].chord("then acknowledge the loss to clear this finding", "recover --acknowledge-loss"))
+		text := "then acknowledge the loss to clear this finding"
+		if x.peerToPeer() {
+			text = "if this finding remains, acknowledge the loss to clear it"
+		}
+		f.Do = append(f.Do, x.members[0].chord(text, "recover --acknowledge-loss"))
 	} else {
 		f.Severity = Note
 	}
@@ -107,7 +111,7 @@ func (x *exam) explainElections(all []ForcedElection) Finding {
 		Do:  []Step{{Text: "write the affected keys again if you need them; each election is in the log of the server that won it"}},
 	}
 	if x.peerToPeer() {
-		f.Do = []Step{{Text: "start the peers that are still away, which then give their writes back; write keys again only if a disk is gone for good"}}
+		f.Do = []Step{{Text: "start the peers that are still away, which then give their writes back and clear this finding; write keys again only if a disk is gone for good"}}
 	}
 	if len(last.Missed) > 0 {
 		f.Why += " (" + list(last.Missed) + ")"

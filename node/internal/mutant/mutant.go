@@ -375,6 +375,10 @@ const (
 	AnchorNever
 	// TombstonesUnshortened: on a peer, a tombstone inherits the whole History of its key.
 	TombstonesUnshortened
+	// RejoinedUnchecked: a peer confirms its replay before it has learned of the forced election.
+	RejoinedUnchecked
+	// PartnersUntold: a peer forgets the replica set with which its abandoned history has continued.
+	PartnersUntold
 	// TornUpdated: a peer changes a collection that has lost pages in a forced election.
 	TornUpdated
 	// DamagedOwnerReads: an owner trusts a record in a key range in which its store has lost records.

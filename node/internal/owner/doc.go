@@ -101,6 +101,7 @@
 //	election_peers.go    waiting for peers, and continuing with an older copy
 //	neighbors.go         keeping a server that is cut off from giving up on the ring
 //	lineage.go           the return of replicas that were given up
+//	lineage_peers.go     when those replicas have all returned
 //	redirect.go          the response to a request for a key that this server does not own
 //	unavailable.go       the errors for key ranges without a quorum
 //

@@ -138,6 +138,7 @@ func (e *Election) reportForced(report func(forced.Election)) {
 		}
 	}
 	if report != nil && len(event.Reopened)+len(event.Continued) > 0 {
+		event.Loss = e.loss()
 		report(event)
 	}
 }

@@ -104,6 +104,14 @@ func (s *Server) sendReplay(ctx context.Context, ops []kv.Op) []forced.Inspected
 	return replies
 }
 
+// Disk implements forced.Ring.
+func (s *Server) Disk() forced.Disk { return forced.DiskOf(s.replica.Self()) }
+
+// Rejoined implements forced.Ring.
+func (s *Server) Rejoined(ctx context.Context, loss *forced.Loss) bool {
+	return s.owner.Rejoined(ctx, loss)
+}
+
 // Cached implements forced.Ring.
 func (s *Server) Cached(r *kv.Record) bool {
 	cache := s.Disposer()

@@ -26,6 +26,8 @@ type LossRecord struct {
 	Open          []*ForcedElection      `protobuf:"bytes,1,rep,name=open,proto3" json:"open,omitempty"`                          // not acknowledged; the oldest first
 	Acknowledged  []uint64               `protobuf:"fixed64,2,rep,packed,name=acknowledged,proto3" json:"acknowledged,omitempty"` // IDs of forced elections
 	Cluster       []byte                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`                    // set only in a data directory
+	Confirmations []*ReplayConfirmation  `protobuf:"bytes,4,rep,name=confirmations,proto3" json:"confirmations,omitempty"`        // only for open elections
+	Partners      []*ReplayPartner       `protobuf:"bytes,5,rep,name=partners,proto3" json:"partners,omitempty"`                  // set only in a data directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +83,134 @@ func (x *LossRecord) GetCluster() []byte {
 	return nil
 }
 
+func (x *LossRecord) GetConfirmations() []*ReplayConfirmation {
+	if x != nil {
+		return x.Confirmations
+	}
+	return nil
+}
+
+func (x *LossRecord) GetPartners() []*ReplayPartner {
+	if x != nil {
+		return x.Partners
+	}
+	return nil
+}
+
+// ReplayConfirmation says that a disk has given back all records that a forced election has abandoned.
+type ReplayConfirmation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Election      uint64                 `protobuf:"fixed64,1,opt,name=election,proto3" json:"election,omitempty"` // its ID
+	Disk          uint64                 `protobuf:"fixed64,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	Partners      []uint64               `protobuf:"fixed64,3,rep,packed,name=partners,proto3" json:"partners,omitempty"` // the disks that must confirm too; 0 stands for records that cannot be replayed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayConfirmation) Reset() {
+	*x = ReplayConfirmation{}
+	mi := &file_chord_v1_loss_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayConfirmation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayConfirmation) ProtoMessage() {}
+
+func (x *ReplayConfirmation) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_loss_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayConfirmation.ProtoReflect.Descriptor instead.
+func (*ReplayConfirmation) Descriptor() ([]byte, []int) {
+	return file_chord_v1_loss_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReplayConfirmation) GetElection() uint64 {
+	if x != nil {
+		return x.Election
+	}
+	return 0
+}
+
+func (x *ReplayConfirmation) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *ReplayConfirmation) GetPartners() []uint64 {
+	if x != nil {
+		return x.Partners
+	}
+	return nil
+}
+
+// ReplayPartner is a disk with which a server has shared key ranges that a forced election has abandoned.
+type ReplayPartner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Epoch         uint64                 `protobuf:"fixed64,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the latest such election
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayPartner) Reset() {
+	*x = ReplayPartner{}
+	mi := &file_chord_v1_loss_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayPartner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayPartner) ProtoMessage() {}
+
+func (x *ReplayPartner) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_loss_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayPartner.ProtoReflect.Descriptor instead.
+func (*ReplayPartner) Descriptor() ([]byte, []int) {
+	return file_chord_v1_loss_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplayPartner) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *ReplayPartner) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 type AcknowledgeLossesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
@@ -90,7 +220,7 @@ type AcknowledgeLossesRequest struct {
 
 func (x *AcknowledgeLossesRequest) Reset() {
 	*x = AcknowledgeLossesRequest{}
-	mi := &file_chord_v1_loss_proto_msgTypes[1]
+	mi := &file_chord_v1_loss_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -102,7 +232,7 @@ func (x *AcknowledgeLossesRequest) String() string {
 func (*AcknowledgeLossesRequest) ProtoMessage() {}
 
 func (x *AcknowledgeLossesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_loss_proto_msgTypes[1]
+	mi := &file_chord_v1_loss_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -115,7 +245,7 @@ func (x *AcknowledgeLossesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeLossesRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeLossesRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_loss_proto_rawDescGZIP(), []int{1}
+	return file_chord_v1_loss_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AcknowledgeLossesRequest) GetIds() []uint64 {
@@ -133,7 +263,7 @@ type AcknowledgeLossesResponse struct {
 
 func (x *AcknowledgeLossesResponse) Reset() {
 	*x = AcknowledgeLossesResponse{}
-	mi := &file_chord_v1_loss_proto_msgTypes[2]
+	mi := &file_chord_v1_loss_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -145,7 +275,7 @@ func (x *AcknowledgeLossesResponse) String() string {
 func (*AcknowledgeLossesResponse) ProtoMessage() {}
 
 func (x *AcknowledgeLossesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_loss_proto_msgTypes[2]
+	mi := &file_chord_v1_loss_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -158,19 +288,28 @@ func (x *AcknowledgeLossesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeLossesResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeLossesResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_loss_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_loss_proto_rawDescGZIP(), []int{4}
 }
 
 var File_chord_v1_loss_proto protoreflect.FileDescriptor
 
 const file_chord_v1_loss_proto_rawDesc = "" +
 	"\n" +
-	"\x13chord/v1/loss.proto\x12\bchord.v1\x1a\x16chord/v1/observe.proto\"x\n" +
+	"\x13chord/v1/loss.proto\x12\bchord.v1\x1a\x16chord/v1/observe.proto\"\xf1\x01\n" +
 	"\n" +
 	"LossRecord\x12,\n" +
 	"\x04open\x18\x01 \x03(\v2\x18.chord.v1.ForcedElectionR\x04open\x12\"\n" +
 	"\facknowledged\x18\x02 \x03(\x06R\facknowledged\x12\x18\n" +
-	"\acluster\x18\x03 \x01(\fR\acluster\",\n" +
+	"\acluster\x18\x03 \x01(\fR\acluster\x12B\n" +
+	"\rconfirmations\x18\x04 \x03(\v2\x1c.chord.v1.ReplayConfirmationR\rconfirmations\x123\n" +
+	"\bpartners\x18\x05 \x03(\v2\x17.chord.v1.ReplayPartnerR\bpartners\"`\n" +
+	"\x12ReplayConfirmation\x12\x1a\n" +
+	"\belection\x18\x01 \x01(\x06R\belection\x12\x12\n" +
+	"\x04disk\x18\x02 \x01(\x06R\x04disk\x12\x1a\n" +
+	"\bpartners\x18\x03 \x03(\x06R\bpartners\"9\n" +
+	"\rReplayPartner\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\",\n" +
 	"\x18AcknowledgeLossesRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\"\x1b\n" +
 	"\x19AcknowledgeLossesResponse2\xa6\x01\n" +
@@ -190,24 +329,28 @@ func file_chord_v1_loss_proto_rawDescGZIP() []byte {
 	return file_chord_v1_loss_proto_rawDescData
 }
 
-var file_chord_v1_loss_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_chord_v1_loss_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_chord_v1_loss_proto_goTypes = []any{
 	(*LossRecord)(nil),                // 0: chord.v1.LossRecord
-	(*AcknowledgeLossesRequest)(nil),  // 1: chord.v1.AcknowledgeLossesRequest
-	(*AcknowledgeLossesResponse)(nil), // 2: chord.v1.AcknowledgeLossesResponse
-	(*ForcedElection)(nil),            // 3: chord.v1.ForcedElection
+	(*ReplayConfirmation)(nil),        // 1: chord.v1.ReplayConfirmation
+	(*ReplayPartner)(nil),             // 2: chord.v1.ReplayPartner
+	(*AcknowledgeLossesRequest)(nil),  // 3: chord.v1.AcknowledgeLossesRequest
+	(*AcknowledgeLossesResponse)(nil), // 4: chord.v1.AcknowledgeLossesResponse
+	(*ForcedElection)(nil),            // 5: chord.v1.ForcedElection
 }
 var file_chord_v1_loss_proto_depIdxs = []int32{
-	3, // 0: chord.v1.LossRecord.open:type_name -> chord.v1.ForcedElection
-	0, // 1: chord.v1.LossService.ShareLosses:input_type -> chord.v1.LossRecord
-	1, // 2: chord.v1.LossService.AcknowledgeLosses:input_type -> chord.v1.AcknowledgeLossesRequest
-	0, // 3: chord.v1.LossService.ShareLosses:output_type -> chord.v1.LossRecord
-	2, // 4: chord.v1.LossService.AcknowledgeLosses:output_type -> chord.v1.AcknowledgeLossesResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	5, // 0: chord.v1.LossRecord.open:type_name -> chord.v1.ForcedElection
+	1, // 1: chord.v1.LossRecord.confirmations:type_name -> chord.v1.ReplayConfirmation
+	2, // 2: chord.v1.LossRecord.partners:type_name -> chord.v1.ReplayPartner
+	0, // 3: chord.v1.LossService.ShareLosses:input_type -> chord.v1.LossRecord
+	3, // 4: chord.v1.LossService.AcknowledgeLosses:input_type -> chord.v1.AcknowledgeLossesRequest
+	0, // 5: chord.v1.LossService.ShareLosses:output_type -> chord.v1.LossRecord
+	4, // 6: chord.v1.LossService.AcknowledgeLosses:output_type -> chord.v1.AcknowledgeLossesResponse
+	5, // [5:7] is the sub-list for method output_type
+	3, // [3:5] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_loss_proto_init() }
@@ -222,7 +365,7 @@ func file_chord_v1_loss_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_loss_proto_rawDesc), len(file_chord_v1_loss_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

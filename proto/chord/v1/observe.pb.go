@@ -578,8 +578,9 @@ type ForcedElection struct {
 	EmptyShare float64                `protobuf:"fixed64,3,opt,name=empty_share,json=emptyShare,proto3" json:"empty_share,omitempty"` // the part of share that started empty
 	Missed     []string               `protobuf:"bytes,4,rep,name=missed,proto3" json:"missed,omitempty"`                             // addresses of the replicas that were given up
 	// The part of share in which every newest replica was corrupt, and that continues with the readable records.
-	SalvagedShare float64  `protobuf:"fixed64,5,opt,name=salvaged_share,json=salvagedShare,proto3" json:"salvaged_share,omitempty"`
-	Damaged       []string `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"` // addresses of the replicas that did not count because of corruption
+	SalvagedShare float64        `protobuf:"fixed64,5,opt,name=salvaged_share,json=salvagedShare,proto3" json:"salvaged_share,omitempty"`
+	Damaged       []string       `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"` // addresses of the replicas that did not count because of corruption
+	Replay        *AwaitedReplay `protobuf:"bytes,7,opt,name=replay,proto3" json:"replay,omitempty"`   // set if the election needs no acknowledgement once the missed peers have replayed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,6 +664,82 @@ func (x *ForcedElection) GetDamaged() []string {
 	return nil
 }
 
+func (x *ForcedElection) GetReplay() *AwaitedReplay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+// AwaitedReplay says which disks must give back which records to undo a forced election's loss.
+type AwaitedReplay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"fixed64,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the election's ballot
+	Owner         []byte                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`   // of the election's ballot
+	Arcs          []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
+	Disks         []uint64               `protobuf:"fixed64,4,rep,packed,name=disks,proto3" json:"disks,omitempty"` // of the replicas that were given up
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedReplay) Reset() {
+	*x = AwaitedReplay{}
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedReplay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedReplay) ProtoMessage() {}
+
+func (x *AwaitedReplay) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedReplay.ProtoReflect.Descriptor instead.
+func (*AwaitedReplay) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AwaitedReplay) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *AwaitedReplay) GetOwner() []byte {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+func (x *AwaitedReplay) GetArcs() []*Arc {
+	if x != nil {
+		return x.Arcs
+	}
+	return nil
+}
+
+func (x *AwaitedReplay) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
 // PeerLinks lists the peers that a server does not call directly. A server examines a link only while it uses the link.
 type PeerLinks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -673,7 +750,7 @@ type PeerLinks struct {
 
 func (x *PeerLinks) Reset() {
 	*x = PeerLinks{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +762,7 @@ func (x *PeerLinks) String() string {
 func (*PeerLinks) ProtoMessage() {}
 
 func (x *PeerLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +775,7 @@ func (x *PeerLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
 func (*PeerLinks) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerLinks) GetIndirect() []*PeerLink {
@@ -724,7 +801,7 @@ type PeerLink struct {
 
 func (x *PeerLink) Reset() {
 	*x = PeerLink{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +813,7 @@ func (x *PeerLink) String() string {
 func (*PeerLink) ProtoMessage() {}
 
 func (x *PeerLink) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +826,7 @@ func (x *PeerLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
 func (*PeerLink) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerLink) GetAddr() string {
@@ -803,7 +880,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +892,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[9]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +905,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -887,7 +964,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +976,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[10]
+	mi := &file_chord_v1_observe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +989,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -966,7 +1043,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1055,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[11]
+	mi := &file_chord_v1_observe_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1068,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -1070,7 +1147,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1159,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[12]
+	mi := &file_chord_v1_observe_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1172,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -1235,7 +1312,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1324,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[13]
+	mi := &file_chord_v1_observe_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1337,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -1342,7 +1419,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[14]
+	mi := &file_chord_v1_observe_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1431,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[14]
+	mi := &file_chord_v1_observe_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1444,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1431,7 +1508,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[15]
+	mi := &file_chord_v1_observe_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1520,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[15]
+	mi := &file_chord_v1_observe_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1533,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{15}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1533,7 +1610,7 @@ var File_chord_v1_observe_proto protoreflect.FileDescriptor
 
 const file_chord_v1_observe_proto_rawDesc = "" +
 	"\n" +
-	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\x1a\x18chord/v1/inventory.proto\"\xdc\x01\n" +
+	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\x1a\x15chord/v1/common.proto\x1a\x18chord/v1/inventory.proto\"\xdc\x01\n" +
 	"\x0eObserveRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12(\n" +
 	"\x10samples_after_ms\x18\x02 \x01(\x03R\x0esamplesAfterMs\x12\x16\n" +
@@ -1589,7 +1666,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\tset_aside\x18\x02 \x01(\x03R\bsetAside\x12\x1c\n" +
 	"\tconflicts\x18\x03 \x01(\x03R\tconflicts\x12\x1c\n" +
 	"\treplaying\x18\x04 \x01(\x03R\treplaying\x12!\n" +
-	"\freplay_error\x18\x05 \x01(\tR\vreplayError\"\xc5\x01\n" +
+	"\freplay_error\x18\x05 \x01(\tR\vreplayError\"\xf6\x01\n" +
 	"\x0eForcedElection\x12\x0e\n" +
 	"\x02id\x18\n" +
 	" \x01(\x06R\x02id\x12\x13\n" +
@@ -1599,7 +1676,13 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"emptyShare\x12\x16\n" +
 	"\x06missed\x18\x04 \x03(\tR\x06missed\x12%\n" +
 	"\x0esalvaged_share\x18\x05 \x01(\x01R\rsalvagedShare\x12\x18\n" +
-	"\adamaged\x18\x06 \x03(\tR\adamaged\";\n" +
+	"\adamaged\x18\x06 \x03(\tR\adamaged\x12/\n" +
+	"\x06replay\x18\a \x01(\v2\x17.chord.v1.AwaitedReplayR\x06replay\"t\n" +
+	"\rAwaitedReplay\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x06R\x05epoch\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\fR\x05owner\x12!\n" +
+	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x14\n" +
+	"\x05disks\x18\x04 \x03(\x06R\x05disks\";\n" +
 	"\tPeerLinks\x12.\n" +
 	"\bindirect\x18\x01 \x03(\v2\x12.chord.v1.PeerLinkR\bindirect\"w\n" +
 	"\bPeerLink\x12\x12\n" +
@@ -1698,7 +1781,7 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
@@ -1707,49 +1790,53 @@ var file_chord_v1_observe_proto_goTypes = []any{
 	(*LoadStatus)(nil),       // 4: chord.v1.LoadStatus
 	(*ForcedStatus)(nil),     // 5: chord.v1.ForcedStatus
 	(*ForcedElection)(nil),   // 6: chord.v1.ForcedElection
-	(*PeerLinks)(nil),        // 7: chord.v1.PeerLinks
-	(*PeerLink)(nil),         // 8: chord.v1.PeerLink
-	(*Activity)(nil),         // 9: chord.v1.Activity
-	(*HotName)(nil),          // 10: chord.v1.HotName
-	(*SlowCommand)(nil),      // 11: chord.v1.SlowCommand
-	(*Happening)(nil),        // 12: chord.v1.Happening
-	(*Sample)(nil),           // 13: chord.v1.Sample
-	(*Trouble)(nil),          // 14: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 15: chord.v1.Acquaintance
-	nil,                      // 16: chord.v1.ObserveResponse.SettingsEntry
-	nil,                      // 17: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 18: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 19: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 20: chord.v1.Inventory
+	(*AwaitedReplay)(nil),    // 7: chord.v1.AwaitedReplay
+	(*PeerLinks)(nil),        // 8: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 9: chord.v1.PeerLink
+	(*Activity)(nil),         // 10: chord.v1.Activity
+	(*HotName)(nil),          // 11: chord.v1.HotName
+	(*SlowCommand)(nil),      // 12: chord.v1.SlowCommand
+	(*Happening)(nil),        // 13: chord.v1.Happening
+	(*Sample)(nil),           // 14: chord.v1.Sample
+	(*Trouble)(nil),          // 15: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 16: chord.v1.Acquaintance
+	nil,                      // 17: chord.v1.ObserveResponse.SettingsEntry
+	nil,                      // 18: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 19: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 20: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 21: chord.v1.Inventory
+	(*Arc)(nil),              // 22: chord.v1.Arc
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	18, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	19, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	12, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	13, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	14, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	15, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	20, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	9,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	7,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	19, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	20, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	13, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	14, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	15, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	16, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	21, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	10, // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	8,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
 	5,  // 9: chord.v1.ObserveResponse.forced:type_name -> chord.v1.ForcedStatus
 	3,  // 10: chord.v1.ObserveResponse.connections:type_name -> chord.v1.ConnectionStatus
 	4,  // 11: chord.v1.ObserveResponse.load:type_name -> chord.v1.LoadStatus
-	16, // 12: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
+	17, // 12: chord.v1.ObserveResponse.settings:type_name -> chord.v1.ObserveResponse.SettingsEntry
 	2,  // 13: chord.v1.ObserveResponse.relay:type_name -> chord.v1.RelayStatus
 	6,  // 14: chord.v1.ForcedStatus.elections:type_name -> chord.v1.ForcedElection
-	8,  // 15: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
-	17, // 16: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	10, // 17: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	10, // 18: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	11, // 19: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 20: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 21: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	21, // [21:22] is the sub-list for method output_type
-	20, // [20:21] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	7,  // 15: chord.v1.ForcedElection.replay:type_name -> chord.v1.AwaitedReplay
+	22, // 16: chord.v1.AwaitedReplay.arcs:type_name -> chord.v1.Arc
+	9,  // 17: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	18, // 18: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	11, // 19: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	11, // 20: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	12, // 21: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 22: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 23: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	23, // [23:24] is the sub-list for method output_type
+	22, // [22:23] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1758,6 +1845,7 @@ func file_chord_v1_observe_proto_init() {
 		return
 	}
 	file_chord_v1_admin_proto_init()
+	file_chord_v1_common_proto_init()
 	file_chord_v1_inventory_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1765,7 +1853,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
