@@ -154,7 +154,7 @@ func (p *Process) replaces(former *Process) bool {
 func (x *exam) awaited(p *Process) bool {
 	_, isReplica := x.replicas.of(p.Addr)
 	replaced := !isReplica && x.replicas.smallest == 0 && x.replicas.unowned == 0
-	return x.waiting || !replaced || p.State == Alive || x.At.Sub(p.Since) <= closing
+	return (x.waiting || !replaced) && !x.peersHaveAllKeys() || p.State == Alive || x.At.Sub(p.Since) <= closing
 }
 
 // sum returns the report's headline and its explanation.
@@ -202,6 +202,9 @@ func (x *exam) copies() string {
 	}
 	if p.Replicas == 1 {
 		return who + ", one replica of each key."
+	}
+	if x.peersHaveAllKeys() {
+		return who + ", and each has every key."
 	}
 	return fmt.Sprintf("%s, %d replicas of each key.", who, p.Replicas)
 }

@@ -155,7 +155,11 @@ func gone(x *exam) []Finding {
 	for _, p := range x.away {
 		if !x.awaited(p) && !slices.Contains(x.blocking(), p.Addr) {
 			f := p.absent()
-			f.Why += "; its keys are fully replicated on other servers"
+			if x.peersHaveAllKeys() {
+				f.Why += "; the ring continues without it, and each running peer has every key"
+			} else {
+				f.Why += "; its keys are fully replicated on other servers"
+			}
 			all = append(all, f)
 		}
 	}
@@ -179,6 +183,9 @@ func fewCopies(x *exam) []Finding {
 		f.Do = []Step{forEach("if that server is permanently lost, re-replicate now", "repair", x.holding())}
 		return []Finding{f}
 	}
+	if x.peersHaveAllKeys() {
+		return []Finding{x.fewPeers()}
+	}
 	if few >= least.Replicas {
 		filling := slices.ContainsFunc(x.replicas.behind, func(l replication.Lag) bool { return l.State == replication.Filling })
 		if x.replicas.smallest == 0 || filling { // the rule "behind" reports the new replica
@@ -197,8 +204,8 @@ func fewCopies(x *exam) []Finding {
 		}}
 	}
 	steps := x.more(least, least.Replicas-few)
-	if x.peerToPeer() {
-		steps = append(steps, Step{Text: fmt.Sprintf("or, if the ring stays this small, restart each peer with --replicas %d", few)})
+	if x.peerToPeer() { // Two peers are enough.
+		steps = x.more(least, 1)
 	}
 	return []Finding{{
 		What: DescribeShortSet(few, least.Replicas),
