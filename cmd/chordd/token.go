@@ -132,13 +132,20 @@ func grantFor(g *access.Grant, who, ttl string) (time.Duration, error) {
 // newSecretCommand returns "chordd secret".
 func newSecretCommand(env environment) *cobra.Command {
 	var from secretSource
+	var replace bool
 	cmd := &cobra.Command{
 		Use:   "secret",
 		Short: "Print the ring's secret in the format of --secret-file",
 		Long: `Print the ring's secret in the format of --secret-file. Anyone who has the secret can act as any server or operator
-until the secret is replaced.`,
+until the secret is replaced.
+
+If the secret has leaked, stop all servers, and run this command with --replace for each of them. Then start one
+server, and let the others join it with a new token.`,
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
+			if replace {
+				return replaceSecret(env, from)
+			}
 			secrets, err := from.read(env)
 			for _, s := range secrets {
 				fmt.Fprintln(env.stdout, s.Hex())
@@ -147,6 +154,7 @@ until the secret is replaced.`,
 		},
 	}
 	from.flags(cmd)
+	cmd.Flags().BoolVar(&replace, "replace", false, "store a new secret in the data directory of a stopped server, which --data must name; all tokens become invalid")
 	env.registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

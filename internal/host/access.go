@@ -241,6 +241,10 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 		return ErrNoToken
 	case e.guard == nil:
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
+		// A stolen peer may still run with the replaced secret. It must not keep the others from restarting their ring.
+		if e.cfg.PeerToPeer && !e.kept.Replaced.IsZero() {
+			return fmt.Errorf("%w: %s has a different secret for this ring; the server with the older one needs a new join token", node.ErrUnreachable, addr)
+		}
 		return &encryptionError{addr + ` has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server
 with --join and a new token from "chordd token"`}
 	case other != nil:

@@ -227,5 +227,22 @@ func (d *Dir) Keep(name string, content []byte) error {
 	return replaceFile(filepath.Join(d.path, name), content)
 }
 
+// KeepStopped is like Dir.Keep for the data directory of a stopped server. It fails if the directory is in use, or
+// belongs to another user, whose server could not read the new file.
+func KeepStopped(path, name string, content []byte) error {
+	info, err := os.Stat(filepath.Join(path, identityName))
+	if err == nil {
+		err = checkOwner(info)
+	}
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", path, err)
+	}
+	lock, err := lockDir(path)
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", path, err)
+	}
+	return errors.Join(replaceFile(filepath.Join(path, name), content), lock.Close())
+}
+
 // Close unlocks the directory.
 func (d *Dir) Close() error { return errors.Join(d.clock.close(), d.lock.Close()) }

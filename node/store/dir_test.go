@@ -328,3 +328,23 @@ func TestSetAside(t *testing.T) {
 		d = openDir(t, path, dirOptions())
 	}
 }
+
+// A service could not read a file that root has written to its directory.
+func TestKeepStoppedAsRoot(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+	const service = 65534
+	path := t.TempDir()
+	d, err := store.OpenDir(path, dirOptions())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(d.Keep("file", []byte("old")), d.Close(), os.Chown(filepath.Join(path, "chord.json"), service, service)); err != nil {
+		t.Fatal(err)
+	}
+	err = store.KeepStopped(path, "file", []byte("new"))
+	if got, _ := os.ReadFile(filepath.Join(path, "file")); err == nil || !strings.Contains(err.Error(), "as that user") || string(got) != "old" {
+		t.Errorf("got the content %q and the error %v, want a refusal", got, err)
+	}
+}
