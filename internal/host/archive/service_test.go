@@ -30,6 +30,7 @@ func newReplayer(t *testing.T, a *setaside.Archive, report func(setaside.Report)
 	t.Cleanup(func() { _ = a.Close() })
 	return setaside.NewReplayer(a, setaside.Server{
 		Ring: uncached{}, Runtime: node.NewLive(), Ready: func() bool { return true }, Placement: bySlot, Report: report,
+		Discarding: func() {},
 	})
 }
 
