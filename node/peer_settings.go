@@ -42,6 +42,7 @@ func safestSettings(peers []Hello) (safest *PeerSettings) {
 			safest = new(*s)
 		}
 		safest.Replicas = max(safest.Replicas, s.Replicas)
+		safest.WorkOffline = safest.WorkOffline && s.WorkOffline
 		if s.ForgetDead == 0 || safest.ForgetDead == 0 { // 0 waits forever
 			safest.ForgetDead = 0
 		} else {

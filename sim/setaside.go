@@ -20,7 +20,7 @@ func (h *Host) installForcedHooks(p *node.Process) {
 		t := h.trait()
 		if t.archive == nil {
 			m := setaside.InMemory(func() node.Store { return store.NewMemory() })
-			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m}) // nothing is opened yet
+			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m}) // nothing is opened yet
 		}
 		replayer := setaside.NewReplayer(t.archive, setaside.Server{
 			Ring: server.Replays(), Runtime: hostRuntime{h}, Ready: p.Ready, Placement: p.Placement, Sizes: smallSizes,

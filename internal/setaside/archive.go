@@ -15,11 +15,12 @@ import (
 )
 
 // Media says where the stores of an Archive live. The package comment describes them.
-type Media struct{ Unmerged, Pending, Conflicts Medium }
+type Media struct{ Unmerged, Pending, Conflicts, Offline Medium }
 
 // Archive holds the records that a server has set aside. It is safe for concurrent use.
 type Archive struct {
 	unmerged, pending, conflicts lazyStore
+	offline                      lazyStore // is not among the stores that an operator exports and discards
 }
 
 // Open returns an Archive. Even after an error, the Archive can be used and discarded.
@@ -28,9 +29,10 @@ func Open(m Media) (*Archive, error) {
 		unmerged:  lazyStore{medium: m.Unmerged},
 		pending:   lazyStore{medium: m.Pending, versioned: true},
 		conflicts: lazyStore{medium: m.Conflicts, versioned: true},
+		offline:   lazyStore{medium: m.Offline},
 	}
 	var errs []error
-	for _, s := range a.stores() {
+	for _, s := range append(a.stores(), &a.offline) {
 		errs = append(errs, s.use(false, func(node.Store) error { return nil }))
 	}
 	return a, errors.Join(errs...)
@@ -61,6 +63,9 @@ func (a *Archive) Status() Status {
 	conflicts := a.conflicts.size()
 	return Status{Kept: a.unmerged.size() + a.pending.size() + conflicts, Conflicts: conflicts}
 }
+
+// OfflineWrites returns the number of records that the peer has written offline, and has yet to replay.
+func (a *Archive) OfflineWrites() int64 { return a.offline.size() }
 
 // Add implements Keeper. It copies only values. If a key is set aside twice, the newer value stays.
 func (a *Archive) Add(ctx context.Context, from node.Store, arc ring.Arc) (added int, err error) {
@@ -169,5 +174,5 @@ func compare(a, b node.Record) int {
 
 // Close releases the stores.
 func (a *Archive) Close() error {
-	return errors.Join(a.unmerged.close(), a.pending.close(), a.conflicts.close())
+	return errors.Join(a.unmerged.close(), a.pending.close(), a.conflicts.close(), a.offline.close())
 }

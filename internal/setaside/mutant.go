@@ -38,4 +38,20 @@ const (
 	pendingConfirmed
 	// discardUntold: records that an operator has discarded count as replayed.
 	discardUntold
+	// offlineUnreplayed: offline writes never reach the ring.
+	offlineUnreplayed
+	// offlineUnread: a peer that works offline reads only its replica.
+	offlineUnread
+	// offlineBypassed: an operation goes to the ring although an offline write of its key still waits.
+	offlineBypassed
+	// offlineDroppedEarly: an offline write is dropped before the peer's own copy has it.
+	offlineDroppedEarly
+	// offlineUnrelated: an offline write does not record the version that it replaces.
+	offlineUnrelated
+	// offlineConditional: a peer accepts conditional writes offline.
+	offlineConditional
+	// offlineRetried: a peer accepts a write offline although an earlier attempt may still take effect.
+	offlineRetried
+	// manifestFirst: the manifest of an offline upload is replayed before its blocks.
+	manifestFirst
 )

@@ -12,6 +12,8 @@ var mutantNames = []string{
 	"", "replay-never", "versions-renewed", "tombstones-skipped", "expired-skipped", "journals-skipped",
 	"dropped-unconfirmed", "losers-dropped", "displaced-dropped", "revocations-replaced", "pages-reused",
 	"copies-merged", "torn-kept", "torn-unconfirmed", "updated-kept", "pending-confirmed", "discard-untold",
+	"offline-unreplayed", "offline-unread", "offline-bypassed", "offline-dropped-early", "offline-unrelated",
+	"offline-conditional", "offline-retried", "manifest-first",
 }
 
 var activeMutant atomic.Uint32

@@ -23,7 +23,9 @@ type pass struct {
 	upTo uint32                 // the last copy that was complete when the pass began
 	held map[collection.ID]bool // the collections whose heads stay pending, and so need their pages
 
-	stopped error // the result of run
+	finish  func(done ...entry) error // receives the entries that need no further attempt
+	offline *Offline                  // nil unless the entries are offline writes
+	stopped error                     // the result of run
 }
 
 // run replays the keys, and then drops the pages that no pending head needs. It returns only errors that have ended
@@ -79,8 +81,9 @@ func (p *pass) conflicts(loser, winner *node.Record) bool {
 type decisions struct {
 	losers  []entry // to store as conflicts
 	offers  []forced.Offer
-	offered []entry // the entry of each offer
-	done    []entry // to drop
+	offered []entry  // the entry of each offer
+	garbage [][]byte // for each offer, the manifest whose blocks it frees, or nil
+	done    []entry  // to drop
 
 	displacedBytes int // of the ring's values among the losers
 }
@@ -129,7 +132,7 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 	case expired && expiredSkipped.on():
 	case keyspace.KindOf(e.Key) == keyspace.Access && !revocationsReplaced.on():
 		err = p.mergeAccess(&e)
-	case keyspace.KindOf(e.Key) == keyspace.Upload && !(e.Exists() && current.Exists()):
+	case keyspace.KindOf(e.Key) == keyspace.Upload && !(e.Exists() && current.Exists()) && !p.continuesUpload(&e, current):
 		err = p.restoreUpload(&e)
 	case paged(&e.Record):
 		err = p.replayCollection(&e)
@@ -145,16 +148,25 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 	return err
 }
 
+// continuesUpload reports whether an upload record must keep its version, because its upload may still be running.
+func (p *pass) continuesUpload(e *entry, current *node.Record) bool {
+	return p.offline != nil && e.Exists() && e.Version.Newer(current.Version)
+}
+
 // offer decides that an entry replaces the ring's record. That record may be a write that the entry's author never saw,
 // so it is kept first (mutant displacedDropped). If it is a collection, the owner's sweep frees its pages.
 func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
-	if p.conflicts(current, &e.Record) && !displacedDropped.on() {
+	var garbage []byte
+	displaces := p.conflicts(current, &e.Record) && !displacedDropped.on()
+	if displaces || current.Manifest && p.offline != nil {
 		whole := p.inspect([][]byte{e.Key}, false)[0]
 		switch {
 		case whole.Err != nil:
 			return whole.Err
 		case whole.Version != current.Version:
 			return errChanged
+		case !displaces:
+			garbage = whole.Value
 		case paged(&whole.Record):
 			if err := p.keepDisplaced(&whole.Record); err != nil {
 				return err
@@ -169,6 +181,7 @@ func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
 		record.Version.Time = max(record.Version.Time, uint64(p.server.Runtime.Now().UnixMilli())<<16)
 	}
 	d.offers, d.offered = append(d.offers, forced.Offer{Record: record, Replaces: current.Version}), append(d.offered, e)
+	d.garbage = append(d.garbage, garbage)
 	return nil
 }
 
@@ -185,9 +198,12 @@ func (p *pass) carryOut(d *decisions) error {
 			continue
 		}
 		p.Restored++
+		if d.garbage[i] != nil && !bytes.Equal(d.garbage[i], d.offered[i].Value) {
+			p.offline.Overwritten(d.offered[i].Key, d.garbage[i])
+		}
 		d.done = append(d.done, d.offered[i])
 	}
-	return p.archive.pending.drop(d.done...)
+	return p.finish(d.done...)
 }
 
 // mergeAccess adds the entry's revocations to those of the ring.

@@ -232,7 +232,7 @@ func (r *Replayer) Run(ctx context.Context) {
 		if !acquired {
 			continue
 		}
-		p := &pass{Replayer: r, ctx: ctx, upTo: r.complete.Load(), held: make(map[collection.ID]bool)}
+		p := &pass{Replayer: r, ctx: ctx, upTo: r.complete.Load(), held: make(map[collection.ID]bool), finish: r.archive.pending.drop}
 		p.stopped = p.run()
 		p.Err = cmp.Or(p.stopped, p.Err)
 		r.last.Store(p)

@@ -51,7 +51,7 @@ type lazyStore struct {
 	count     atomic.Int64
 	broken    atomic.Bool // the last attempt to open the store has failed
 
-	mu      sync.Mutex
+	mu      sync.RWMutex
 	records node.Store // nil until it is needed
 	closed  bool
 }
@@ -97,6 +97,17 @@ func (s *lazyStore) use(create bool, f func(node.Store) error) error {
 	// A store that has lost all its records to corruption must not look empty.
 	s.count.Store(max(s.records.Stats().Records, int64(min(len(s.records.Lost()), 1))))
 	return err
+}
+
+// share is like use, but lets calls overlap, so that concurrent writes share a sync. It does not update the count.
+func (s *lazyStore) share(create bool, f func(node.Store) error) error {
+	s.mu.RLock()
+	if s.records == nil {
+		s.mu.RUnlock()
+		return s.use(create, f)
+	}
+	defer s.mu.RUnlock()
+	return f(s.records)
 }
 
 // size returns the number of records without blocking. A store that cannot be opened counts as one, so that it is

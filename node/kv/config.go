@@ -53,6 +53,10 @@ type Config struct {
 	// server that still reaches most of its neighbors, so that an isolated server does not give up on the rest of the
 	// ring. Unlike "chordd --peer-to-peer", this field changes no other setting.
 	PeerToPeer bool
+	// WorkOffline marks a peer-to-peer ring whose peers serve their own copies while they have no quorum. The hosting
+	// program does that, and not the Process. Because the keys stay usable, ForgetDead then never gives up on replicas
+	// that may have kept their quorum without this peer. It requires PeerToPeer and a positive ForgetDead.
+	WorkOffline bool
 
 	// Grace is the longest time to wait before replacing a replica that is down. The wait gives the replica a chance to
 	// return with its data. The wait is shorter if there is little data to copy. If Grace is 0, the replica is replaced at
@@ -232,6 +236,9 @@ func (c Config) Validate() error {
 	}
 	if c.Grace < 0 {
 		bad("grace must not be negative, but is %v", c.Grace)
+	}
+	if c.WorkOffline && (!c.PeerToPeer || c.ForgetDead == 0) {
+		bad("work-offline requires peer-to-peer, and a forget-dead other than 0")
 	}
 	if c.ForgetDead < 0 {
 		bad("forget-dead must not be negative, but is %v", c.ForgetDead)

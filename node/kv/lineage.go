@@ -41,4 +41,5 @@ const (
 	SideUndecided Side = iota // the server is new, never gives up on replicas, or runs an older release
 	SideMajority              // it reaches most of the neighbors that it knew
 	SideMinority              // it does not
+	SideReturned              // like SideMajority, but with Config.WorkOffline it has been away, and has had no quorum since
 )

@@ -59,7 +59,7 @@ func parseBlockKey(key []byte) (id ring.ID, u UploadID, ok bool) {
 	return id, u, true
 }
 
-func uploadKey(id ring.ID) []byte { return append([]byte(uploadPrefix), id[:]...) }
+func uploadKey(id ring.ID) []byte { return keyspace.UploadOf(id) }
 
 // parseUploadKey reads what uploadKey made.
 func parseUploadKey(key []byte) (id ring.ID, ok bool) {

@@ -79,3 +79,16 @@ func IsReserved(key []byte) bool { return hasPrefix(key, Reserved) }
 func hasPrefix(key []byte, prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
+
+// UploadOf returns the key of the upload record for the user's key with the given hash.
+func UploadOf(keyHash [20]byte) []byte { return append([]byte(UploadPrefix), keyHash[:]...) }
+
+// ChunkedKeyHash returns the hash of the user's key to which a block or an upload record belongs.
+func ChunkedKeyHash(key []byte) (hash [20]byte, ok bool) {
+	for _, prefix := range [...]string{BlockPrefix, UploadPrefix} {
+		if hasPrefix(key, prefix) && len(key) >= len(prefix)+len(hash) {
+			return [20]byte(key[len(prefix):]), true
+		}
+	}
+	return hash, false
+}

@@ -17,27 +17,35 @@ import (
 // pendingName is the directory of the records that wait for their replay. Earlier releases know only "set-aside".
 const pendingName = "set-aside-pending"
 
+// offlineName is the directory of the writes that a peer has accepted offline. Earlier releases leave it alone.
+const offlineName = "offline-writes"
+
 // InMemory returns stores that count toward a memory limit.
 func InMemory(capacity *store.Capacity) setaside.Media {
 	m := setaside.InMemory(func() node.Store { return store.NewMemoryIn(capacity) })
-	return setaside.Media{Unmerged: m, Pending: m, Conflicts: m}
+	return setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m}
 }
 
 // OnDisk returns the stores in a data directory.
 func OnDisk(data string) setaside.Media {
 	dirs := Directories(data)
-	return setaside.Media{Unmerged: directory(dirs[0]), Pending: directory(dirs[1]), Conflicts: directory(dirs[2])}
+	return setaside.Media{Unmerged: directory(dirs[0]), Pending: directory(dirs[1]), Conflicts: directory(dirs[2]), Offline: directory(dirs[3])}
 }
 
 // Directories returns the paths of those stores, which need not exist.
 func Directories(data string) []string {
-	return []string{filepath.Join(data, "set-aside"), filepath.Join(data, pendingName), filepath.Join(data, "set-aside-conflicts")}
+	return []string{
+		filepath.Join(data, "set-aside"), filepath.Join(data, pendingName), filepath.Join(data, "set-aside-conflicts"),
+		filepath.Join(data, offlineName),
+	}
 }
 
 // MovePending moves the pending records of a server that starts over, so that they are not replayed into another ring.
 func MovePending(data, to string) error {
-	if err := platform.Rename(filepath.Join(data, pendingName), filepath.Join(to, pendingName)); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, name := range []string{pendingName, offlineName} {
+		if err := platform.Rename(filepath.Join(data, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }

@@ -311,6 +311,16 @@ const (
 	AbsentCounted
 	// TieWins: half of the servers count as the larger side.
 	TieWins
+	// SmallRingOutranked: with Config.WorkOffline, a small ring gives up on a majority of a replica set.
+	SmallRingOutranked
+	// ReturnedOutranks: with Config.WorkOffline, peers that have been away give up on a majority of a replica set.
+	ReturnedOutranks
+	// CopySwept: with Config.WorkOffline, a peer of a small ring deletes its copy after it has been dropped.
+	CopySwept
+	// OfflineEarly: a peer works offline before Config.ForgetDead has passed.
+	OfflineEarly
+	// OfflineUnfilled: a peer that works offline reports a key outside its copy as missing.
+	OfflineUnfilled
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

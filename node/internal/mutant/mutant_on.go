@@ -45,6 +45,7 @@ var names = []string{
 	"drop-unthreatened", "drop-for-owner-only", "drop-in-vain", "drop-too-many", "drop-lowers-quorum",
 	"silent-kept", "silent-dropped-early", "silent-below-quorum", "silent-outlasts-handoff", "self-uncounted",
 	"absent-counted", "tie-wins",
+	"small-ring-outranked", "returned-outranks", "copy-swept", "offline-early", "offline-unfilled",
 	"refill-blocks-purge", "learner-unpurged", "purge-restarts-fill",
 	"dropped-witness", "backup-unrefilled",
 	"one-unfilled", "one-dropped", "disk-unchecked", "disk-checked-once", "claims-ignored",

@@ -12,7 +12,7 @@ import (
 
 // postponed reports whether a guarded election must leave a span unavailable, although the guard holds.
 func (e *Election) postponed(span *Span) bool {
-	return e.Node.owner.Config.PeerToPeer && (e.alone(span) || e.awaitsData(span))
+	return e.Node.owner.Config.PeerToPeer && (e.alone(span) || e.awaitsData(span) || e.mayOutrankQuorum(span))
 }
 
 // alone reports whether the candidate reaches nobody, and a replica has vanished without an announcement. The guard

@@ -30,6 +30,8 @@ type neighborhood struct {
 	cutOff  time.Time // since when the server has been in the minority; zero if it is not
 	woke    time.Time // when the last long pause ended
 	last    verdict
+	// present is true if the server has owned all its key ranges since it was last cut off, stopped or paused.
+	present bool
 }
 
 type neighbor struct {
@@ -44,6 +46,7 @@ type verdict struct {
 	regained time.Time // when holds last became true after a poll had failed
 	rejoined time.Time // when a neighbor last returned after a long time in the minority, or a long pause ended
 	awaited  []string  // the peers for whose data the neighbors wait
+	stayed   bool      // the server or a neighbor has stayed on the larger side, so the silent servers are the ones that left
 }
 
 // poll is one round of calls to the neighbors.
@@ -126,6 +129,10 @@ func (h *neighborhood) resumed(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last.rejoined, h.woke = now, now
+	h.present, h.last.stayed = false, false
+	if h.config.WorkOffline && h.last.side == kv.SideMajority {
+		h.last.side = kv.SideReturned
+	}
 }
 
 // nextPoll returns the time until the next poll. Ordinary churn needs one only when a tenth of the neighbors has
@@ -149,6 +156,7 @@ func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (w
 		interval = h.config.HealInterval / 10
 	case outage:
 		interval = max(h.config.RingTimeout, h.config.ForgetDead/10)
+	case h.config.WorkOffline && !h.present:
 	case h.last.holds && 10*changed <= len(h.known):
 		return 0, false
 	}
@@ -211,6 +219,7 @@ func (h *neighborhood) judge(p *poll) {
 		return
 	}
 	var running, reached, silent, vouching, denying int
+	neighborStayed := false
 	intact := !p.repairing // no key near this server lacks a quorum, so it is not in a fragment of the ring
 	// If a peer reaches nobody, the refusals may come from its own firewall (mutant AloneInMajority).
 	reachesAny := slices.ContainsFunc(p.responses, func(r response) bool { return r.reached })
@@ -232,6 +241,8 @@ func (h *neighborhood) judge(p *poll) {
 		}
 		switch r.side {
 		case kv.SideMajority:
+			vouching, neighborStayed = vouching+1, true
+		case kv.SideReturned:
 			vouching++
 		case kv.SideMinority:
 			denying++
@@ -260,6 +271,13 @@ func (h *neighborhood) judge(p *poll) {
 		h.adopt(p)
 	} else if h.cutOff.IsZero() {
 		h.cutOff = p.began
+	}
+	// A neighbor's word counts only for this poll, because the neighbor may not have noticed its own pause yet.
+	current := !p.began.Before(h.woke)
+	h.present = majority && current && (h.present || !p.repairing)
+	h.last.stayed = h.present || current && neighborStayed
+	if side == kv.SideMajority && h.config.WorkOffline && !h.present {
+		side = kv.SideReturned
 	}
 	if h.established {
 		h.last.side = side

@@ -1,0 +1,91 @@
+package serve
+
+import (
+	"context"
+	"slices"
+
+	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// localCopy implements forced.Copy. A key range belongs to the copy if an owner has ever filled it, however long ago. The
+// sweep clears Promise.Filled before it deletes a record, so a key that such a range lacks was missing at some time.
+type localCopy struct{ *Server }
+
+// Copy returns what a peer needs to work offline.
+func (s *Server) Copy() forced.Copy { return localCopy{s} }
+
+func (c localCopy) Offline() bool {
+	switch {
+	case !c.Config.WorkOffline:
+		return false
+	case c.Phase.Load() == env.Outside:
+		return c.replica.Promises.Restored() && (c.Steady().Sub(c.started) >= c.Config.ForgetDead || mutant.OfflineEarly.On())
+	}
+	return c.owner.LongWithoutQuorum()
+}
+
+func (c localCopy) Missing() (addrs []string) {
+	var missing []kv.Member
+	for _, n := range c.owner.Nodes {
+		for _, closed := range n.ClosedArcs() {
+			missing = append(missing, closed.Missed...)
+		}
+	}
+	if c.Phase.Load() == env.Outside {
+		for _, promise := range c.replica.Promises.Within(ring.FullArc()) {
+			missing = append(missing, promise.Group...)
+		}
+	}
+	for _, m := range slices.DeleteFunc(missing, c.replica.Self().Is) {
+		addrs = append(addrs, m.Addr)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addrs)))
+}
+
+func (c localCopy) Check(op *kv.Op) (ring.ID, error) {
+	if err := c.validate(op); err != nil {
+		return ring.ID{}, err
+	}
+	if err := c.checkRecordSize(&kv.Record{Key: op.Key, Value: op.Value}, new(kv.Record)); err != nil && op.Kind == kv.OpPut {
+		return ring.ID{}, err
+	}
+	return c.PlaceOf(op.Key)
+}
+
+func (c localCopy) Read(at ring.ID, key []byte) (kv.Record, error) {
+	reads, before := c.replica.GuardReads(), c.replica.Promises.At(at).Filled
+	record, found, err := c.replica.Stored(at, key)
+	if err != nil || found {
+		return record, err
+	}
+	filled := !before.IsZero() && !c.replica.Promises.At(at).Filled.IsZero()
+	if !(filled && reads.IntactAt(at)) && !mutant.OfflineUnfilled.On() {
+		return kv.Record{}, forced.ErrNoCopy
+	}
+	return kv.Record{}, nil
+}
+
+func (c localCopy) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error) {
+	filled := func() bool {
+		return !slices.ContainsFunc(c.replica.Promises.Within(arc), func(p kv.Promise) bool { return p.Filled.IsZero() })
+	}
+	reads, before := c.replica.GuardReads(), filled()
+	entries, err := c.replica.Store.List(arc, from, limit)
+	if err == nil && !(before && filled() && reads.Intact(arc)) && !mutant.OfflineUnfilled.On() {
+		return nil, forced.ErrNoCopy
+	}
+	return entries, err
+}
+
+func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
+
+func (c localCopy) NextVersion(ctx context.Context, after kv.Version, deadline int64) (kv.Version, error) {
+	if err := c.replica.Clock.CatchUp(ctx); err != nil {
+		return kv.Version{}, err
+	}
+	return c.nextVersion(after, deadline)
+}
