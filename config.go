@@ -24,6 +24,7 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		h = host.PeerToPeerConfig()
 	}
 	h.Data, h.Join, h.Bootstrap, h.Zone = c.Data, c.Join, c.Expect, c.Zone
+	h.WorkOffline = c.WorkOffline
 	h.LeaveOnStop = h.LeaveOnStop || c.Leave
 	h.Listen, h.Advertise, h.Admin = c.Listen, c.Advertise, cmp.Or(c.Admin, host.Off)
 	h.Token, h.SecretFile, h.Insecure = c.Token, c.SecretFile, !c.encrypted()

@@ -39,6 +39,7 @@ const (
 	flagForgetDead = "forget-dead"
 	flagLeave      = "leave-on-stop"
 	flagPeerToPeer = "peer-to-peer"
+	flagOffline    = "work-offline"
 	flagMinority   = "minority"
 	flagCatchUp    = "catch-up"
 	flagLogLevel   = "log-level"
@@ -81,7 +82,8 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "for each entry of the finger table (a virtual node's routing shortcuts), consider `N` virtual nodes and choose the one with the lowest latency")
 	f.DurationVar(&cfg.StabilizeInterval, "stabilize-interval", d.StabilizeInterval, "how often a virtual node checks its neighbors on the ring after a change. While nothing changes, a shorter interval grows to 30s")
 	f.DurationVar(&cfg.FixFingersInterval, "fix-fingers-interval", d.FixFingersInterval, "how often a virtual node refreshes one entry of its finger table. After a pass over the table, it waits ten times as long")
-	f.BoolVar(&cfg.PeerToPeer, flagPeerToPeer, d.PeerToPeer, fmt.Sprintf("run a ring whose servers come and go without an operator. Changes the defaults to --replicas %d --grace %v --forget-dead %v --leave-on-stop, so acknowledged writes can be lost if most replicas of a key fail together. A new server adopts this setting from its ring, unless you pass --peer-to-peer=false. It also adopts the ring's --replicas and --forget-dead, unless you set them", peer.Replicas, peer.Grace, peer.ForgetDead))
+	f.BoolVar(&cfg.PeerToPeer, flagPeerToPeer, d.PeerToPeer, fmt.Sprintf("run a ring whose servers come and go without an operator. Changes the defaults to --replicas %d --grace %v --forget-dead %v --leave-on-stop, so acknowledged writes can be lost if most replicas of a key fail together. A new server adopts this setting from its ring, unless you pass --peer-to-peer=false. It also adopts the ring's --replicas, --forget-dead and --work-offline, unless you set them", peer.Replicas, peer.Grace, peer.ForgetDead))
+	f.BoolVar(&cfg.WorkOffline, flagOffline, d.WorkOffline, "with --peer-to-peer, keep serving gets, puts and deletes after --forget-dead without a quorum. Gets may then be stale, and writes stay on this peer until it reaches the others")
 	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "no longer has any effect")
 	f.DurationVar(&cfg.ForgetDead, flagForgetDead, d.ForgetDead, "how long to wait after losing quorum before continuing with the surviving replicas; 0 waits forever. Continuing loses any writes that reached only the missing replicas")
 	f.DurationVar(&cfg.Grace, flagGrace, d.Grace, "maximum time to wait for a failed server to return before re-replicating its keys. The wait is shorter if there is little data to copy. With 0 (the default with --dev), re-replication starts at once")
@@ -150,7 +152,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 func groupFlags(f *pflag.FlagSet) {
 	group := func(title, names string) { cli.GroupFlags(f, title, strings.Fields(names)...) }
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
-	group("Ring:", "peer-to-peer replicas zone grace forget-dead gossip")
+	group("Ring:", "peer-to-peer work-offline replicas zone grace forget-dead gossip")
 	group("Storage:", "store sync cache-bytes max-memory evict max-value-bytes")
 	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-cluster resp-advertise resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")

@@ -225,6 +225,9 @@ func (s *settings) replacePeerDefaults(adopted *node.PeerSettings) {
 			replaceDefault(s, flagReplicas, originRing, &s.cfg.Replicas, adopted.Replicas)
 		}
 		replaceDefault(s, flagForgetDead, originRing, &s.cfg.ForgetDead, adopted.ForgetDead)
+		if adopted.WorkOffline && s.cfg.Store != host.StoreMemory && s.cfg.ForgetDead > 0 { // otherwise the peer cannot work offline
+			replaceDefault(s, flagOffline, originRing, &s.cfg.WorkOffline, true)
+		}
 	}
 	peer := host.PeerToPeerConfig()
 	replaceDefault(s, flagReplicas, originPeer, &s.cfg.Replicas, peer.Replicas)

@@ -50,6 +50,7 @@ type Config struct {
 
 	FixedTombstoneGrace bool // TombstoneGrace was set explicitly; see node.Config
 	PeerToPeer          bool // see node.Config; PeerToPeerConfig has the settings that go with it
+	WorkOffline         bool // see node.Config
 
 	StabilizeInterval, FixFingersInterval time.Duration // see node.Config
 
@@ -161,7 +162,7 @@ func (c Config) nodeConfig() node.Config {
 	n.RepairInterval, n.RepairRate = c.RepairEvery, c.RepairRate
 	n.FingerBase, n.FingerCandidates = c.FingerBase, c.FingerCandidates
 	n.ForgetDead, n.Grace, n.TombstoneGrace, n.CatchUp = c.ForgetDead, c.Grace, c.TombstoneGrace, c.CatchUp
-	n.FixedTombstoneGrace, n.PeerToPeer = c.FixedTombstoneGrace, c.PeerToPeer
+	n.FixedTombstoneGrace, n.PeerToPeer, n.WorkOffline = c.FixedTombstoneGrace, c.PeerToPeer, c.WorkOffline
 	n.StabilizeInterval, n.FixFingersInterval = c.StabilizeInterval, c.FixFingersInterval
 	return n
 }
@@ -223,6 +224,9 @@ func (c Config) Validate() error {
 	}
 	if c.MaxMemory != 0 && c.MaxMemory < minMaxMemory {
 		bad("max-memory must be at least %d bytes, but is %d; use 0 for 40%% of the available memory", minMaxMemory, c.MaxMemory)
+	}
+	if c.WorkOffline && c.Store == StoreMemory {
+		bad("work-offline needs a data directory, because an offline write has no other copy; omit it or --store memory")
 	}
 	if c.Store == StorePebble && c.Data == "" {
 		bad("data must name a directory with --store pebble, but is empty")

@@ -27,8 +27,9 @@ func AdoptedPeerToPeer(dir string) bool {
 // savedPeerSettings is node.PeerSettings in dataformat.PeerSettingsFile. A field that is added later must mean by its zero
 // value that the setting is off, because older files lack it.
 type savedPeerSettings struct {
-	Replicas   int           `json:"replicas"` // 0 if it is not adopted
-	ForgetDead time.Duration `json:"forget_dead_ns"`
+	Replicas    int           `json:"replicas"` // 0 if it is not adopted
+	ForgetDead  time.Duration `json:"forget_dead_ns"`
+	WorkOffline bool          `json:"work_offline"`
 }
 
 // AdoptedSettings returns the settings that the peer in a data directory has adopted, or nil if there are none.
@@ -58,7 +59,7 @@ func (c Config) checkAdoptedSettings() error {
 		return nil
 	}
 	if _, err := AdoptedSettings(c.Data); err != nil {
-		return fmt.Errorf("%w; you can delete it, and then start the server with the ring's values of --replicas and --forget-dead", err)
+		return fmt.Errorf("%w; you can delete it, and then start the server with the ring's values of --replicas, --forget-dead and --work-offline", err)
 	}
 	return nil
 }
@@ -79,7 +80,7 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 	cfg := p.options.AsPeer(p.cfg, theirs)
 	if err := cfg.nodeConfig().Validate(); err != nil && theirs != nil {
 		p.log.Warn().Err(err).Msg("not adopting the ring's --replicas, because it conflicts with this server's settings")
-		theirs = &node.PeerSettings{ForgetDead: theirs.ForgetDead}
+		theirs = &node.PeerSettings{ForgetDead: theirs.ForgetDead, WorkOffline: theirs.WorkOffline}
 		cfg = p.options.AsPeer(p.cfg, theirs)
 	}
 	if err := cfg.nodeConfig().Validate(); err != nil {
@@ -99,10 +100,11 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 		if p.options.BecamePeer != nil {
 			p.options.BecamePeer()
 		}
-		p.log.Warn().Int("replicas", cfg.Replicas).Stringer("forget-dead", cfg.ForgetDead).
+		p.log.Warn().Int("replicas", cfg.Replicas).Stringer("forget-dead", cfg.ForgetDead).Bool("work-offline", cfg.WorkOffline).
 			Msg("adopted --peer-to-peer from the ring, which trades consistency for availability; --peer-to-peer=false turns it off")
 	case cfg.nodeConfig() != p.cfg.nodeConfig():
-		p.log.Info().Int("replicas", cfg.Replicas).Stringer("forget-dead", cfg.ForgetDead).Msg("adopted the ring's settings in place of the defaults")
+		p.log.Info().Int("replicas", cfg.Replicas).Stringer("forget-dead", cfg.ForgetDead).Bool("work-offline", cfg.WorkOffline).
+			Msg("adopted the ring's settings in place of the defaults")
 	}
 	return cfg, nil
 }

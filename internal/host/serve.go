@@ -162,6 +162,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	if p.forced.replayer != nil {
 		tasks.Go(func() { p.forced.replay(life) })
 		tasks.Go(func() { p.forced.confirmReplays(life) })
+		tasks.Go(func() { p.forced.offline.Run(life) })
 	}
 	if p.cache != nil {
 		tasks.Go(func() { p.cache.Run(life) })

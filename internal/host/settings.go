@@ -19,6 +19,9 @@ func (e *env) sharedSettings() map[string]string {
 		MaxKeyBytes: sizes.Key, MaxValueBytes: sizes.Value, Evict: e.local.Evict, Store: e.cfg.Store,
 	})
 	values["peer-to-peer"] = fmt.Sprint(e.cfg.PeerToPeer)
+	if e.cfg.PeerToPeer && e.cfg.Store != StoreMemory {
+		values["work-offline"] = fmt.Sprint(e.cfg.WorkOffline)
+	}
 	values["forget-dead"] = e.cfg.ForgetDead.String()
 	values["tombstone-grace"] = e.cfg.TombstoneGrace.String()
 	values["memcached-db"] = fmt.Sprint(e.cfg.MemcachedDB)

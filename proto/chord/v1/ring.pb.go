@@ -582,6 +582,7 @@ type PeerSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replicas      uint32                 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	ForgetDeadNs  int64                  `protobuf:"varint,2,opt,name=forget_dead_ns,json=forgetDeadNs,proto3" json:"forget_dead_ns,omitempty"` // 0 if the server never gives up on failed replicas
+	WorkOffline   bool                   `protobuf:"varint,3,opt,name=work_offline,json=workOffline,proto3" json:"work_offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,6 +629,13 @@ func (x *PeerSettings) GetForgetDeadNs() int64 {
 		return x.ForgetDeadNs
 	}
 	return 0
+}
+
+func (x *PeerSettings) GetWorkOffline() bool {
+	if x != nil {
+		return x.WorkOffline
+	}
+	return false
 }
 
 // CallBack is the outcome of an attempt to connect to the advertised address of a calling server.
@@ -1435,10 +1443,11 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\tcall_back\x188 \x01(\v2\x12.chord.v1.CallBackR\bcallBack\x12\x16\n" +
 	"\x06deltas\x189 \x01(\bR\x06deltas\x12;\n" +
 	"\rpeer_settings\x18: \x01(\v2\x16.chord.v1.PeerSettingsR\fpeerSettings\x12!\n" +
-	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"P\n" +
+	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"s\n" +
 	"\fPeerSettings\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12$\n" +
-	"\x0eforget_dead_ns\x18\x02 \x01(\x03R\fforgetDeadNs\"8\n" +
+	"\x0eforget_dead_ns\x18\x02 \x01(\x03R\fforgetDeadNs\x12!\n" +
+	"\fwork_offline\x18\x03 \x01(\bR\vworkOffline\"8\n" +
 	"\bCallBack\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\"<\n" +

@@ -614,6 +614,16 @@ func (m *PeerSettings) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WorkOffline {
+		i--
+		if m.WorkOffline {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.ForgetDeadNs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ForgetDeadNs))
 		i--
@@ -1570,6 +1580,9 @@ func (m *PeerSettings) SizeVT() (n int) {
 	}
 	if m.ForgetDeadNs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ForgetDeadNs))
+	}
+	if m.WorkOffline {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3429,6 +3442,26 @@ func (m *PeerSettings) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WorkOffline", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WorkOffline = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

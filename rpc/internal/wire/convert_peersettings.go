@@ -13,7 +13,7 @@ func PeerSettingsToProto(c *node.Config) *chordv1.PeerSettings {
 	if !c.PeerToPeer {
 		return nil
 	}
-	return &chordv1.PeerSettings{Replicas: uint32(c.Replicas), ForgetDeadNs: int64(c.ForgetDead)}
+	return &chordv1.PeerSettings{Replicas: uint32(c.Replicas), ForgetDeadNs: int64(c.ForgetDead), WorkOffline: c.WorkOffline}
 }
 
 func peerSettingsFromProto(m *chordv1.PeerSettings) (*node.PeerSettings, error) {
@@ -25,5 +25,5 @@ func peerSettingsFromProto(m *chordv1.PeerSettings) (*node.PeerSettings, error) 
 	case m.GetForgetDeadNs() < 0:
 		return nil, BadField("peer_settings.forget_dead_ns", "the value must not be negative, but is %d", m.GetForgetDeadNs())
 	}
-	return &node.PeerSettings{Replicas: int(m.GetReplicas()), ForgetDead: time.Duration(m.GetForgetDeadNs())}, nil
+	return &node.PeerSettings{Replicas: int(m.GetReplicas()), ForgetDead: time.Duration(m.GetForgetDeadNs()), WorkOffline: m.GetWorkOffline()}, nil
 }
