@@ -49,7 +49,12 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 
 	var err error
 	if h.Tidy(); o.Listener == nil && c.Listen == "" {
-		if o.Listener, err = listenByDefault(ctx, h.Join); err != nil {
+		o.Listener, err = listenByDefault(ctx, h.Join)
+		switch {
+		case err == nil:
+		case c.WorkOffline && host.FormerAddr(c.Data) != "": // no route leads to Join, so the server finds its address later
+			h.Listen, h.ChosenListen, o.NeverGuest, err = host.FormerAddr(c.Data), true, true, nil
+		default:
 			h.Listen = "127.0.0.1:0" // so that only err complains of it
 		}
 	}

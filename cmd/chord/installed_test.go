@@ -160,3 +160,38 @@ func testServerBeside(t *testing.T) {
 		running.Wait()
 	}
 }
+
+// A peer with --work-offline is found on the loopback address. Another peer of its ring there is not taken for it.
+func TestOfflinePeerBeside(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		cfg := host.PeerToPeerConfig()
+		cfg.Listen, cfg.Admin, cfg.Data, cfg.WorkOffline, cfg.TLS = "127.0.0.1:7410", host.Off, "chord-data", true, host.TLSOn
+		running.Go(func() { _ = host.Run(ctx, ctx, cfg, host.Options{}) }) // a failure changes the choice
+		time.Sleep(time.Second)
+		saved, err := access.ReadFile(cfg.Data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved.Listen = "10.0.0.2:7410"
+		if err := errors.Join(os.Mkdir("other", 0o700), os.WriteFile("other/chord.json", []byte(`{"process": "01"}`), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		for dir, want := range map[string]string{cfg.Data: cfg.Listen, "other": saved.Listen} {
+			if err := os.WriteFile(dir+"/"+access.FileName, saved.Encode(), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			w := newWorld()
+			w.env["CHORDD_DATA"] = dir
+			var server string
+			w.dial = recordServer(w, &server)
+			if w.chord(t, "get", "k"); server != want || w.identity == nil {
+				t.Errorf("%s: got %s (login: %v), want %s with a login", dir, server, w.identity != nil, want)
+			}
+		}
+	})
+}

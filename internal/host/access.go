@@ -95,7 +95,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("the ring's secret file is readable by all users; remove their access with '" + platform.RestrictCommand + "'")
 		}
 		return readSecrets(e.cfg.SecretFile, known.Names)
-	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
+	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets) && e.options.disconnection == nil:
 		secrets, err := e.fetchSecrets(ctx)
 		if err != nil && ctx.Err() == nil {
 			e.log.Warn().Err(err).Msg("the join token was not accepted, so this server continues to use the ring secret that it has stored")

@@ -19,6 +19,7 @@ type clockWatch struct {
 	most     time.Duration // how far two clocks may differ
 	asked    chan struct{} // has an element when the clock is to be compared soon
 	compared atomic.Bool   // the clock has been compared with those of other processes, if there are any
+	isolated atomic.Bool   // nobody has answered in the last round of run
 }
 
 const (
@@ -52,6 +53,7 @@ func (w *clockWatch) greeted(answers []node.Greeting) {
 func (w *clockWatch) run(ctx context.Context) {
 	for {
 		answered := w.compare(ctx, w.core.Known())
+		w.isolated.Store(!answered)
 		wait, asked := clockInterval, w.asked
 		if ok := w.report(answered); !ok {
 			wait = clockSuspicion
@@ -87,11 +89,28 @@ func (w *clockWatch) report(answered bool) (ok bool) {
 			w.log.Error().Stringer("ahead", off).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
 		})
 	case !checked:
-		w.logThrottle.Do("jump", func() {
-			w.log.Info().Stringer("by", off).Msg("the clock has jumped ahead, as it does after a sleep; writes resume when another server has confirmed the time")
-		})
+		text := "the clock has jumped ahead, as it does after a sleep; writes resume when another server has confirmed the time"
+		if w.cfg.WorkOffline {
+			text += ", or when this peer works offline"
+		}
+		w.logThrottle.Do("jump", func() { w.log.Info().Stringer("by", off).Msg(text) })
 	}
 	return false
+}
+
+// acceptJump makes a peer that works offline follow its clock after a jump ahead, unless another server can check it. Most
+// such jumps are sleeps, and writes that were dated before the sleep would lose against older ones of other peers.
+func (w *clockWatch) acceptJump() {
+	_, checked := w.Agreed()
+	if checked || w.Err() != nil || w.core.Ready() && !w.isolated.Load() {
+		return
+	}
+	by := w.Off().Round(time.Millisecond)
+	w.compared.Store(false) // so that the next greeting checks the time
+	w.Compare(nil)
+	if _, accepted := w.Agreed(); accepted {
+		w.log.Info().Stringer("by", by).Msg("the clock has jumped ahead, as it does after a sleep; no other server can confirm the time, so offline writes use this machine's")
+	}
 }
 
 // compare asks some of the processes at the addresses for their time, and reports whether that was of use.

@@ -8,6 +8,7 @@
 //   - serverid.go, relay.go: choosing a server ID that keeps the ring even
 //   - peersetting.go: adopting --peer-to-peer and its settings from the ring
 //   - roaming.go, machine.go: following the machine to a new address
+//   - disconnected.go, offlinewatch.go: starting without a network, and serving clients outside the ring
 //   - dialable.go: finding out that other servers cannot connect to this one
 //   - leave.go, left.go: leaving the ring, and staying out after a restart
 //   - gossip.go: failure detection

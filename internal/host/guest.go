@@ -46,10 +46,10 @@ func (e *roleError) Error() string {
 
 // firstRole returns the role in which a server starts, or restarts at a new address. An in-memory server would lose its
 // data by changing its role.
-func (c Config) firstRole() role {
+func (c Config) firstRole(o Options) role {
 	chosen := c.choosesAdvertise() || c.ChosenListen && c.Advertise == ""
 	switch {
-	case !chosen || c.Store == StoreMemory || c.Insecure:
+	case !chosen || c.Store == StoreMemory || c.Insecure || o.NeverGuest:
 		return fixedAddress
 	case network.IsGuest(readFormerAddr(c.Data)) && c.checkGuest() == nil:
 		return presumedGuest

@@ -25,7 +25,6 @@ import (
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -88,7 +87,6 @@ func (w *town) hide(r *resident, home string) {
 type resident struct {
 	*laptop
 	here *rpc.Here // of the latest start that has joined the ring; guarded by mu
-	kill func()    // likewise guarded
 	done chan error
 
 	lastChance context.Context // see Options
@@ -122,12 +120,8 @@ func (r *resident) launch() *resident {
 			defer r.mu.Unlock()
 			r.here = here
 		},
-		Running: func(kill func(), _ *store.Pebble) {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.kill = kill
-		},
 	}
+	r.follow(&o)
 	ctx, cancel := context.WithCancel(context.Background())
 	done, cfg := make(chan error, 1), r.cfg
 	go func() {
@@ -142,14 +136,6 @@ func (r *resident) launch() *resident {
 	}
 	r.t.Cleanup(r.stop)
 	return r
-}
-
-func (r *resident) crash() {
-	r.mu.Lock()
-	kill := r.kill
-	r.mu.Unlock()
-	kill()
-	r.stop()
 }
 
 func (r *resident) joined() *rpc.Here {

@@ -35,6 +35,8 @@ type Options struct {
 	Exposed    bool                  // warn that other machines can reach the server without encryption
 	MayBegin   func() error          // can forbid creating a ring, but not joining one; may be nil
 	Ready      func(here *rpc.Here)  // called when the server has joined, and again if it restarts with an empty store
+	Offline    func(here *rpc.Here)  // called when a start of the server first works offline, even before Ready; may be nil
+	NeverGuest bool                  // the server keeps an address of its own, although Config.ChosenListen is set
 
 	// Founded is called when the server has created an encrypted ring, with its secrets and a join token that is valid
 	// for an hour.
@@ -71,4 +73,8 @@ type Options struct {
 	machine   machineAddrs    // Run replaces nil with the operating system
 	role      role            // set by Run
 	walkTime  time.Duration   // replaces maxWalkTime if it is not zero
+
+	clock func(*node.Live) node.Steadier // replaces the machine's clocks if it is not nil
+
+	disconnection *disconnection // set by Run; nil unless the server has started without a network
 }

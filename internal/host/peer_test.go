@@ -18,6 +18,7 @@ import (
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 )
@@ -34,6 +35,10 @@ type laptop struct {
 	addrs []string // the first one has the route to all peers
 	ready []string // the address of each start that has joined the ring
 	lines strings.Builder
+
+	offline *rpc.Here // of the latest start that has worked offline
+	clock   *sleeper  // of the latest start
+	kill    func()    // likewise
 }
 
 func (l *laptop) has(ip netip.Addr) bool {
@@ -93,6 +98,7 @@ func (l *laptop) start() *laptop {
 		defer l.mu.Unlock()
 		l.ready = append(l.ready, ipOf(here.Addr).String())
 	}}
+	l.follow(&o)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- Run(ctx, context.Background(), l.cfg, o) }()
@@ -104,6 +110,29 @@ func (l *laptop) start() *laptop {
 	})
 	l.t.Cleanup(l.stop)
 	return l
+}
+
+// follow makes a start report its offline work, its clock and how to kill it.
+func (l *laptop) follow(o *Options) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.offline = nil
+	o.Offline = func(here *rpc.Here) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.offline = here
+	}
+	o.Running = func(kill func(), _ *store.Pebble) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.kill = kill
+	}
+	o.clock = func(live *node.Live) node.Steadier {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.clock = &sleeper{Live: live}
+		return l.clock
+	}
 }
 
 // awaitStarts waits until the server has joined its ring at exactly these addresses, in this order.

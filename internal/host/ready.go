@@ -47,6 +47,9 @@ func (p *process) newGate() *frontend.Gate {
 	}
 	return frontend.NewGate(frontend.GateConfig{
 		Problem: func(ctx context.Context) string {
+			if p.forced.offlineStatus().Active && !p.server.Draining() { // unready for a load balancer, but of use to its own clients
+				return ""
+			}
 			r, _ := p.admin.assess(ctx)
 			return r.Problem()
 		},

@@ -22,9 +22,17 @@ const (
 )
 
 // movedError ends a server that must restart at another address.
-type movedError struct{ to netip.Addr }
+type movedError struct {
+	to          netip.Addr
+	reconnected bool // the server was disconnected, and to is only its first choice
+}
 
-func (e *movedError) Error() string { return "this machine's address is now " + e.to.String() }
+func (e *movedError) Error() string {
+	if e.reconnected {
+		return "this machine is connected again"
+	}
+	return "this machine's address is now " + e.to.String()
+}
 
 // choosesAdvertise reports whether the server listens on all addresses, and chooses the one that it advertises.
 func (c Config) choosesAdvertise() bool {
@@ -38,9 +46,13 @@ func (c Config) roams() bool {
 	if !c.PeerToPeer || c.Store == StoreMemory {
 		return false
 	}
-	others := append(c.doors(), address{"admin", c.Admin}, address{"gossip", c.Gossip})
-	pinned := slices.ContainsFunc(others, func(a address) bool { return ipOf(a.addr).IsGlobalUnicast() })
+	pinned := slices.ContainsFunc(c.otherListeners(), func(a address) bool { return ipOf(a.addr).IsGlobalUnicast() })
 	return !pinned && (c.choosesAdvertise() || c.ChosenListen && ipOf(c.Listen).IsGlobalUnicast())
+}
+
+// otherListeners returns the settings besides Listen that can name an address to bind.
+func (c Config) otherListeners() []address {
+	return append(c.doors(), address{"admin", c.Admin}, address{"gossip", c.Gossip})
 }
 
 // at returns the settings with ip in the address that the server chooses.
@@ -54,15 +66,20 @@ func (c Config) at(ip netip.Addr) Config {
 	return c
 }
 
-// awaitAddress returns the address at which a server starts, which is last if the machine still has it. It waits while
-// the machine is offline, and returns the zero Addr if ctx ends first.
+// currentAddress returns the address at which a server starts, which is last if the machine still has it. It returns the
+// zero Addr if the machine has no address.
+func currentAddress(machine machineAddrs, last netip.Addr, seeds []string) netip.Addr {
+	if last.IsGlobalUnicast() && machine.has(last) {
+		return last
+	}
+	return cmp.Or(routedAddress(machine, last, seeds), defaultAddress(machine))
+}
+
+// awaitAddress waits until there is a currentAddress. It returns the zero Addr if ctx ends first.
 func awaitAddress(ctx context.Context, o Options, last netip.Addr, seeds []string) netip.Addr {
 	// Bound: the loop ends with ctx.
 	for attempt := 0; ; attempt++ {
-		if last.IsGlobalUnicast() && o.machine.has(last) {
-			return last
-		}
-		if ip := cmp.Or(routedAddress(o.machine, last, seeds), defaultAddress(o.machine)); ip.IsValid() {
+		if ip := currentAddress(o.machine, last, seeds); ip.IsValid() {
 			return ip
 		}
 		if attempt == 0 {
@@ -129,7 +146,7 @@ func (m *member) watchAddress(ctx context.Context, current netip.Addr) {
 			}
 		}
 		if next.IsValid() && next != current && ctx.Err() == nil {
-			m.fail(&movedError{next})
+			m.fail(&movedError{to: next})
 			return
 		}
 	}

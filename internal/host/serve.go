@@ -28,9 +28,9 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		o.machine = systemAddrs{}
 	}
 	ip := ipOf(cfg.Listen)
-	o.role = cfg.firstRole()
+	o.role = cfg.firstRole(o)
 	live := func(p *process) error {
-		if cfg.roams() {
+		if cfg.roams() && o.disconnection == nil {
 			p.roamingAt = ip
 		}
 		return p.run(stop, now, p.joinAndServe)
@@ -38,7 +38,10 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	// Bound: the loop ends with stop.
 	for over := false; ; {
 		placed := cfg
-		if cfg.roams() || cfg.choosesAdvertise() {
+		o.disconnection = nil
+		if why := cfg.whyDisconnected(stop, o.machine, ip); why != nil && o.Listener == nil {
+			placed, o.disconnection = cfg.disconnected(stop, o.machine), &disconnection{why, cfg, ip}
+		} else if cfg.roams() || cfg.choosesAdvertise() {
 			ip = awaitAddress(stop, o, ip, cfg.Join)
 			if !ip.IsValid() {
 				return nil
@@ -67,7 +70,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		var changed *roleError
 		switch {
 		case errors.As(err, &moved):
-			o.Listener, o.role, ip, over = nil, cfg.firstRole(), moved.to, false
+			o.Listener, o.role, ip, over = nil, cfg.firstRole(o), moved.to, false
 		case errors.As(err, &changed):
 			o.Listener, o.role, over = nil, changed.to, false
 		case errors.Is(err, node.ErrLeftOut) && stop.Err() == nil:
@@ -99,14 +102,35 @@ func (p *process) withBoundAddresses(cfg Config) Config {
 	return cfg
 }
 
-// joinAndServe joins the ring, opens the doors, and then runs gossip and the background checks until life ends.
+// joinAndServe joins the ring, opens the doors, and then runs gossip and the background checks until life ends. A peer
+// that works offline opens its doors without having joined.
 func (p *process) joinAndServe(life context.Context) error {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	life, end := context.WithCancel(life)
+	defer end()
+	openDoors := sync.OnceValue(func() error {
+		if err := p.doors.open(); err != nil {
+			return err
+		}
+		tasks.Go(func() { p.doors.run(life) })
+		return nil
+	})
+	admitOffline := sync.OnceValue(func() error {
+		err := openDoors()
+		if err == nil && p.options.Offline != nil {
+			p.options.Offline(p.Here())
+		}
+		return err
+	})
+	tasks.Go(func() { p.watchOffline(life, admitOffline) })
+
 	if err := p.member.enter(life); err != nil {
 		return err
 	}
 	p.member.joiner().Remember()
 	p.checkUpgrade(life)
-	if err := p.doors.open(); err != nil {
+	if err := openDoors(); err != nil {
 		return err
 	}
 	p.logReady()
@@ -116,10 +140,8 @@ func (p *process) joinAndServe(life context.Context) error {
 	if p.options.Ready != nil {
 		p.options.Ready(p.Here())
 	}
-	var tasks sync.WaitGroup
 	tasks.Go(func() { p.gossiper.run(life) })
 	tasks.Go(func() { p.clock.run(life) })
-	tasks.Go(func() { p.doors.run(life) })
 	tasks.Go(func() { p.upgrade.Run(life) })
 	tasks.Wait()
 	return nil
@@ -146,9 +168,11 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		}
 	})
 	tasks.Go(func() { p.watchMemory(life) })
-	tasks.Go(func() { p.member.watchDialable(life) })
-	tasks.Go(func() { p.member.confirmRole(life) })
-	tasks.Go(func() { p.member.relaying.run(life) })
+	if p.options.disconnection == nil {
+		tasks.Go(func() { p.member.watchDialable(life) })
+		tasks.Go(func() { p.member.confirmRole(life) })
+		tasks.Go(func() { p.member.relaying.run(life) })
+	}
 	if p.data.dir != nil {
 		tasks.Go(func() { p.watchIdentity(life) })
 	}
@@ -190,7 +214,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 			return broken
 		}
 		if errors.As(broken, new(*movedError)) { // without a handoff, because no peer reaches the old address
-			p.log.Info().Stringer("was", p.roamingAt).Msgf("restarting, because %v", broken)
+			p.log.Info().Stringer("was", cmp.Or(p.roamingAt, ipOf(p.cfg.Advertise))).Msgf("restarting, because %v", broken)
 			end()
 			tasks.Wait()
 			return cmp.Or(p.release(), broken)

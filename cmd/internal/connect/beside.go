@@ -3,6 +3,7 @@ package connect
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -44,7 +46,7 @@ func (t Target) chooseBeside(console *cli.Console) Choice {
 	if len(login.Servers) == 0 {
 		return usual
 	}
-	addr := login.Servers[0]
+	addr := preferLoopback(login.Servers[0], dir, login)
 	local := isLocal(addr) // a directory that was copied from another machine must not redirect commands there
 	shadowed := otherServerAt(t.Addrs[0], addr)
 	if !local || shadowed {
@@ -67,15 +69,52 @@ func (t Target) loginBeside(console *cli.Console) *access.Context {
 	if err != nil || login == nil {
 		return nil
 	}
-	var saved struct{ Peers []string }
-	if text, err := os.ReadFile(filepath.Join(dir, "chord.json")); err == nil {
-		_ = json.Unmarshal(text, &saved) // without the peers, only the server's own address counts
-	}
-	members := append(saved.Peers, login.Servers...)
+	members := append(readIdentity(dir).Peers, login.Servers...)
 	if slices.ContainsFunc(t.Addrs, func(addr string) bool { return !slices.Contains(members, addr) }) {
 		return nil
 	}
 	return login
+}
+
+// preferLoopback returns the loopback address with the port of addr if the server of a data directory responds there, and
+// otherwise addr. A peer with --work-offline listens on both, because its machine may lose addr. login may be nil.
+func preferLoopback(addr, dir string, login *access.Context) string {
+	id := readIdentity(dir).Process
+	if IsLoopback(addr) || id == "" {
+		return addr
+	}
+	var pass *access.Pass
+	if login != nil {
+		pass = login.Token.Pass()
+	}
+	_, port, _ := net.SplitHostPort(addr)
+	loopback := net.JoinHostPort("127.0.0.1", port)
+	conn, err := rpc.NewConn(loopback, rpc.WithPass(pass)...)
+	if err != nil {
+		return addr
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
+	defer cancel()
+	hello, err := chordv1.NewRingServiceClient(conn).Hello(ctx, &chordv1.HelloRequest{Protocol: 1})
+	if err != nil || hex.EncodeToString(hello.GetSelf().GetId()) != id {
+		return addr
+	}
+	return loopback
+}
+
+// identity is the part of a data directory's chord.json that clients use.
+type identity struct {
+	Process string // in hexadecimal
+	Peers   []string
+}
+
+// readIdentity returns the zero identity if the file cannot be read, because the file only saves the user some flags.
+func readIdentity(dir string) (saved identity) {
+	if text, err := os.ReadFile(filepath.Join(dir, "chord.json")); err == nil {
+		_ = json.Unmarshal(text, &saved) // see above
+	}
+	return saved
 }
 
 // isLocal reports whether the host of addr is this machine.

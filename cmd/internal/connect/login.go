@@ -95,13 +95,13 @@ func (t Target) chooseInstalled(console *cli.Console, login *access.Context) Cho
 	if server == nil {
 		return choice
 	}
-	choice.Addrs = []string{server.addr()}
 	choice.IfUnreachable = fmt.Sprintf(`%s configures this server. Check it with "systemctl status chordd", or choose another server with --server.`, server.File)
 	if login == nil {
 		if choice.Login, err = server.login(); err != nil {
 			choice.IfRefused = hintUnread("ring secret", err)
 		}
 	}
+	choice.Addrs = []string{preferLoopback(server.addr(), server.Data, choice.Login)}
 	return choice
 }
 
