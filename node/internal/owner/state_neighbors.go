@@ -30,7 +30,7 @@ type neighborhood struct {
 	cutOff  time.Time // since when the server has been in the minority; zero if it is not
 	woke    time.Time // when the last long pause ended
 	last    verdict
-	// present is true if the server has owned all its key ranges since it was last cut off, stopped or paused.
+	// present is true if the server has been part of a working ring since it was last cut off, stopped or paused.
 	present bool
 }
 
@@ -272,9 +272,9 @@ func (h *neighborhood) judge(p *poll) {
 	} else if h.cutOff.IsZero() {
 		h.cutOff = p.began
 	}
-	// A neighbor's word counts only for this poll, because the neighbor may not have noticed its own pause yet.
+	// A neighbor's word alone counts only for this poll, because the neighbor may not have noticed its own pause yet.
 	current := !p.began.Before(h.woke)
-	h.present = majority && current && (h.present || !p.repairing)
+	h.present = majority && current && (h.present || intact || neighborStayed && !p.repairing)
 	h.last.stayed = h.present || current && neighborStayed
 	if side == kv.SideMajority && h.config.WorkOffline && !h.present {
 		side = kv.SideReturned

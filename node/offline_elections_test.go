@@ -1,0 +1,80 @@
+package node_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// Two of three replicas keep their quorum, but their firewall makes them look stopped to the third and to a newcomer.
+func TestOfflinePeersSpareAQuorum(t *testing.T) {
+	inSmallRing(t, 3, workingOffline(5), func(c *cluster, procs []*process, _ [][]byte) {
+		time.Sleep(2 * giveUpTime)
+		pair, others := procs[:2], []*process{procs[2], c.start(1)}
+		c.setLinks(pair, others, errRejected)
+		if err := others[1].Join(c.t.Context(), []string{others[0].addr}); err != nil {
+			c.t.Fatal(err)
+		}
+		time.Sleep(6 * giveUpTime)
+		c.put(pair[0], "key", "newer")
+		c.wantUnforced(c.all())
+		c.setLinks(pair, others, nil)
+		c.converge(time.Minute)
+		c.wantValue(others[1], "key", "newer")
+	})
+}
+
+// Six of ten peers leave in two groups, and are replaced. When they meet, they are the larger side.
+func TestReturnedPeersSpareAQuorum(t *testing.T) {
+	inSmallRing(t, 10, workingOffline(3), func(c *cluster, procs []*process, keys [][]byte) {
+		stayed, left := procs[:4], procs[4:]
+		first, second := left[:3], left[3:]
+		c.setLinks(first, slices.Concat(stayed, second), errLinkDown)
+		time.Sleep(6 * giveUpTime)
+		c.setLinks(second, stayed, errLinkDown)
+		time.Sleep(3 * giveUpTime)
+		c.setLinks(first, second, nil)
+		time.Sleep(12 * giveUpTime)
+		c.wantUnforced(left)
+		c.setLinks(stayed, left, nil)
+		c.converge(time.Minute)
+		c.wantAll(keys)
+	})
+}
+
+// The side that has stayed still replaces a lost majority without an operator, and so does half of a small ring.
+func TestOfflinePeersStillGiveUp(t *testing.T) {
+	inSmallRing(t, 8, workingOffline(3), func(c *cluster, _ []*process, keys [][]byte) {
+		time.Sleep(2 * giveUpTime)
+		replicas, _ := c.replicasAndRest(keys[0])
+		c.silence(replicas[:2]...)
+		c.converge(4 * giveUpTime)
+		c.wantAll(keys)
+	})
+	inSmallRing(t, 3, workingOffline(5), func(c *cluster, procs []*process, keys [][]byte) {
+		c.setLinks(procs[2:], procs[:2], errLinkDown)
+		time.Sleep(2 * silentTime)
+		c.silence(procs[1])
+		c.setLinks(procs[2:], procs[:1], nil)
+		time.Sleep(2 * silentTime)
+		c.wantAll(keys)
+	})
+}
+
+// A dropped peer reaches the others, which cannot reach it. Its sweep finds that they neither use nor want it.
+func TestDroppedPeerKeepsItsCopy(t *testing.T) {
+	cfg := workingOffline(5)
+	cfg.SweepInterval = giveUpTime
+	inSmallRing(t, 3, cfg, func(c *cluster, procs []*process, keys [][]byte) {
+		s := split{c, c.laptopOn(procs[0], nil), procs}
+		for _, p := range procs[1:] {
+			c.setFault(p.addr+">"+procs[0].addr, errLinkDown)
+		}
+		time.Sleep(3 * silentTime)
+		c.wantSetSize(procs[1], 2)
+		s.disconnect()
+		if listed := s.list(); len(listed) != len(keys) {
+			c.t.Errorf("the peer lists %d of %d keys", len(listed), len(keys))
+		}
+	})
+}
