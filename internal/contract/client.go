@@ -16,4 +16,6 @@ type Client interface {
 	CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error)
 	// DialSnapshot returns a server's part in a snapshot. It does not wait for the connection.
 	DialSnapshot(addr string) (cut.Remote, error)
+	// RequireQuorum has the effect of forced.RequireQuorum on all further calls.
+	RequireQuorum()
 }

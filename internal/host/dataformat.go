@@ -178,5 +178,5 @@ func (r *upgradeRing) getAll(ctx context.Context, gets []node.Op) []node.Answer 
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	return rpc.DoAll(ctx, r.localClient.Do, gets)
+	return rpc.DoAll(ctx, r.localClient.doInRing, gets)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -60,8 +61,10 @@ type CollectOptions struct {
 // To decide whether an upload is in use, Leftovers reads two records. The first is the user's key, which holds the
 // manifest (the block list) of the current value. The second is the key's upload record, which tracks an upload in
 // progress. Leftovers reads both records from all replicas, and so fails if one of those replicas is down. If the
-// manifest or the upload record is corrupt, Leftovers skips the uploads of that key.
+// manifest or the upload record is corrupt, Leftovers skips the uploads of that key. It never uses the copy of a peer
+// that works offline.
 func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Leftover, error) {
+	ctx = forced.RequireQuorum(ctx)
 	found := make(map[uploadRef]*Leftover)
 	note := func(id ring.ID, u UploadID, v node.Version) *Leftover {
 		l := found[uploadRef{id, u}]
@@ -142,6 +145,7 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 // Collect deletes the given leftovers and returns the number of blocks deleted. It skips any block or page that has
 // come into use since [Leftovers] found it.
 func Collect(ctx context.Context, scanner Scanner, leftovers []Leftover, opts CollectOptions) (blocks int64, err error) {
+	ctx = forced.RequireQuorum(ctx)
 	c := caller{ring: scanner, opts: Options{Level: node.LevelAll}.withDefaults()}
 	unused := make(map[uploadRef]bool)
 	for i := range leftovers {

@@ -273,12 +273,16 @@ func (u *upload) commit(ctx context.Context) (node.Result, error) {
 		if err != nil {
 			return node.Result{}, err
 		}
-		r, err := u.do(ctx, ifStill(node.Op{Kind: node.OpManifest, Key: u.key, Value: u.manifest.encode()}, was))
+		put := node.Op{Kind: node.OpManifest, Key: u.key, Value: u.manifest.encode(), Level: u.opts.Level}
+		r, err := u.do(ctx, ifStill(put, was))
 		if errors.Is(err, node.ErrCondition) {
 			continue // somebody wrote the key
 		}
 		if err != nil {
 			return node.Result{}, err
+		}
+		if r.Offline { // the ring still has the value that was read, and needs its blocks
+			return Freed(ctx, u.ring, put, r), nil
 		}
 		apart := was.Manifest || was.Form != node.Plain && collection.Large(was.Value)
 		if r.Replaced = nil; apart && free(ctx, u.ring, u.key, u.opts.Level, r, was.Value) != nil {

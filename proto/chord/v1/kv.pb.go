@@ -450,19 +450,21 @@ func (x *WatchPrefixResponse) GetCluster() []byte {
 }
 
 type GetResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Found         bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Acks          uint32                 `protobuf:"varint,4,opt,name=acks,proto3" json:"acks,omitempty"` // number of replicas that responded
-	Served        *Served                `protobuf:"bytes,5,opt,name=served,proto3" json:"served,omitempty"`
-	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"`             // expiry time, or 0 for never; if the key is not found, when its value expired
-	LeftMs        int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // remaining TTL, by the server's clock
-	Manifest      bool                   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"`           // the value is the manifest of a large value
-	Flags         uint64                 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`                 // flags set by the put
-	Form          uint32                 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`                  // data type, as in Record
-	Size          uint64                 `protobuf:"varint,11,opt,name=size,proto3" json:"size,omitempty"`                  // length of the value in bytes, if the value is omitted
-	Undone        bool                   `protobuf:"varint,12,opt,name=undone,proto3" json:"undone,omitempty"`              // in a watch: the last reported version was rolled back, and no newer version exists
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Found    bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	Value    []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Version  *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Acks     uint32                 `protobuf:"varint,4,opt,name=acks,proto3" json:"acks,omitempty"` // number of replicas that responded
+	Served   *Served                `protobuf:"bytes,5,opt,name=served,proto3" json:"served,omitempty"`
+	Expires  int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"`             // expiry time, or 0 for never; if the key is not found, when its value expired
+	LeftMs   int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // remaining TTL, by the server's clock
+	Manifest bool                   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"`           // the value is the manifest of a large value
+	Flags    uint64                 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`                 // flags set by the put
+	Form     uint32                 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`                  // data type, as in Record
+	Size     uint64                 `protobuf:"varint,11,opt,name=size,proto3" json:"size,omitempty"`                  // length of the value in bytes, if the value is omitted
+	Undone   bool                   `protobuf:"varint,12,opt,name=undone,proto3" json:"undone,omitempty"`              // in a watch: the last reported version was rolled back, and no newer version exists
+	// A peer with --work-offline has answered without a quorum. The value may be stale.
+	Offline       bool `protobuf:"varint,13,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,6 +579,13 @@ func (x *GetResponse) GetSize() uint64 {
 func (x *GetResponse) GetUndone() bool {
 	if x != nil {
 		return x.Undone
+	}
+	return false
+}
+
+func (x *GetResponse) GetOffline() bool {
+	if x != nil {
+		return x.Offline
 	}
 	return false
 }
@@ -717,13 +726,15 @@ func (x *PutRequest) GetIssuedMs() int64 {
 }
 
 type PutResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"` // whether the key existed before the write
-	Version       *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Acks          uint32                 `protobuf:"varint,3,opt,name=acks,proto3" json:"acks,omitempty"`
-	Served        *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
-	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this write replaced, if any
-	Fresh         bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`      // this attempt took effect, not an earlier one; older servers never set it
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Existed  bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"` // whether the key existed before the write
+	Version  *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Acks     uint32                 `protobuf:"varint,3,opt,name=acks,proto3" json:"acks,omitempty"`
+	Served   *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
+	Replaced []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this write replaced, if any
+	Fresh    bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`      // this attempt took effect, not an earlier one; older servers never set it
+	// A peer with --work-offline has answered without a quorum. Only that peer has the write until it has replayed it.
+	Offline       bool `protobuf:"varint,9,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -796,6 +807,13 @@ func (x *PutResponse) GetReplaced() []byte {
 func (x *PutResponse) GetFresh() bool {
 	if x != nil {
 		return x.Fresh
+	}
+	return false
+}
+
+func (x *PutResponse) GetOffline() bool {
+	if x != nil {
+		return x.Offline
 	}
 	return false
 }
@@ -918,6 +936,7 @@ type DeleteResponse struct {
 	Served        *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
 	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this write replaced, if any
 	Fresh         bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`
+	Offline       bool                   `protobuf:"varint,9,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -990,6 +1009,13 @@ func (x *DeleteResponse) GetReplaced() []byte {
 func (x *DeleteResponse) GetFresh() bool {
 	if x != nil {
 		return x.Fresh
+	}
+	return false
+}
+
+func (x *DeleteResponse) GetOffline() bool {
+	if x != nil {
+		return x.Offline
 	}
 	return false
 }
@@ -1213,8 +1239,9 @@ type ChangeResponse struct {
 	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"` // the expiry time, if the request set one; 0 for never
 	Replaced      []byte                 `protobuf:"bytes,7,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	Fresh         bool                   `protobuf:"varint,8,opt,name=fresh,proto3" json:"fresh,omitempty"`
-	Reply         []byte                 `protobuf:"bytes,9,opt,name=reply,proto3" json:"reply,omitempty"`      // for a program
-	Ticket        uint64                 `protobuf:"fixed64,10,opt,name=ticket,proto3" json:"ticket,omitempty"` // for a program: replaces a large reply; see ProgramService.Claim
+	Reply         []byte                 `protobuf:"bytes,9,opt,name=reply,proto3" json:"reply,omitempty"`       // for a program
+	Ticket        uint64                 `protobuf:"fixed64,10,opt,name=ticket,proto3" json:"ticket,omitempty"`  // for a program: replaces a large reply; see ProgramService.Claim
+	Offline       bool                   `protobuf:"varint,11,opt,name=offline,proto3" json:"offline,omitempty"` // as in PutResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1317,6 +1344,13 @@ func (x *ChangeResponse) GetTicket() uint64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *ChangeResponse) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
 }
 
 // Served names the key's owner and that owner's key range, so that the client can send later operations directly to the
@@ -1789,7 +1823,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\x12\x16\n" +
 	"\x06listed\x18\x02 \x01(\bR\x06listed\x12\x16\n" +
 	"\x06around\x18\x03 \x03(\tR\x06around\x12\x18\n" +
-	"\acluster\x18\x04 \x01(\fR\acluster\"\xc9\x02\n" +
+	"\acluster\x18\x04 \x01(\fR\acluster\"\xe3\x02\n" +
 	"\vGetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12+\n" +
@@ -1803,7 +1837,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04form\x18\n" +
 	" \x01(\rR\x04form\x12\x12\n" +
 	"\x04size\x18\v \x01(\x04R\x04size\x12\x16\n" +
-	"\x06undone\x18\f \x01(\bR\x06undone\"\xbc\x02\n" +
+	"\x06undone\x18\f \x01(\bR\x06undone\x12\x18\n" +
+	"\aoffline\x18\r \x01(\bR\aoffline\"\xbc\x02\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -1819,14 +1854,15 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	" \x01(\bR\ashrinks\x12\x1f\n" +
 	"\vdeadline_ms\x18\v \x01(\x03R\n" +
 	"deadlineMs\x12\x1b\n" +
-	"\tissued_ms\x18\f \x01(\x03R\bissuedMs\"\xc4\x01\n" +
+	"\tissued_ms\x18\f \x01(\x03R\bissuedMs\"\xde\x01\n" +
 	"\vPutResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xfb\x01\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\x12\x18\n" +
+	"\aoffline\x18\t \x01(\bR\aoffline\"\xfb\x01\n" +
 	"\rDeleteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12%\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x0f.chord.v1.LevelR\x05level\x12\x16\n" +
@@ -1837,14 +1873,15 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\vdeadline_ms\x18\a \x01(\x03R\n" +
 	"deadlineMs\x12\x1b\n" +
 	"\tissued_ms\x18\b \x01(\x03R\bissuedMs\x12\x14\n" +
-	"\x05event\x18\t \x01(\rR\x05event\"\xc7\x01\n" +
+	"\x05event\x18\t \x01(\rR\x05event\"\xe1\x01\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xd4\x04\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\x12\x18\n" +
+	"\aoffline\x18\t \x01(\bR\aoffline\"\xd4\x04\n" +
 	"\rChangeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12%\n" +
@@ -1868,7 +1905,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05floor\x18\x13 \x01(\x04R\x05floor\x12\x1f\n" +
 	"\vdeadline_ms\x18\x14 \x01(\x03R\n" +
 	"deadlineMs\x12\x1b\n" +
-	"\tissued_ms\x18\x15 \x01(\x03R\bissuedMs\"\xa7\x02\n" +
+	"\tissued_ms\x18\x15 \x01(\x03R\bissuedMs\"\xc1\x02\n" +
 	"\x0eChangeResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
@@ -1880,7 +1917,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05fresh\x18\b \x01(\bR\x05fresh\x12\x14\n" +
 	"\x05reply\x18\t \x01(\fR\x05reply\x12\x16\n" +
 	"\x06ticket\x18\n" +
-	" \x01(\x06R\x06ticket\"N\n" +
+	" \x01(\x06R\x06ticket\x12\x18\n" +
+	"\aoffline\x18\v \x01(\bR\aoffline\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
 	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\x81\x03\n" +

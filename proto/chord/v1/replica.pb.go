@@ -1351,9 +1351,12 @@ type ListRequest struct {
 	ShortPages bool `protobuf:"varint,9,opt,name=short_pages,json=shortPages,proto3" json:"short_pages,omitempty"`
 	// These fields ask the replica to omit the keys of other Redis databases, and those without the prefix. As in a sparse
 	// request, the last entry may be any record. Servers of earlier releases ignore both fields.
-	Databases     uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
-	Prefix        []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Votes         bool   `protobuf:"varint,12,opt,name=votes,proto3" json:"votes,omitempty"` // asks for ListResponse.votes
+	Databases uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
+	Prefix    []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Votes     bool   `protobuf:"varint,12,opt,name=votes,proto3" json:"votes,omitempty"` // asks for ListResponse.votes
+	// Asks a peer for the keys that it serves without a quorum. Only arc, from_key and limit apply. The response is valid
+	// only if it has the field "offline", which servers of earlier releases never set.
+	Offline       bool `protobuf:"varint,13,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1444,6 +1447,13 @@ func (x *ListRequest) GetVotes() bool {
 	return false
 }
 
+func (x *ListRequest) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
+}
+
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1510,6 +1520,7 @@ type ListResponse struct {
 	// For each entry, whether the replica votes for its version. If a read quorum does so under one ballot, the key exists
 	// with that version. The list is empty unless the request asks for it, and servers of earlier releases leave it empty.
 	Votes         []bool `protobuf:"varint,7,rep,packed,name=votes,proto3" json:"votes,omitempty"`
+	Offline       bool   `protobuf:"varint,8,opt,name=offline,proto3" json:"offline,omitempty"` // the peer works offline, and has listed its own copy, which may be stale; deed is not set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1591,6 +1602,13 @@ func (x *ListResponse) GetVotes() []bool {
 		return x.Votes
 	}
 	return nil
+}
+
+func (x *ListResponse) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
 }
 
 // ReplicaCall is one request to a replica. The request stores records, reads keys, or confirms that the caller still
@@ -1997,7 +2015,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xe4\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"\xfe\x01\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
@@ -2008,10 +2026,11 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\tdatabases\x18\n" +
 	" \x01(\aR\tdatabases\x12\x16\n" +
 	"\x06prefix\x18\v \x01(\fR\x06prefix\x12\x14\n" +
-	"\x05votes\x18\f \x01(\bR\x05votes\"F\n" +
+	"\x05votes\x18\f \x01(\bR\x05votes\x12\x18\n" +
+	"\aoffline\x18\r \x01(\bR\aoffline\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
-	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xd7\x01\n" +
+	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xf1\x01\n" +
 	"\fListResponse\x12)\n" +
 	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\x12\"\n" +
 	"\x04deed\x18\x02 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12\x14\n" +
@@ -2021,7 +2040,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"tombstones\x12\x18\n" +
 	"\aomitted\x18\x05 \x01(\x06R\aomitted\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\bR\x04more\x12\x14\n" +
-	"\x05votes\x18\a \x03(\bR\x05votes\"\x99\x02\n" +
+	"\x05votes\x18\a \x03(\bR\x05votes\x12\x18\n" +
+	"\aoffline\x18\b \x01(\bR\aoffline\"\x99\x02\n" +
 	"\vReplicaCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12*\n" +
 	"\arecords\x18\x02 \x03(\v2\x10.chord.v1.RecordR\arecords\x12$\n" +

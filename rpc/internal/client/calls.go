@@ -50,7 +50,7 @@ func (c *Client) recordHealth(ctx context.Context, s *server, err error) {
 	case err == nil:
 		s.answered()
 	case ctx.Err() != nil:
-	case !deadServer(err):
+	case !deadServer(err), c.home.enabled.Load() && notReady(err): // a restarted peer remains the home
 		s.answered()
 	default:
 		first := s.failures.Load() == 0
@@ -141,6 +141,9 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 			return fmt.Errorf("%s: %w: %w: it belongs to cluster %v instead of %v", addr, node.ErrUnreachable, wire.ErrWrongCluster, h.Cluster, own)
 		}
 		hello = h
+		if s.configured && worksOffline(&h) {
+			c.home.enabled.Store(true)
+		}
 		c.clock.note(h.RingTime)
 		return nil
 	})
@@ -216,23 +219,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		if ids := header[self.ResponderKey]; len(ids) > 0 {
 			l.server = ids[0]
 		}
-		l.Entries, err = wire.EntriesFromProto(m.GetEntries())
-		if err == nil && len(l.Entries) > limit {
-			err = wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(l.Entries), limit)
-		}
-		if n := len(m.GetTombstones()); err == nil && n != 0 && n != len(l.Entries) {
-			err = wire.BadField("tombstones", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(l.Entries), n)
-		}
-		if n := len(m.GetVotes()); err == nil && n != 0 && n != len(l.Entries) {
-			err = wire.BadField("votes", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(l.Entries), n)
-		}
-		if err == nil {
-			for i, vote := range m.GetVotes() {
-				l.Entries[i].Vote = vote
-			}
-			for i, tombstone := range m.GetTombstones() {
-				l.Entries[i].Tombstone = tombstone
-			}
+		if l.Entries, err = listedEntries(m, limit); err == nil {
 			l.Owned, l.omitted = m.GetOwned(), m.GetOmitted()
 			l.more = len(l.Entries) == limit || (m.GetMore() && len(l.Entries) > 0)
 			l.Deed, err = wire.PromiseFromProto("deed", m.GetDeed())
@@ -243,6 +230,30 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		return nil
 	})
 	return l, err
+}
+
+// listedEntries decodes the entries of a response to a request for up to limit keys.
+func listedEntries(m *chordv1.ListResponse, limit int) ([]node.Entry, error) {
+	entries, err := wire.EntriesFromProto(m.GetEntries())
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) > limit {
+		return nil, wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(entries), limit)
+	}
+	if n := len(m.GetTombstones()); n != 0 && n != len(entries) {
+		return nil, wire.BadField("tombstones", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(entries), n)
+	}
+	if n := len(m.GetVotes()); n != 0 && n != len(entries) {
+		return nil, wire.BadField("votes", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(entries), n)
+	}
+	for i, vote := range m.GetVotes() {
+		entries[i].Vote = vote
+	}
+	for i, tombstone := range m.GetTombstones() {
+		entries[i].Tombstone = tombstone
+	}
+	return entries, nil
 }
 
 // Observe returns the status and recent events of the server at addr. In an encrypted ring it requires an operator

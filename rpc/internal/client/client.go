@@ -38,6 +38,7 @@ type Client struct {
 	scanReads   *semaphore.Weighted // see maxScanReads
 	laterRanges *semaphore.Weighted // see maxLaterRanges
 
+	home      home
 	refresher refresher
 	lateness  lateness.Signal
 	timers    *live.Runtime // of lateness
@@ -334,9 +335,14 @@ func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 			answers <- i
 		})
 	}
+	done := make([]bool, len(servers))
 	for range servers {
 		i := <-answers
+		done[i] = true
 		if errs[i] == nil {
+			if c.home.enabled.Load() {
+				awaitEarlier(i, done, answers)
+			}
 			return hellos[i], nil
 		}
 	}

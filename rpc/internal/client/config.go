@@ -14,7 +14,7 @@ import (
 // ClientConfig configures a Client. Start from DefaultClientConfig.
 type ClientConfig struct {
 	// Servers are the addresses (host:port) of servers in the ring. One reachable server is enough, because the client
-	// discovers the others.
+	// discovers the others. In a ring with node.Config.WorkOffline, the first server that works gets all operations.
 	Servers []string
 
 	// Timeout limits an operation including all its retries. It also limits each lookup or read within a scan.
@@ -28,8 +28,13 @@ type ClientConfig struct {
 	// does not count toward Timeout.
 	//
 	// If WaitClosed is zero, the operation waits until Timeout expires. If it is negative, the operation fails
-	// immediately, with an error that names the missing servers.
+	// immediately, with an error that names the missing servers. In a ring with node.Config.WorkOffline, gets
+	// and plain writes wait until Timeout even then, because their peer is about to serve them by itself.
 	WaitClosed time.Duration
+
+	// OnOffline, if not nil, is called with a peer's address for each result and each page of a scan that the peer has
+	// served without a quorum; see node.Result.Offline. It may be called concurrently.
+	OnOffline func(addr string)
 
 	BackoffMin time.Duration // upper bound of the first backoff between attempts; it doubles with each retry
 	BackoffMax time.Duration // upper bound of every backoff

@@ -38,6 +38,7 @@ type attempts struct {
 
 	failures   retry.Attempts
 	report     OpError   // returned if the operation fails
+	home       *server   // the server for the next attempt in a ring that works offline; see home.go
 	hint       string    // address of the server for the next attempt, usually the owner that a redirect named
 	redirects  int       // redirects followed so far
 	electing   bool      // the cached owner has reported an election
@@ -62,6 +63,9 @@ type postponeKey struct{}
 // be applied twice.
 func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 	patience := a.c.cfg.WaitClosed
+	if patience < 0 && a.mayWorkOffline(ctx) {
+		patience = 0
+	}
 	if patience >= 0 && !a.op.Retry && ctx.Value(postponeKey{}) != nil {
 		a.report.postponed = true
 		return false
@@ -89,20 +93,29 @@ func (a *attempts) resetDeadline(ctx context.Context, now time.Time) {
 func (a *attempts) run(ctx context.Context) (node.Result, error) {
 	a.c.budget.request()
 	for {
+		if a.c.home.enabled.Load() {
+			a.chooseHome(ctx)
+		}
 		now := time.Now()
 		if a.report.Attempts > 0 {
 			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
 		}
 		s, entry, result, err := a.attemptInTurn(ctx, now)
-		if err == nil {
+		if err == nil && !result.Offline {
 			return result, nil
 		}
 		a.report.attempt(s.addr)
+		if err == nil {
+			return a.acceptOffline(ctx, s, result)
+		}
 		if err == wire.ErrOverloaded && a.report.Attempts == 1 { // from awaitTurn; a crowd's refusals must be cheap
 			return node.Result{}, a.failed(err, true)
 		}
 		outcome, remedy := diagnose(a.op.Kind, err)
 		final := a.fail(err, outcome)
+		if a.home != nil {
+			remedy = a.remedyAtHome(ctx, remedy, err)
+		}
 		if remedy == tryWithQuorum && entry != nil { // the other servers may have elected another owner
 			a.c.table.forget(entry)
 		}
@@ -146,7 +159,7 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			if !more {
 				return node.Result{}, a.failed(err, true)
 			}
-			if a.fresh && time.Since(now) >= a.c.cfg.AttemptTimeout/2 {
+			if a.fresh && a.home == nil && time.Since(now) >= a.c.cfg.AttemptTimeout/2 {
 				a.hint = a.responsive(ctx)
 			}
 		}
@@ -176,10 +189,13 @@ func (a *attempts) fail(err error, outcome Outcome) (final bool) {
 	return final
 }
 
-// target chooses the server for the next attempt. In order of preference, that is the server in this program, the
-// server in a.hint, the cached owner of the key, or any server. The cache entry is returned only for the cached owner.
-// The operation is then marked as direct, so that the server does not forward it.
+// target chooses the server for the next attempt. In order of preference, that is the home peer, the server in this
+// program, the server in a.hint, the cached owner of the key, or any server. The cache entry is returned only for the
+// cached owner. The operation is then marked as direct, so that the server does not forward it.
 func (a *attempts) target() (s *server, entry *ownedArc) {
+	if a.home != nil {
+		return a.home, nil
+	}
 	if here := a.c.cfg.Here; here != nil {
 		s = a.c.servers.get(here.Addr)
 		if a.worthTrying(s) {
@@ -267,7 +283,7 @@ func (a *attempts) follow(entry *ownedArc, err error) bool {
 // is one of the missing replicas and hangs, sending it a write would turn a definite failure into an unknown outcome.
 func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 	other := a.c.servers.pick([]string{s.addr})
-	if a.c.cfg.Here != nil || other == s || !a.worthTrying(other) {
+	if a.c.cfg.Here != nil || a.home != nil || other == s || !a.worthTrying(other) {
 		return s.addr
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(a.c.cfg.AttemptTimeout, time.Until(a.deadline))/2)
@@ -280,7 +296,7 @@ func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
 
 // responsive returns a server that answers a Hello, or "". It follows an attempt at a silent server, because the
 // operation has no time for many of those.
-func (a *attempts) responsive(ctx context.Context) (addr string) {
+func (a *attempts) responsive(ctx context.Context, preferred ...string) (addr string) {
 	searches := a.c.searches.Add(1)
 	defer a.c.searches.Add(-1)
 	if searches > maxSearches {
@@ -288,7 +304,7 @@ func (a *attempts) responsive(ctx context.Context) (addr string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Until(a.deadline)*3/4)
 	defer cancel()
-	for _, g := range a.c.firstResponder(ctx, a.tried) {
+	for _, g := range a.c.firstResponder(ctx, a.tried, preferred...) {
 		if g.err == nil {
 			return g.addr
 		}

@@ -19,18 +19,23 @@ type greeted struct {
 	err   error
 }
 
-// firstResponder sends a Hello to one server after another, in the order of pick and except for those in tried, until
-// one responds. The calls overlap, because a few silent servers would otherwise use up an operation's timeout.
+// firstResponder sends a Hello to one server after another, except for those in tried, until one responds. The preferred
+// addresses go first, and the others in the order of pick. The calls overlap, because a few silent servers would
+// otherwise use up an operation's timeout.
 //
 // It returns the finished calls, of which only the last can have succeeded. The other calls continue in the background,
 // so that the client finds out which servers are down.
-func (c *Client) firstResponder(ctx context.Context, tried []string) (finished []greeted) {
+func (c *Client) firstResponder(ctx context.Context, tried []string, preferred ...string) (finished []greeted) {
 	tried = slices.Clone(tried)
 	answers, over := make(chan greeted), make(chan struct{})
 	defer close(over)
 	// Bound: each server is asked once, and each call has a timeout.
 	for pending := 0; ; {
-		if addr := c.servers.pick(tried).addr; !slices.Contains(tried, addr) {
+		addr := c.servers.pick(tried).addr
+		if i := slices.IndexFunc(preferred, func(addr string) bool { return !slices.Contains(tried, addr) }); i >= 0 {
+			addr = preferred[i]
+		}
+		if !slices.Contains(tried, addr) {
 			tried = append(tried, addr)
 			pending++
 			go func() {

@@ -115,7 +115,7 @@ func (c *Client) refresh() (changed bool) {
 		s.visited = now
 		named = append(named, v.neighbors...)
 		switch {
-		case v.ours && v.hello.Member:
+		case v.ours && (v.hello.Member || worksOffline(&v.hello)):
 			s.failingSince, s.departed = time.Time{}, false
 			if !s.coolingDown(now) { // a server can answer a Hello although its operations hang
 				s.answered()

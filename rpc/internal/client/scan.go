@@ -62,6 +62,8 @@ func (o ScanOptions) withDefaults() ScanOptions {
 // the values as Get does, except that the reads do not count as use in a bounded database. It does not read a key for
 // which all lists show the same tombstone. If the lists prove which version of a key is current, one replica supplies the
 // value, and with KeysOnly the key is not read at all. All scans of a Client share a limit of 1,024 reads in flight.
+//
+// A peer that works offline lists its own copy instead, which may be stale; see ClientConfig.OnOffline.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {
@@ -132,7 +134,7 @@ func (s *scan) run(ctx context.Context) error {
 			continue
 		case errors.As(err, &stop):
 			return stop.err
-		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), time.Since(moved) > s.opts.Patience:
+		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), errors.Is(err, errStale), time.Since(moved) > s.opts.Patience:
 			return s.failed(err)
 		}
 		// The ring is changing, or a server has failed. Look up the owner again, and resume at the cursor.

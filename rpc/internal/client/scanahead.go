@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"sync"
+
+	"github.com/chordkv/chord/ring"
 )
 
 // nextPage returns the listing of the page at the cursor.
@@ -11,6 +13,9 @@ func (s *scan) nextPage(ctx context.Context) (rangeListing, error) {
 		s.listedAhead = nil
 		return *l, nil
 	}
+	if l, ok, err := s.listAtHome(ctx, ring.Arc{After: s.pos, Through: s.arc.Through}); ok || err != nil {
+		return l, err
+	}
 	if s.owner.Self.IsZero() {
 		trace, err := s.c.Lookup(ctx, s.pos.Next(), nil)
 		if err != nil {
@@ -18,7 +23,13 @@ func (s *scan) nextPage(ctx context.Context) (rangeListing, error) {
 		}
 		s.owner = trace.Owner
 	}
-	return s.listRanges(ctx)
+	l, err := s.listRanges(ctx)
+	if err != nil { // In a large ring, the home has a copy of only some key ranges.
+		if own, ok, _ := s.listAtHome(ctx, s.piece(s.pos, s.owner.Self)); ok {
+			return own, nil
+		}
+	}
+	return l, err
 }
 
 // deliverPage delivers the keys of a page. A scan that may read all values of a page at once would leave its link idle

@@ -54,10 +54,10 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		// A draining server still serves a direct operation, because no other server can.
 		return p.Serve(ctx, op)
 	}
-	if s.draining.Load() || !p.Ready() {
+	if s.draining.Load() {
 		return node.Result{}, node.ErrNotReady
 	}
-	return p.Do(ctx, op)
+	return s.doForClient(ctx, p, op)
 }
 
 // checkOp rejects an operation that exceeds the size limits, or that the caller is not allowed to perform.

@@ -40,7 +40,7 @@ func (s *Server) syncRevocations() {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	for {
-		if p, err := s.process(); err == nil && p.Ready() {
+		if p, err := s.process(); err == nil {
 			if list, _, err := s.readRevocations(ctx, p); err == nil {
 				s.opts.Access.Revoke(list)
 				if pause != revocationPoll {
@@ -59,10 +59,11 @@ func (s *Server) syncRevocations() {
 }
 
 // readRevocations returns the ring's revocation list, and the result of the read for use in a compare-and-set.
-func (s *Server) readRevocations(ctx context.Context, p Processor) (list []access.Revocation, r node.Result, err error) {
+// A peer that works offline reads its own copy, which may be newer than the list that it has last polled.
+func (s *Server) readRevocations(ctx context.Context, p *process) (list []access.Revocation, r node.Result, err error) {
 	ctx, cancel := s.bounded(ctx, uint32(revocationPoll.Milliseconds()))
 	defer cancel()
-	r, err = p.Do(ctx, node.Op{Kind: node.OpGet, Key: []byte(revokedKey)})
+	r, err = s.doForClient(ctx, p, node.Op{Kind: node.OpGet, Key: []byte(revokedKey)})
 	if err != nil || !r.Found {
 		return nil, r, err
 	}

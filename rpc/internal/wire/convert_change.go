@@ -155,7 +155,7 @@ func ChangeToProto(r node.Result, omitOwner bool) *chordv1.ChangeResponse {
 	return &chordv1.ChangeResponse{
 		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner), Number: r.Number,
 		Expires:  r.Expires,
-		Replaced: r.Replaced, Fresh: r.Fresh, Reply: r.Value,
+		Replaced: r.Replaced, Fresh: r.Fresh, Reply: r.Value, Offline: r.Offline,
 	}
 }
 

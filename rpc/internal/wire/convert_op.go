@@ -104,6 +104,7 @@ func setGet(m *chordv1.GetResponse, v *chordv1.Version, r node.Result, omitOwner
 		m.Size = uint64(r.Size)
 	}
 	m.Acks, m.Served, m.Undone = uint32(r.Acks), servedToProto(r, omitOwner), r.Undone
+	m.Offline = r.Offline
 	return m
 }
 
@@ -113,7 +114,7 @@ func PutToProto(r node.Result, omitOwner bool) *chordv1.PutResponse {
 }
 
 func setPut(m *chordv1.PutResponse, v *chordv1.Version, r node.Result, omitOwner bool) *chordv1.PutResponse {
-	m.Existed, m.Version = r.Found, setVersion(v, r.Version)
+	m.Existed, m.Version, m.Offline = r.Found, setVersion(v, r.Version), r.Offline
 	m.Acks, m.Served, m.Replaced, m.Fresh = uint32(r.Acks), servedToProto(r, omitOwner), r.Replaced, r.Fresh
 	return m
 }
@@ -122,7 +123,7 @@ func setPut(m *chordv1.PutResponse, v *chordv1.Version, r node.Result, omitOwner
 func DeleteToProto(r node.Result, omitOwner bool) *chordv1.DeleteResponse {
 	return &chordv1.DeleteResponse{
 		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, omitOwner),
-		Replaced: r.Replaced, Fresh: r.Fresh,
+		Replaced: r.Replaced, Fresh: r.Fresh, Offline: r.Offline,
 	}
 }
 
@@ -140,5 +141,6 @@ func GetResult(addr string, bare bool, m *chordv1.GetResponse) (node.Result, err
 		Found: m.GetFound(), Value: valueFromProto(m.GetValue(), m.GetFound() && !bare), Version: VersionFromProto(m.GetVersion()),
 		Expires: m.GetExpires(), Left: time.Duration(m.GetLeftMs()) * time.Millisecond, Acks: int(m.GetAcks()), Manifest: m.GetManifest(), Owner: owner, Arc: arc,
 		Flags: m.GetFlags(), Form: form, Size: max(len(m.GetValue()), int(m.GetSize())), Undone: m.GetUndone(),
+		Offline: m.GetOffline(),
 	}, nil
 }

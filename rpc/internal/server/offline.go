@@ -1,0 +1,43 @@
+package server
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+)
+
+// EnableOffline makes a peer pass the operations that are not direct through o. Call it before Serve.
+func (i internals) EnableOffline(o forced.Offline) { i.s.offline = o }
+
+// doForClient executes an operation that is not direct. A peer may do so even while it is not a member of its ring.
+func (s *Server) doForClient(ctx context.Context, p *process, op node.Op) (node.Result, error) {
+	switch {
+	case s.offline != nil && !s.offline.Idle():
+		return s.offline.Do(ctx, op)
+	case !p.Ready():
+		return node.Result{}, node.ErrNotReady
+	}
+	return p.Do(ctx, op)
+}
+
+// listOffline answers a request that has the field Offline.
+func (s *Server) listOffline(ctx context.Context, p *process, arc ring.Arc, request *chordv1.ListRequest) (*chordv1.ListResponse, error) {
+	placement := p.Placement()
+	if s.offline == nil || placement == ring.Unplaced {
+		return new(chordv1.ListResponse), nil
+	}
+	var from node.Cursor
+	if key := request.GetFromKey(); len(key) > 0 {
+		from = node.Cursor{Place: placement.Of(key), Key: key}
+	}
+	entries, ok, err := s.offline.List(ctx, arc, from, int(request.GetLimit()))
+	if err != nil || !ok {
+		return new(chordv1.ListResponse), err
+	}
+	m := listResponse(&node.Listing{Entries: entries}, request)
+	m.Deed, m.Offline = nil, true
+	return m, nil
+}
