@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/spoil"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 )
 
 // A peer restarts within its program when it moves, so the program cannot apply the saved settings.
@@ -37,18 +39,23 @@ func TestAdoptedSettingsSurviveMove(t *testing.T) {
 	})
 }
 
-// A backup includes the adopted settings. A peer refuses to start if they are corrupt, and starts after the remedy.
+// A backup and a restore include the adopted settings. A peer refuses to start if they are corrupt, and starts after the
+// remedy.
 func TestSavedPeerSettings(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		cfg, want := onDisk(t), node.PeerSettings{Replicas: 2, ForgetDead: time.Hour}
+		cfg, want := onDisk(t), node.PeerSettings{Replicas: 2, ForgetDead: time.Hour, WorkOffline: true}
 		cfg.PeerToPeer = true
 		open := func() (*process, error) { return startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false) }
 		p, err := open()
 		mustSucceed(t, err)
 		backup := filepath.Join(t.TempDir(), "backup")
-		mustSucceed(t, p.savePeerSettings(want), p.data.backup(t.Context(), backup), p.release())
-		if got, err := AdoptedSettings(backup); err != nil || got == nil || *got != want {
-			t.Errorf("the backup has %+v and %v, want %+v", got, err, want)
+		mustSucceed(t, p.data.keep(dataformat.AdoptedFile, nil), p.savePeerSettings(want), p.data.backup(t.Context(), backup), p.release())
+		restored := filepath.Join(t.TempDir(), "restored")
+		mustSucceed(t, store.Restore(t.Context(), backup, restored, new(atomic.Int64)))
+		for _, dir := range []string{backup, restored} {
+			if got, err := AdoptedSettings(dir); err != nil || got == nil || *got != want || !AdoptedPeerToPeer(dir) {
+				t.Errorf("%s has %+v and %v (peer: %v), want %+v", dir, got, err, AdoptedPeerToPeer(dir), want)
+			}
 		}
 
 		path := filepath.Join(cfg.Data, dataformat.PeerSettingsFile)

@@ -141,7 +141,7 @@ func sameFileSystem(a, b string) error {
 }
 
 // copyAdopted copies the settings that the server has adopted from its ring. A file that cannot be read is left out,
-// because flags can replace it, and it must not prevent a backup of the records.
+// because flags can replace it, and it must not prevent a backup or a restore of the records.
 func copyAdopted(from, to string) error {
 	for _, name := range []string{dataformat.AdoptedFile, dataformat.PeerSettingsFile} {
 		content, err := os.ReadFile(filepath.Join(from, name))

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/dataformat"
 )
 
 // Restore copies a backup into a data directory. The first path is the source, and the second path is the target.
@@ -64,6 +65,9 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err == nil {
 		err = copyClock(filepath.Join(from, clockName), filepath.Join(to, clockName), copied)
 	}
+	if err == nil { // a restored peer adopts nothing, because its ID is final
+		err = copyAdopted(from, to)
+	}
 	if err == nil { // written last, so that an incomplete restore is not a data directory
 		err = replaceFile(filepath.Join(to, identityName), identity)
 	}
@@ -71,7 +75,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 		err = chownTree(made, uid, gid)
 	}
 	if err != nil { // leave the directory empty, so that the restore can be retried
-		for _, name := range []string{recordsName, clockName, identityName} {
+		for _, name := range []string{recordsName, clockName, dataformat.AdoptedFile, dataformat.PeerSettingsFile, identityName} {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(to, name)))
 		}
 		return err
