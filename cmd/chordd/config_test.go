@@ -140,7 +140,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"max-key-bytes": "99", "max-value-bytes": "999", "admin": "off", "admin-names": "ring.example.com", "insecure": "true", "leave-on-stop": "true",
 		"gossip": "127.0.0.1:4", "gossip-advertise": "127.0.0.1:5", "gossip-pace": "5s", "routing-peers": "12", "finger-base": "4", "finger-candidates": "3", "minority": "serve", "forget-dead": "9m0s", "grace": "11m0s", "catch-up": "12", "tombstone-grace": "8h0m0s", "repair-interval": "3m0s", "repair-rate": "65536", "scrub-interval": "1h0m0s", "cache-bytes": "65536", "max-memory": "2097152", "zone": "here", "stop-timeout": "7s", "log-level": "debug", "log-format": "json", "dev": "true", "dev-nodes": "6", "dev-servers": "7",
 		"resp": "127.0.0.1:6", "resp-cluster": "127.0.0.1:8", "resp-single": "127.0.0.1:10", "resp-advertise": "127.0.0.1:9", "memcached": "127.0.0.1:7", "resp-timeout": "2s", "memcached-timeout": "3s", "allow-flush": "true", "tls": "on", "secret-file": "secret",
-		"peer-to-peer": "true", "stabilize-interval": "2s", "fix-fingers-interval": "3s",
+		"peer-to-peer": "true", "work-offline": "true", "stabilize-interval": "2s", "fix-fingers-interval": "3s",
 		"resp-replica": "127.0.0.1:12", "resp-advertise-ports": "10=13", "hold-data-format": "8",
 		"evict": "1=4GiB", "memcached-db": "1", "resp-password-file": "password", "resp-sentinel": "127.0.0.1:11", "resp-sentinel-name": "harbor=2", "tls-names": "redis.example.com",
 	}
@@ -164,6 +164,8 @@ func TestEverySettingFromEverySource(t *testing.T) {
 			extra = []string{"--dev"}
 		case "memcached-db":
 			extra = []string{"--memcached", "127.0.0.1:7"}
+		case "work-offline":
+			extra = []string{"--peer-to-peer"}
 		case "max-memory":
 			extra = []string{"--store", "memory"}
 		}

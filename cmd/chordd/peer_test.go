@@ -111,6 +111,40 @@ func TestPeerAdoptsSettings(t *testing.T) {
 	}
 }
 
+func TestPeerAdoptsWorkOffline(t *testing.T) {
+	type start struct {
+		flags string
+		want  bool
+		row   string // of chordd config, if the server has a data directory
+	}
+	for name, starts := range map[string][]start{
+		"kept, unless it is overridden": {
+			{"", true, "true adopted from the ring"}, {"--work-offline=false", false, "false flag --work-offline"}, {"", true, "true adopted from the ring"},
+		},
+		"not in memory":            {{"--store memory", false, ""}},
+		"not with --forget-dead 0": {{"--forget-dead 0", false, "false default"}},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			args := alone(t, "--join", startHere(t, alone(t, "--peer-to-peer", "--work-offline")...).ready(t)["advertise"])
+			for i, s := range starts {
+				args := slices.Concat(args, strings.Fields(s.flags))
+				if s.row == "" {
+					args = inMemory(args[len(args)-4:]...)
+				}
+				d := startHere(t, args...)
+				if got := helloAt(t, d.ready(t)["advertise"]).GetPeerSettings().GetWorkOffline(); got != s.want {
+					t.Errorf("start %d: got %v, want %v", i, got, s.want)
+				}
+				d.stop(t)
+				_, table, _ := runForTest(t, nil, append([]string{"config"}, args...)...)
+				if got := onlyRows(table, []string{flagOffline}); s.row != "" && got != flagOffline+" = "+s.row+"\n" {
+					t.Errorf("start %d: chordd config shows %q, want %q", i, got, s.row)
+				}
+			}
+		})
+	}
+}
+
 // A peer keeps the adopted settings when it restarts with nobody in reach. It takes neither --store nor --sync from a ring.
 func TestAdoptedSettingsLast(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
