@@ -46,7 +46,7 @@ const quickCheck = 5 * time.Second
 // checkCollections adds the corrupt collections to view. Unless all is set, an incomplete check is not an error.
 func (a *app) checkCollections(ctx context.Context, c client, view *doctor.View, all bool) error {
 	if !all {
-		if slices.ContainsFunc(view.Processes, func(p doctor.Process) bool { return len(p.Closed) > 0 || p.Restoring }) ||
+		if slices.ContainsFunc(view.Processes, func(p doctor.Process) bool { return len(p.Closed) > 0 || p.Restoring || p.Offline.Active }) ||
 			!slices.ContainsFunc(view.Processes, func(p doctor.Process) bool { return p.Ready }) {
 			return nil // the scan would only wait
 		}

@@ -130,7 +130,7 @@ func (a *app) checkNothingAway(ctx context.Context, c client) error {
 		return err
 	}
 	holds := func(p doctor.Process) bool {
-		return p.SetAside+p.Replaying > 0 || slices.ContainsFunc(p.Forced, doctor.ForcedElection.Lasting)
+		return p.SetAside+p.Replaying+p.Offline.Waiting > 0 || slices.ContainsFunc(p.Forced, doctor.ForcedElection.Lasting)
 	}
 	if !slices.ContainsFunc(view.Processes, holds) {
 		return nil

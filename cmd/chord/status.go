@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -74,6 +75,12 @@ func (a *app) status(ctx context.Context, check bool) error {
 
 // unhealthy lists why a process does not do all of its work.
 func unhealthy(s *chordv1.StatusResponse) (why []string) {
+	offline := dash.OfflineOf(s.GetOffline())
+	if text := doctor.DescribeOffline(offline); offline.Error != "" {
+		why = append(why, text+": "+offline.Error)
+	} else if text != "" {
+		why = append(why, text)
+	}
 	if !s.GetReady() {
 		why = append(why, "not ready: "+cmp.Or(s.GetOutside(), "the server has not joined the ring, or is leaving it"))
 	}
@@ -96,7 +103,7 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 		why = append(why, "rejecting writes: "+s.GetClockError())
 	}
 	if closed := s.GetClosed(); len(closed) > 0 {
-		why = append(why, closedText(closed))
+		why = append(why, closedText(closed, offline.Active))
 	}
 	if share := s.GetReplication().GetOwnerlessShare(); share > 0 {
 		why = append(why, fmt.Sprintf("%.1f%% of all keys are unavailable until this server has finished an election or a copy", 100*share))
@@ -131,11 +138,14 @@ func ownRangesText(s *chordv1.StatusResponse) string {
 }
 
 // closedText says what share of the keys has no quorum, and which servers are missing.
-func closedText(closed []*chordv1.ClosedArc) string {
+func closedText(closed []*chordv1.ClosedArc, offline bool) string {
 	share, missed := 0.0, []string{}
 	for _, c := range closed {
 		share += arcOfWire(c.GetArc()).Share()
 		missed = append(missed, c.GetMissed()...)
+	}
+	if offline { // the keys are available, and the missing servers have been named
+		return fmt.Sprintf("%.1f%% of all keys have no quorum", 100*share)
 	}
 	slices.Sort(missed)
 	text := fmt.Sprintf("%.1f%% of all keys are unavailable", 100*share)
@@ -361,6 +371,9 @@ type statusJSON struct {
 
 	Replication *replicationJSON `json:"replication,omitempty"` // earlier versions have none
 	Degraded    []string         `json:"degraded,omitempty"`    // missing replicas, which do not fail --check
+
+	Offline       bool  `json:"offline,omitempty"`        // the peer works offline
+	OfflineWrites int64 `json:"offline_writes,omitempty"` // records that it has yet to replay
 }
 
 type tombstonesJSON struct {
@@ -424,6 +437,7 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),
 		Replication: replicationResult(s), Degraded: degraded(s),
+		Offline: s.GetOffline().GetActive(), OfflineWrites: s.GetOffline().GetWaiting(),
 	}
 	if t := s.GetTombstones(); t != nil {
 		out.Tombstones = &tombstonesJSON{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs()}

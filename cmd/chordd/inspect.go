@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 )
@@ -70,6 +71,9 @@ func corruptionHint(r store.Inspection) string {
 
 // inspectDir inspects a directory, which takes minutes if it is large.
 func inspectDir(ctx context.Context, dir string, stderr io.Writer) (store.Inspection, error) {
+	if path, exists := archive.OfflineWrites(dir); exists {
+		fmt.Fprintf(stderr, "Warning: this command ignores %s, which may hold the only copy of some writes. A peer replays them from there.\n", path)
+	}
 	var read atomic.Int64
 	bar := startBar(stderr, "read", "records", &read)
 	defer bar.Stop()

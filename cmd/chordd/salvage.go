@@ -23,9 +23,9 @@ func newSalvageCommand(env environment) *cobra.Command {
 		Use:   "salvage STORE",
 		Short: "Keep the readable records of a stopped server's corrupt store",
 		Long: `Replace a corrupt store with one that has its readable records. STORE is the subdirectory "records" of a data
-directory or backup, or a subdirectory with records that were set aside. Run the command as the user who owns it. The
-original files are moved to a directory beside STORE, or inside it if STORE is on another file system. The command
-refuses an intact store. If it is interrupted, run it again.
+directory or backup, or a subdirectory with records that were set aside or written offline. Run the command as the user
+who owns it. The original files are moved to a directory beside STORE, or inside it if STORE is on another file system.
+The command refuses an intact store. If it is interrupted, run it again.
 
 The output names each table (*.sst) and log that could not be read completely. A table that is truncated, or whose
 footer or index is corrupt, can lose all its records, which may be most of the store. Prefer a backup in that case.

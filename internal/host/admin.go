@@ -23,6 +23,7 @@ type admin struct {
 	member      *member
 	gossiper    *gossiper
 	localClient *localClient
+	forced      *forcedElections
 	selfCheck   *selfcheck.Check
 	server      *rpc.Server
 

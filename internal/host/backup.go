@@ -3,9 +3,11 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -33,14 +35,23 @@ func (a *admin) backup(ctx context.Context, to string) error {
 		patience = min(patience, time.Until(deadline)/2)
 	}
 	discard := func() error { return os.RemoveAll(to) }
+	waiting := a.forced.offlineStatus().Waiting // before the copy, which a later replay would miss
 	if err := a.core.Backup(ctx, patience, func() error { return a.data.backup(ctx, to) }, discard); err != nil {
+		if waiting > 0 && errors.Is(err, node.ErrNotCaughtUp) {
+			err = fmt.Errorf("%w; "+lacksOfflineWrites, err, waiting)
+		}
 		return err
 	}
 	if err := store.ConfirmBackup(to); err != nil {
 		return errors.Join(err, discard())
 	}
+	if waiting > 0 {
+		return errlike.New(node.ErrNotCaughtUp, lacksOfflineWrites, waiting)
+	}
 	return nil
 }
+
+const lacksOfflineWrites = "the backup lacks the offline writes that wait for their replay (records: %d)"
 
 // linked implements node.Legacy.Linked for a ring that places keys by slot. Transactions link the keys of a hash tag
 // and its journal, and a large collection links its head and its pages.

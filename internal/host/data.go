@@ -63,6 +63,7 @@ func (d *data) open(ctx context.Context, e *env, over bool) (node.Identity, erro
 		return node.Identity{}, fmt.Errorf("check whether the data directory was restored: %w", err)
 	}
 	if over {
+		_, hadOfflineWrites := archive.OfflineWrites(e.cfg.Data)
 		path, err := d.dir.SetAside(time.Now())
 		if err == nil {
 			err = archive.MovePending(e.cfg.Data, path)
@@ -71,6 +72,10 @@ func (d *data) open(ctx context.Context, e *env, over bool) (node.Identity, erro
 			return node.Identity{}, fmt.Errorf("move the old records to a separate directory: %w", err)
 		}
 		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved to a separate directory, which can be deleted")
+		if moved, _ := archive.OfflineWrites(path); hadOfflineWrites {
+			e.log.Warn().Str("dir", moved).Msg("that directory also has the only copy of this peer's offline writes, which were meant for the former ring; " +
+				"to replay them into this ring, stop the server, and move them back into the data directory")
+		}
 	}
 	if err := d.noteMissingStore(); err != nil {
 		return node.Identity{}, fmt.Errorf("check whether the store is missing: %w", err)
@@ -98,7 +103,7 @@ func (d *data) open(ctx context.Context, e *env, over bool) (node.Identity, erro
 		return node.Identity{}, err
 	}
 	if d.aside, err = setaside.Open(archive.OnDisk(e.cfg.Data)); err != nil {
-		e.log.Error().Err(err).Msg(`cannot open the records that were set aside; "chord recover --discard-set-aside" deletes them`)
+		e.log.Error().Err(err).Msg(`cannot open the records that were set aside or written offline; "chord recover --discard-set-aside" deletes only the former`)
 	}
 	return d.dir.Identity(), nil
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/chordkv/chord/internal/host/frontend"
@@ -26,6 +27,9 @@ func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness
 	outOfSync := isolated // asking the same servers again would only double the wait
 	if isolated == nil {
 		outOfSync = a.core.CheckReplicas(ctx)
+	}
+	if waiting := a.forced.offlineStatus().Waiting; outOfSync == nil && waiting > 0 {
+		outOfSync = fmt.Errorf("offline writes wait for their replay (records: %d)", waiting)
 	}
 	return r.WithSettled(outOfSync, time.Since(a.started), a.core.Alone())
 }

@@ -287,6 +287,7 @@ func (p *process) stop(now context.Context) error {
 		p.member.relaying.announceExit(ctx)
 	}
 	p.server.GracefulStop(ctx)
+	p.forced.warnOfOfflineWrites()
 	p.gossiper.leave()
 	p.admin.stop(ctx)
 	return errors.Join(err, p.release())
@@ -296,6 +297,9 @@ func (p *process) stop(now context.Context) error {
 // If the data cannot be handed off, the server keeps running. The caller's context is ignored, because an interrupted
 // leave would leave keys with too few replicas.
 func (p *process) leaveForOperator(context.Context) error {
+	if err := p.forced.checkNoOfflineWrites(); err != nil {
+		return err
+	}
 	if err := p.member.relaying.checkNotSoleRelay(p.ending); err != nil {
 		return errlike.New(node.ErrConsistency, "%w; first add a peer that accepts connections", err)
 	}

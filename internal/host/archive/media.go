@@ -40,6 +40,12 @@ func Directories(data string) []string {
 	}
 }
 
+// OfflineWrites returns the path of the offline writes in a data directory, and whether it exists.
+func OfflineWrites(data string) (path string, exists bool) {
+	path = filepath.Join(data, offlineName)
+	return path, directory(path).Exists()
+}
+
 // MovePending moves the pending records of a server that starts over, so that they are not replayed into another ring.
 func MovePending(data, to string) error {
 	for _, name := range []string{pendingName, offlineName} {
@@ -78,8 +84,12 @@ func (d directory) Explain(corrupt node.Store) error {
 }
 
 func (d directory) withRemedy(corrupt error) error {
-	return fmt.Errorf(`%w; to keep the readable records that were set aside in %s, stop the server and run "chordd salvage %s"`,
-		corrupt, string(d), shell.Quote(string(d)))
+	what := "set aside"
+	if filepath.Base(string(d)) == offlineName {
+		what = "written offline"
+	}
+	return fmt.Errorf(`%w; to keep the readable records that were %s in %s, stop the server and run "chordd salvage %s"`,
+		corrupt, what, string(d), shell.Quote(string(d)))
 }
 
 // Remove renames the directory first, because a crash must not leave half a store, which could not be opened.

@@ -34,8 +34,10 @@ func Collect(ctx context.Context, at []string, r Ring) (doctor.View, error) {
 		hasGuests := answer.GetRelay() != nil // which gossip omits
 		c.view.Cluster, c.view.Gossip = idOf(answer.GetStatus().GetCluster()), answer.GetStatus().GetGossip() != nil && !hasGuests
 		c.answered(new(doctor.Process), answer)
-		outside := hasGuests && !answer.GetStatus().GetReady() // a walk would fail, and hide the server's own account
-		if !c.view.Gossip && !outside {
+		// A walk from such a server would fail, and hide the server's own account.
+		offline := answer.GetStatus().GetOffline()
+		outside := (hasGuests || offline != nil) && !answer.GetStatus().GetReady()
+		if !c.view.Gossip && !outside && !offline.GetActive() {
 			err = c.walk(ctx)
 		}
 		break
@@ -175,6 +177,7 @@ func namedBy(p *doctor.Process) []string {
 
 // missedIn returns the addresses of the replicas that a server cannot reach, or without which it has no quorum.
 func missedIn(p *doctor.Process) (addrs []string) {
+	addrs = slices.Clone(p.Offline.Missing)
 	for _, c := range p.Closed {
 		addrs = append(addrs, c.Missed...)
 	}

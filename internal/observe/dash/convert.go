@@ -49,6 +49,11 @@ func eventFromProto(process string, m *chordv1.Happening) eventlog.Event {
 	return e
 }
 
+// OfflineOf converts a server's status, which may be nil.
+func OfflineOf(m *chordv1.OfflineStatus) doctor.Offline {
+	return doctor.Offline{Active: m.GetActive(), Waiting: m.GetWaiting(), Missing: m.GetMissing(), Error: m.GetError(), Disconnected: m.GetDisconnected()}
+}
+
 // describe sets what a process has said of itself.
 func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	s := m.GetStatus()
@@ -67,6 +72,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Evict, p.Group = s.GetEvict(), int(m.GetGroup())
 	p.Settings = m.GetSettings()
 	p.Relays, p.RelayError = m.GetRelay().GetRelays(), m.GetRelay().GetError()
+	p.Offline = OfflineOf(s.GetOffline())
 	p.Gossip = nil
 	if g := s.GetGossip(); g != nil {
 		p.Gossip = &doctor.Gossip{}

@@ -94,8 +94,8 @@ func (x *exam) unlistedReplicas() (down []*Process) {
 	return down
 }
 
-// cutOffViewpoint reports whether only isolated servers have reported. In that case, the silence of another server says
-// nothing about that server.
+// cutOffViewpoint reports whether only isolated or offline servers have reported. In that case, the silence of another
+// server says nothing about that server.
 func (x *exam) cutOffViewpoint() bool {
 	isolated, reporting := x.net.isolated(), 0
 	for _, addr := range isolated {
@@ -103,7 +103,7 @@ func (x *exam) cutOffViewpoint() bool {
 			reporting++
 		}
 	}
-	return reporting > 0 && reporting == len(x.net.reporters) || x.lone() != nil
+	return reporting > 0 && reporting == len(x.net.reporters) || x.lone() != nil || x.allOffline()
 }
 
 // server returns what is known about the server at addr. It prefers a live server to one that it has replaced.

@@ -77,6 +77,7 @@ func notJoined(x *exam) []Finding {
 		}
 		outside := !p.Ready && !p.Draining && p.Repair.Comparing == 0 && x.At.Sub(p.Started) > patience
 		outside = outside && len(x.unavailable(p)) == 0 // otherwise the rule "closed" reports this server
+		outside = outside && !p.Offline.Active
 		return p.found("has not joined the ring", "it has been running for "+about(x.At.Sub(p.Started))+" and is not a member yet",
 			p.readLog("read its log, which lists the servers it tried to reach and why it is waiting")), outside
 	})

@@ -8,11 +8,16 @@ import (
 
 // isolated finds the servers that cannot work with any other server.
 func isolated(x *exam) (all []Finding) {
+	if x.allOffline() {
+		return nil
+	}
 	if p := x.lone(); p != nil {
 		return []Finding{x.reachesNobody(p)}
 	}
 	for _, addr := range x.net.isolated() {
-		all = append(all, x.cutOff(addr))
+		if !x.server(addr).Offline.Active { // it does serve its clients
+			all = append(all, x.cutOff(addr))
+		}
 	}
 	return all
 }

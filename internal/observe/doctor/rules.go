@@ -43,6 +43,12 @@ func ofReplica(aggregate, metric, text string) string {
 func Rules() []Rule {
 	return []Rule{
 		{
+			ID: "offline", Severity: Now, find: worksOffline,
+			Means:   "A peer has no quorum. It serves its own copy, and keeps its writes until it reaches the others.",
+			Do:      "Connect the peer to the missing peers, or start them. If they are permanently lost, run `chord recover`.",
+			Section: offlineSection,
+		},
+		{
 			ID: "no-relay", Severity: Now, find: noRelay,
 			Means:   "A peer accepts no connections, and no other peer relays for it.",
 			Do:      "Start a peer that accepts connections, or repair the network.",
@@ -408,6 +414,12 @@ func Rules() []Rule {
 				Name: "ChordLossUnacknowledged", Expr: "max by (job) (chord_unacknowledged_losses) > 0",
 				Summary: "The ring has given up on some replicas, and may have lost writes",
 			}},
+		},
+		{
+			ID: "offline-writes", Severity: Soon, find: offlineWrites,
+			Means:   "A peer no longer works offline, but has writes that the ring lacks.",
+			Do:      "Keep the peer running. If the finding stays, remove the cause that it names.",
+			Section: offlineSection,
 		},
 		{
 			ID: "replaying", Severity: Soon, find: replaying,

@@ -27,6 +27,7 @@ func SharedSettings() []SharedSetting {
 		{"sync", "a power failure can lose writes that a server has acknowledged without waiting for its disk"},
 		{"peer-to-peer", "some servers give up on failed replicas, and lose writes that the other servers would wait for"},
 		{"forget-dead", "some servers give up on failed replicas earlier than the others, which can lose writes"},
+		{"work-offline", "some peers stop serving without a quorum, and can hold forced elections that the others would avoid"},
 		{"max-key-bytes", "some servers reject keys that the others accept"},
 		{"max-value-bytes", "some servers reject values that the others accept"},
 		{"tombstone-grace", "tombstones are kept longer than some servers are configured for"},

@@ -102,6 +102,8 @@ type Process struct {
 	Replaying   int64  `json:"replaying,string,omitempty"` // records that a peer has yet to give back
 	ReplayError string `json:"replay_error,omitempty"`
 
+	Offline Offline `json:"offline,omitzero"`
+
 	Relays     []string `json:"relays,omitempty"`      // of a guest
 	RelayError string   `json:"relay_error,omitempty"` // why a guest has no relay
 
@@ -115,6 +117,15 @@ type Process struct {
 	Troubles []Trouble `json:"troubles"`       // of the last ten minutes, the newest first
 	Links    []Link    `json:"links"`          // to the peers that it does not call directly; nil for an older version
 	Nodes    []Node    `json:"nodes,omitzero"` // in the order of the ring
+}
+
+// Offline describes the work of a peer without a quorum; see chordv1.OfflineStatus.
+type Offline struct {
+	Active       bool     `json:"active"`
+	Waiting      int64    `json:"waiting,string"`
+	Missing      []string `json:"missing,omitempty"`
+	Error        string   `json:"error,omitempty"`
+	Disconnected string   `json:"disconnected,omitempty"`
 }
 
 // Connections describes the budget of client connections that all ports of a server share.

@@ -273,6 +273,7 @@ type StatusResponse struct {
 	Unsettled     string             `protobuf:"bytes,40,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	Replication   *ReplicationStatus `protobuf:"bytes,41,opt,name=replication,proto3" json:"replication,omitempty"` // unset for older versions
 	Restoring     bool               `protobuf:"varint,42,opt,name=restoring,proto3" json:"restoring,omitempty"`    // the server refuses clients until a snapshot has been restored completely
+	Offline       *OfflineStatus     `protobuf:"bytes,43,opt,name=offline,proto3" json:"offline,omitempty"`         // unset unless the server has --work-offline, or offline writes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +546,90 @@ func (x *StatusResponse) GetRestoring() bool {
 	return false
 }
 
+func (x *StatusResponse) GetOffline() *OfflineStatus {
+	if x != nil {
+		return x.Offline
+	}
+	return nil
+}
+
+// OfflineStatus describes the work of a peer without a quorum.
+type OfflineStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Active        bool                   `protobuf:"varint,1,opt,name=active,proto3" json:"active,omitempty"`            // the peer serves its own copy
+	Waiting       int64                  `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`          // records that it has yet to replay, including the blocks of chunked values
+	Missing       []string               `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`           // addresses of the replicas that it waits for, if active
+	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`               // why those records cannot be replayed, unless a quorum is all that they need
+	Disconnected  string                 `protobuf:"bytes,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"` // why the peer makes no attempt to join its ring
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfflineStatus) Reset() {
+	*x = OfflineStatus{}
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfflineStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfflineStatus) ProtoMessage() {}
+
+func (x *OfflineStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfflineStatus.ProtoReflect.Descriptor instead.
+func (*OfflineStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OfflineStatus) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
+}
+
+func (x *OfflineStatus) GetWaiting() int64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *OfflineStatus) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *OfflineStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *OfflineStatus) GetDisconnected() string {
+	if x != nil {
+		return x.Disconnected
+	}
+	return ""
+}
+
 // ReplicationStatus describes the key ranges that a server owns, or is about to own. Shares are fractions of the ring.
 type ReplicationStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -560,7 +645,7 @@ type ReplicationStatus struct {
 
 func (x *ReplicationStatus) Reset() {
 	*x = ReplicationStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +657,7 @@ func (x *ReplicationStatus) String() string {
 func (*ReplicationStatus) ProtoMessage() {}
 
 func (x *ReplicationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +670,7 @@ func (x *ReplicationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationStatus.ProtoReflect.Descriptor instead.
 func (*ReplicationStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReplicationStatus) GetBehind() []*ReplicaLag {
@@ -648,7 +733,7 @@ type ReplicaLag struct {
 
 func (x *ReplicaLag) Reset() {
 	*x = ReplicaLag{}
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +745,7 @@ func (x *ReplicaLag) String() string {
 func (*ReplicaLag) ProtoMessage() {}
 
 func (x *ReplicaLag) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +758,7 @@ func (x *ReplicaLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLag.ProtoReflect.Descriptor instead.
 func (*ReplicaLag) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReplicaLag) GetAddr() string {
@@ -752,7 +837,7 @@ type TombstoneStatus struct {
 
 func (x *TombstoneStatus) Reset() {
 	*x = TombstoneStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +849,7 @@ func (x *TombstoneStatus) String() string {
 func (*TombstoneStatus) ProtoMessage() {}
 
 func (x *TombstoneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +862,7 @@ func (x *TombstoneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneStatus.ProtoReflect.Descriptor instead.
 func (*TombstoneStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TombstoneStatus) GetCount() int64 {
@@ -826,7 +911,7 @@ type RepairStatus struct {
 
 func (x *RepairStatus) Reset() {
 	*x = RepairStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +923,7 @@ func (x *RepairStatus) String() string {
 func (*RepairStatus) ProtoMessage() {}
 
 func (x *RepairStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +936,7 @@ func (x *RepairStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairStatus.ProtoReflect.Descriptor instead.
 func (*RepairStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RepairStatus) GetBehind() uint32 {
@@ -931,7 +1016,7 @@ type GossipStatus struct {
 
 func (x *GossipStatus) Reset() {
 	*x = GossipStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1028,7 @@ func (x *GossipStatus) String() string {
 func (*GossipStatus) ProtoMessage() {}
 
 func (x *GossipStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1041,7 @@ func (x *GossipStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipStatus.ProtoReflect.Descriptor instead.
 func (*GossipStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GossipStatus) GetAddr() string {
@@ -1004,7 +1089,7 @@ type ZoneCount struct {
 
 func (x *ZoneCount) Reset() {
 	*x = ZoneCount{}
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1101,7 @@ func (x *ZoneCount) String() string {
 func (*ZoneCount) ProtoMessage() {}
 
 func (x *ZoneCount) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1114,7 @@ func (x *ZoneCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCount.ProtoReflect.Descriptor instead.
 func (*ZoneCount) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ZoneCount) GetZone() string {
@@ -1054,7 +1139,7 @@ type RingRequest struct {
 
 func (x *RingRequest) Reset() {
 	*x = RingRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1151,7 @@ func (x *RingRequest) String() string {
 func (*RingRequest) ProtoMessage() {}
 
 func (x *RingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1164,7 @@ func (x *RingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRequest.ProtoReflect.Descriptor instead.
 func (*RingRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 type RingMember struct {
@@ -1094,7 +1179,7 @@ type RingMember struct {
 
 func (x *RingMember) Reset() {
 	*x = RingMember{}
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1191,7 @@ func (x *RingMember) String() string {
 func (*RingMember) ProtoMessage() {}
 
 func (x *RingMember) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1204,7 @@ func (x *RingMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMember.ProtoReflect.Descriptor instead.
 func (*RingMember) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RingMember) GetSelf() *Ref {
@@ -1160,7 +1245,7 @@ type RingResponse struct {
 
 func (x *RingResponse) Reset() {
 	*x = RingResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1257,7 @@ func (x *RingResponse) String() string {
 func (*RingResponse) ProtoMessage() {}
 
 func (x *RingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1270,7 @@ func (x *RingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingResponse.ProtoReflect.Descriptor instead.
 func (*RingResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RingResponse) GetMembers() []*RingMember {
@@ -1212,7 +1297,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1309,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1322,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TraceRequest) GetKey() []byte {
@@ -1268,7 +1353,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1365,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1378,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Hop) GetNode() *Ref {
@@ -1354,7 +1439,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1451,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1464,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TraceResponse) GetId() []byte {
@@ -1440,7 +1525,7 @@ type RepairRequest struct {
 
 func (x *RepairRequest) Reset() {
 	*x = RepairRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1537,7 @@ func (x *RepairRequest) String() string {
 func (*RepairRequest) ProtoMessage() {}
 
 func (x *RepairRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1550,7 @@ func (x *RepairRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairRequest.ProtoReflect.Descriptor instead.
 func (*RepairRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RepairRequest) GetWithin() *Arc {
@@ -1485,7 +1570,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1582,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1595,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RepairProgress) GetRepaired() *RepairedArc {
@@ -1542,7 +1627,7 @@ type RepairedArc struct {
 
 func (x *RepairedArc) Reset() {
 	*x = RepairedArc{}
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1639,7 @@ func (x *RepairedArc) String() string {
 func (*RepairedArc) ProtoMessage() {}
 
 func (x *RepairedArc) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1652,7 @@ func (x *RepairedArc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairedArc.ProtoReflect.Descriptor instead.
 func (*RepairedArc) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RepairedArc) GetNode() *Ref {
@@ -1621,7 +1706,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1718,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1731,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoverRequest) GetWithin() *Arc {
@@ -1669,7 +1754,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1766,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1779,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecoverResponse) GetRolledBack() [][]byte {
@@ -1741,7 +1826,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1838,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1851,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BackupRequest) GetDir() string {
@@ -1786,7 +1871,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +1883,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +1896,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BackupResponse) GetRecords() int64 {
@@ -1836,7 +1921,7 @@ type DashboardRequest struct {
 
 func (x *DashboardRequest) Reset() {
 	*x = DashboardRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1933,7 @@ func (x *DashboardRequest) String() string {
 func (*DashboardRequest) ProtoMessage() {}
 
 func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1946,7 @@ func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardRequest.ProtoReflect.Descriptor instead.
 func (*DashboardRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 type DashboardResponse struct {
@@ -1873,7 +1958,7 @@ type DashboardResponse struct {
 
 func (x *DashboardResponse) Reset() {
 	*x = DashboardResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1970,7 @@ func (x *DashboardResponse) String() string {
 func (*DashboardResponse) ProtoMessage() {}
 
 func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1983,7 @@ func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardResponse.ProtoReflect.Descriptor instead.
 func (*DashboardResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DashboardResponse) GetUrl() string {
@@ -1919,7 +2004,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2016,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2029,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LeaveRequest) GetUndo() bool {
@@ -1962,7 +2047,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[25]
+	mi := &file_chord_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1974,7 +2059,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[25]
+	mi := &file_chord_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2072,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 type DrainRequest struct {
@@ -1999,7 +2084,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[26]
+	mi := &file_chord_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2096,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[26]
+	mi := &file_chord_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2109,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainRequest) GetUndo() bool {
@@ -2042,7 +2127,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[27]
+	mi := &file_chord_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2139,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[27]
+	mi := &file_chord_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2152,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 var File_chord_v1_admin_proto protoreflect.FileDescriptor
@@ -2093,7 +2178,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x05share\x18\b \x01(\x01R\x05share\x12\x18\n" +
 	"\aunowned\x18\t \x01(\bR\aunowned\x12\x1a\n" +
 	"\bdegraded\x18\n" +
-	" \x01(\bR\bdegraded\"\x80\t\n" +
+	" \x01(\bR\bdegraded\"\xb3\t\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -2140,7 +2225,14 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\x05evict\x18\x1e \x01(\tR\x05evict\x12\x1c\n" +
 	"\tunsettled\x18( \x01(\tR\tunsettled\x12=\n" +
 	"\vreplication\x18) \x01(\v2\x1b.chord.v1.ReplicationStatusR\vreplication\x12\x1c\n" +
-	"\trestoring\x18* \x01(\bR\trestoring\"\x80\x02\n" +
+	"\trestoring\x18* \x01(\bR\trestoring\x121\n" +
+	"\aoffline\x18+ \x01(\v2\x17.chord.v1.OfflineStatusR\aoffline\"\x95\x01\n" +
+	"\rOfflineStatus\x12\x16\n" +
+	"\x06active\x18\x01 \x01(\bR\x06active\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\x03R\awaiting\x12\x18\n" +
+	"\amissing\x18\x03 \x03(\tR\amissing\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\"\n" +
+	"\fdisconnected\x18\x05 \x01(\tR\fdisconnected\"\x80\x02\n" +
 	"\x11ReplicationStatus\x12,\n" +
 	"\x06behind\x18\x01 \x03(\v2\x14.chord.v1.ReplicaLagR\x06behind\x12#\n" +
 	"\x05owned\x18\x02 \x03(\v2\r.chord.v1.ArcR\x05owned\x12!\n" +
@@ -2279,101 +2371,103 @@ func file_chord_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chord_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_chord_v1_admin_proto_goTypes = []any{
 	(LookupStyle)(0),          // 0: chord.v1.LookupStyle
 	(*StatusRequest)(nil),     // 1: chord.v1.StatusRequest
 	(*NodeStatus)(nil),        // 2: chord.v1.NodeStatus
 	(*StatusResponse)(nil),    // 3: chord.v1.StatusResponse
-	(*ReplicationStatus)(nil), // 4: chord.v1.ReplicationStatus
-	(*ReplicaLag)(nil),        // 5: chord.v1.ReplicaLag
-	(*TombstoneStatus)(nil),   // 6: chord.v1.TombstoneStatus
-	(*RepairStatus)(nil),      // 7: chord.v1.RepairStatus
-	(*GossipStatus)(nil),      // 8: chord.v1.GossipStatus
-	(*ZoneCount)(nil),         // 9: chord.v1.ZoneCount
-	(*RingRequest)(nil),       // 10: chord.v1.RingRequest
-	(*RingMember)(nil),        // 11: chord.v1.RingMember
-	(*RingResponse)(nil),      // 12: chord.v1.RingResponse
-	(*TraceRequest)(nil),      // 13: chord.v1.TraceRequest
-	(*Hop)(nil),               // 14: chord.v1.Hop
-	(*TraceResponse)(nil),     // 15: chord.v1.TraceResponse
-	(*RepairRequest)(nil),     // 16: chord.v1.RepairRequest
-	(*RepairProgress)(nil),    // 17: chord.v1.RepairProgress
-	(*RepairedArc)(nil),       // 18: chord.v1.RepairedArc
-	(*RecoverRequest)(nil),    // 19: chord.v1.RecoverRequest
-	(*RecoverResponse)(nil),   // 20: chord.v1.RecoverResponse
-	(*BackupRequest)(nil),     // 21: chord.v1.BackupRequest
-	(*BackupResponse)(nil),    // 22: chord.v1.BackupResponse
-	(*DashboardRequest)(nil),  // 23: chord.v1.DashboardRequest
-	(*DashboardResponse)(nil), // 24: chord.v1.DashboardResponse
-	(*LeaveRequest)(nil),      // 25: chord.v1.LeaveRequest
-	(*LeaveResponse)(nil),     // 26: chord.v1.LeaveResponse
-	(*DrainRequest)(nil),      // 27: chord.v1.DrainRequest
-	(*DrainResponse)(nil),     // 28: chord.v1.DrainResponse
-	(*Ref)(nil),               // 29: chord.v1.Ref
-	(*ClosedArc)(nil),         // 30: chord.v1.ClosedArc
-	(*CheckStatus)(nil),       // 31: chord.v1.CheckStatus
-	(*Arc)(nil),               // 32: chord.v1.Arc
-	(Via)(0),                  // 33: chord.v1.Via
+	(*OfflineStatus)(nil),     // 4: chord.v1.OfflineStatus
+	(*ReplicationStatus)(nil), // 5: chord.v1.ReplicationStatus
+	(*ReplicaLag)(nil),        // 6: chord.v1.ReplicaLag
+	(*TombstoneStatus)(nil),   // 7: chord.v1.TombstoneStatus
+	(*RepairStatus)(nil),      // 8: chord.v1.RepairStatus
+	(*GossipStatus)(nil),      // 9: chord.v1.GossipStatus
+	(*ZoneCount)(nil),         // 10: chord.v1.ZoneCount
+	(*RingRequest)(nil),       // 11: chord.v1.RingRequest
+	(*RingMember)(nil),        // 12: chord.v1.RingMember
+	(*RingResponse)(nil),      // 13: chord.v1.RingResponse
+	(*TraceRequest)(nil),      // 14: chord.v1.TraceRequest
+	(*Hop)(nil),               // 15: chord.v1.Hop
+	(*TraceResponse)(nil),     // 16: chord.v1.TraceResponse
+	(*RepairRequest)(nil),     // 17: chord.v1.RepairRequest
+	(*RepairProgress)(nil),    // 18: chord.v1.RepairProgress
+	(*RepairedArc)(nil),       // 19: chord.v1.RepairedArc
+	(*RecoverRequest)(nil),    // 20: chord.v1.RecoverRequest
+	(*RecoverResponse)(nil),   // 21: chord.v1.RecoverResponse
+	(*BackupRequest)(nil),     // 22: chord.v1.BackupRequest
+	(*BackupResponse)(nil),    // 23: chord.v1.BackupResponse
+	(*DashboardRequest)(nil),  // 24: chord.v1.DashboardRequest
+	(*DashboardResponse)(nil), // 25: chord.v1.DashboardResponse
+	(*LeaveRequest)(nil),      // 26: chord.v1.LeaveRequest
+	(*LeaveResponse)(nil),     // 27: chord.v1.LeaveResponse
+	(*DrainRequest)(nil),      // 28: chord.v1.DrainRequest
+	(*DrainResponse)(nil),     // 29: chord.v1.DrainResponse
+	(*Ref)(nil),               // 30: chord.v1.Ref
+	(*ClosedArc)(nil),         // 31: chord.v1.ClosedArc
+	(*CheckStatus)(nil),       // 32: chord.v1.CheckStatus
+	(*Arc)(nil),               // 33: chord.v1.Arc
+	(Via)(0),                  // 34: chord.v1.Via
 }
 var file_chord_v1_admin_proto_depIdxs = []int32{
-	29, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
-	29, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
-	29, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
-	29, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
-	29, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
+	30, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
+	30, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
+	30, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
+	30, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
+	30, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
 	2,  // 5: chord.v1.StatusResponse.nodes:type_name -> chord.v1.NodeStatus
-	8,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
-	7,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
-	30, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
-	31, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
-	6,  // 10: chord.v1.StatusResponse.tombstones:type_name -> chord.v1.TombstoneStatus
-	4,  // 11: chord.v1.StatusResponse.replication:type_name -> chord.v1.ReplicationStatus
-	5,  // 12: chord.v1.ReplicationStatus.behind:type_name -> chord.v1.ReplicaLag
-	32, // 13: chord.v1.ReplicationStatus.owned:type_name -> chord.v1.Arc
-	9,  // 14: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
-	29, // 15: chord.v1.RingMember.self:type_name -> chord.v1.Ref
-	29, // 16: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
-	29, // 17: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
-	11, // 18: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
-	0,  // 19: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
-	29, // 20: chord.v1.Hop.node:type_name -> chord.v1.Ref
-	32, // 21: chord.v1.Hop.arc:type_name -> chord.v1.Arc
-	33, // 22: chord.v1.Hop.via:type_name -> chord.v1.Via
-	29, // 23: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
-	32, // 24: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
-	29, // 25: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
-	14, // 26: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
-	32, // 27: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
-	18, // 28: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
-	7,  // 29: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
-	29, // 30: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
-	29, // 31: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
-	32, // 32: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
-	32, // 33: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
-	1,  // 34: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
-	10, // 35: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
-	13, // 36: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
-	16, // 37: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
-	19, // 38: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
-	21, // 39: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
-	23, // 40: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
-	25, // 41: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
-	27, // 42: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
-	3,  // 43: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
-	12, // 44: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
-	15, // 45: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
-	17, // 46: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
-	20, // 47: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
-	22, // 48: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
-	24, // 49: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
-	26, // 50: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
-	28, // 51: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
-	43, // [43:52] is the sub-list for method output_type
-	34, // [34:43] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	9,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
+	8,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
+	31, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
+	32, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
+	7,  // 10: chord.v1.StatusResponse.tombstones:type_name -> chord.v1.TombstoneStatus
+	5,  // 11: chord.v1.StatusResponse.replication:type_name -> chord.v1.ReplicationStatus
+	4,  // 12: chord.v1.StatusResponse.offline:type_name -> chord.v1.OfflineStatus
+	6,  // 13: chord.v1.ReplicationStatus.behind:type_name -> chord.v1.ReplicaLag
+	33, // 14: chord.v1.ReplicationStatus.owned:type_name -> chord.v1.Arc
+	10, // 15: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
+	30, // 16: chord.v1.RingMember.self:type_name -> chord.v1.Ref
+	30, // 17: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
+	30, // 18: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
+	12, // 19: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
+	0,  // 20: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
+	30, // 21: chord.v1.Hop.node:type_name -> chord.v1.Ref
+	33, // 22: chord.v1.Hop.arc:type_name -> chord.v1.Arc
+	34, // 23: chord.v1.Hop.via:type_name -> chord.v1.Via
+	30, // 24: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
+	33, // 25: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
+	30, // 26: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
+	15, // 27: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
+	33, // 28: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
+	19, // 29: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
+	8,  // 30: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
+	30, // 31: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
+	30, // 32: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
+	33, // 33: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
+	33, // 34: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
+	1,  // 35: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
+	11, // 36: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
+	14, // 37: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
+	17, // 38: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
+	20, // 39: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
+	22, // 40: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
+	24, // 41: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
+	26, // 42: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
+	28, // 43: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
+	3,  // 44: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
+	13, // 45: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
+	16, // 46: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
+	18, // 47: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
+	21, // 48: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
+	23, // 49: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
+	25, // 50: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
+	27, // 51: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
+	29, // 52: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
+	44, // [44:53] is the sub-list for method output_type
+	35, // [35:44] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_admin_proto_init() }
@@ -2389,7 +2483,7 @@ func file_chord_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_admin_proto_rawDesc), len(file_chord_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
