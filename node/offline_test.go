@@ -396,3 +396,68 @@ func TestKeyOutsideTheCopyIsUnavailable(t *testing.T) {
 		s.want("key", "offline", false)
 	})
 }
+
+// The peer has seen the ring's newer value, but has gone offline again before it could replay its own.
+func TestOverwriteKeepsAnOfflineLoser(t *testing.T) {
+	inSplit(t, 3, func(s split) {
+		s.disconnect()
+		s.must(plainPut("key", "first"))
+		s.put(s.procs[1], "key", "ring")
+		s.reconnect()
+		s.disconnect()
+		s.want("key", "ring", true)
+		s.must(plainPut("key", "second"))
+		s.reconnect()
+		s.wantReplayed("key=first")
+	})
+}
+
+// An upload that has begun with a quorum cannot go on offline, because its manifest could overtake those blocks. One that
+// has begun offline cannot delete the ring's blocks before its replay.
+func TestUploadStaysOnOneSide(t *testing.T) {
+	hash := ring.Hash([]byte("file"))
+	block, upload := keyspace.BlockPrefix+string(hash[:]), string(keyspace.UploadOf(hash))
+	inSplit(t, 2, func(s split) {
+		s.must(plainPut(upload, "online"))
+		s.must(plainPut(block+"old", "x"))
+		s.disconnect()
+		for _, op := range []node.Op{plainPut(block+"new", "x"), {Kind: node.OpManifest, Key: []byte("file")}} {
+			if _, err := s.Do(s.t.Context(), op); err == nil {
+				s.t.Errorf("%v is accepted", op.Kind)
+			}
+		}
+		s.must(plainPut(upload, "offline"))
+		s.reconnect()
+		s.must(node.Op{Kind: node.OpDelete, Key: []byte(block + "old")})
+		s.wantValue(s.procs[1], block+"old", "x")
+	})
+}
+
+// Half of a large ring meets again. The keys that have a quorum there do not wait for the others.
+func TestPartialQuorumGetsItsWrites(t *testing.T) {
+	inCluster(t, 7, workingOffline(3), func(c *cluster) {
+		procs := c.bootstrap(6, 4)
+		keys := c.putMany(30)
+		c.converge(time.Minute)
+		l := c.laptopOn(procs[0], nil)
+		c.silence(procs[3:]...)
+		c.setLinks(procs[:1], procs[1:3], errLinkDown)
+		time.Sleep(2 * giveUpTime)
+		for _, key := range keys {
+			l.must(plainPut(string(key), "offline"))
+		}
+		c.setLinks(procs[:1], procs[1:3], nil)
+		time.Sleep(3 * giveUpTime)
+		l.replay()
+		available := 0
+		for _, key := range keys {
+			if _, err := procs[1].Do(c.t.Context(), plainGet(string(key))); err == nil {
+				available++
+				c.wantValue(procs[1], string(key), "offline")
+			}
+		}
+		if available == 0 || !l.Status().Active {
+			c.t.Errorf("%d keys are available, and the peer's status is %+v", available, l.Status())
+		}
+	})
+}

@@ -54,4 +54,8 @@ const (
 	offlineRetried
 	// manifestFirst: the manifest of an offline upload is replayed before its blocks.
 	manifestFirst
+	// offlineLoserDropped: an offline write replaces an earlier one that has lost against the ring's.
+	offlineLoserDropped
+	// uploadDivided: an upload that has begun with a quorum continues offline.
+	uploadDivided
 )

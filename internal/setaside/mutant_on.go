@@ -13,7 +13,7 @@ var mutantNames = []string{
 	"dropped-unconfirmed", "losers-dropped", "displaced-dropped", "revocations-replaced", "pages-reused",
 	"copies-merged", "torn-kept", "torn-unconfirmed", "updated-kept", "pending-confirmed", "discard-untold",
 	"offline-unreplayed", "offline-unread", "offline-bypassed", "offline-dropped-early", "offline-unrelated",
-	"offline-conditional", "offline-retried", "manifest-first",
+	"offline-conditional", "offline-retried", "manifest-first", "offline-loser-dropped", "upload-divided",
 }
 
 var activeMutant atomic.Uint32

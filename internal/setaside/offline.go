@@ -44,8 +44,8 @@ type Offline struct {
 	replayer *Replayer
 	writes   *lazyStore
 
-	uploads atomic.Uint64          // counts the offline writes of blocks, upload records and manifests
-	last    atomic.Pointer[Report] // of the last background replay, or nil
+	blocks atomic.Uint64          // counts the offline writes of blocks
+	last   atomic.Pointer[Report] // of the last background replay, or nil
 }
 
 // NewOffline returns an Offline, which replays in the background once Run is called.
@@ -118,21 +118,23 @@ func (o *Offline) waiting(at ring.ID, key []byte) node.Record {
 	return record
 }
 
-// uploading reports whether the upload record of a user's key waits for its replay.
+// uploading reports whether the upload record of a user's key waits for its replay. The argument is that key, or the key of
+// one of its blocks.
 func (o *Offline) uploading(key []byte) bool {
-	if keyspace.KindOf(key) != keyspace.User {
-		return false
-	}
-	upload := keyspace.UploadOf(ring.Hash(key))
+	upload := keyspace.UploadOf(ownerOf(key))
 	return !o.waiting(o.replayer.server.Placement().Of(upload), upload).Version.IsZero()
 }
 
-// available reports whether a key has a quorum. It uses a read, because a write that fails may still take effect.
-func (o *Offline) available(ctx context.Context, key []byte) bool {
+// available reports whether any of some keys has a quorum. It uses reads, because a write that fails may still take effect.
+func (o *Offline) available(ctx context.Context, keys ...[]byte) bool {
 	s := &o.replayer.server
 	ctx, cancel := s.Runtime.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return s.Ring.DoBatch(ctx, []node.Op{{Kind: node.OpGet, Key: key, Bare: true, Peek: true}})[0].Err == nil
+	gets := make([]node.Op, len(keys))
+	for i, key := range keys {
+		gets[i] = node.Op{Kind: node.OpGet, Key: key, Bare: true, Peek: true}
+	}
+	return slices.ContainsFunc(s.Ring.DoBatch(ctx, gets), func(a node.Answer) bool { return a.Err == nil })
 }
 
 var errChunked = errors.New("it is a chunked value, whose blocks go first")
@@ -142,10 +144,12 @@ var errChunked = errors.New("it is a chunked value, whose blocks go first")
 func (o *Offline) replayFor(ctx context.Context, at ring.ID, op *node.Op) error {
 	waiting := o.waiting(at, op.Key)
 	tag, tagged := o.replayer.server.Placement().TagArc(op.Key)
+	kind := keyspace.KindOf(op.Key)
+	awaitsUpload := kind == keyspace.User || kind == keyspace.Block && op.Kind == node.OpDelete
 	switch {
 	case offlineBypassed.on():
 		return nil
-	case isChunked(&waiting), o.uploading(op.Key):
+	case isChunked(&waiting), awaitsUpload && o.uploading(op.Key):
 		return errChunked
 	case tagged && op.Kind >= node.OpTxn:
 		return o.replayWithin(ctx, tag)

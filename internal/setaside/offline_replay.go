@@ -1,6 +1,7 @@
 package setaside
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -17,22 +18,31 @@ import (
 // Offline writes reach the ring like the records of a returning peer (pass.go): the newer version wins, and the loser is
 // kept unless it is known to be overwritten. No election is involved, so the ring never goes back to an older version.
 
-// Run replays the offline writes whenever the peer has a quorum, until ctx ends.
+// samples are keys at scattered positions, which show whether a part of the ring has a quorum.
+var samples = bytes.Split([]byte("0123456789abcdef"), nil)
+
+// Run replays the offline writes whenever their keys have a quorum, until ctx ends.
 func (o *Offline) Run(ctx context.Context) {
 	r := o.replayer
 	var pause, waited time.Duration
+	wasOffline := false
 	for {
 		if err := r.server.Runtime.Sleep(ctx, poll); err != nil {
 			return
 		}
 		waited += poll
-		cannotReplay := !r.server.Ready() || o.Copy.Offline()
-		if o.writes.size() == 0 || cannotReplay && !o.writes.broken.Load() {
+		offline := !r.server.Ready() || o.Copy.Offline()
+		if o.writes.size() == 0 || wasOffline && !offline {
 			pause = 0
 			o.last.Store(nil)
+		}
+		wasOffline = offline
+		if o.writes.size() == 0 || waited < pause {
 			continue
 		}
-		if waited < pause {
+		// A peer may be offline for weeks, and must not read all its writes in vain all that time.
+		if offline && !o.writes.broken.Load() && !o.available(ctx, samples...) {
+			pause, waited = maxPause, 0
 			continue
 		}
 		acquired := r.busy.CompareAndSwap(false, true) // A discard must not delete conflicts that nobody has seen.
@@ -53,19 +63,14 @@ func (o *Offline) newPass(ctx context.Context) *pass {
 	return &pass{Replayer: o.replayer, ctx: ctx, held: make(map[collection.ID]bool), finish: o.finish, offline: o}
 }
 
-var errOfflineAgain = errors.New("the peer has lost its quorum again")
-
-// visit passes the offline writes in a key range that match to replay, while the peer has a quorum.
+// visit passes the offline writes in a key range that match to replay.
 func (o *Offline) visit(p *pass, arc ring.Arc, matches func(*entry) bool, replay func([]entry) error) error {
 	return o.writes.scan(arc, func(entries []entry) error {
 		entries = slices.DeleteFunc(entries, func(e entry) bool { return !matches(&e) })
 		if len(entries) == 0 || offlineUnreplayed.on() {
 			return nil
 		}
-		if err := cmp.Or(replay(entries), p.ctx.Err()); err != nil || p.Waiting == 0 || !o.Copy.Offline() {
-			return err
-		}
-		return errOfflineAgain
+		return cmp.Or(replay(entries), p.ctx.Err())
 	})
 }
 
@@ -85,9 +90,9 @@ func (o *Offline) replayWithin(ctx context.Context, arc ring.Arc) error {
 // replayAll replays all offline writes. A manifest and its upload record follow all blocks of their key (mutant
 // manifestFirst). Those blocks stay until then, because nothing protects them in the ring from "chord gc-chunks".
 func (o *Offline) replayAll(p *pass) error {
-	uploads, all := o.uploads.Load(), ring.FullArc()
+	written, all := o.blocks.Load(), ring.FullArc()
 	incomplete := make(map[ring.ID]bool) // by the hash of the user's key
-	mayProceed := func(e *entry) bool { return o.uploads.Load() == uploads && !incomplete[ownerOf(e)] }
+	mayProceed := func(e *entry) bool { return o.blocks.Load() == written && !incomplete[ownerOf(e.Key)] }
 	isBlock := func(e *entry) bool { return keyspace.KindOf(e.Key) == keyspace.Block }
 	hasBlocks := false
 
@@ -104,7 +109,7 @@ func (o *Offline) replayAll(p *pass) error {
 			for i, err := range p.storeBlocks(blocks) {
 				if err != nil {
 					p.postpone(&blocks[i], err)
-					incomplete[ownerOf(&blocks[i])] = !manifestFirst.on()
+					incomplete[ownerOf(blocks[i].Key)] = !manifestFirst.on()
 				}
 			}
 			return nil
@@ -121,7 +126,7 @@ func (o *Offline) replayAll(p *pass) error {
 					}
 				}
 				if p.Waiting > waiting {
-					incomplete[ownerOf(&entries[i])] = true
+					incomplete[ownerOf(entries[i].Key)] = true
 				}
 			}
 			return nil
@@ -138,11 +143,11 @@ func (o *Offline) replayAll(p *pass) error {
 }
 
 // ownerOf returns the hash of the user's key to which a part of a chunked value belongs.
-func ownerOf(e *entry) ring.ID {
-	if hash, ok := keyspace.ChunkedKeyHash(e.Key); ok {
+func ownerOf(key []byte) ring.ID {
+	if hash, ok := keyspace.ChunkedKeyHash(key); ok {
 		return hash
 	}
-	return ring.Hash(e.Key)
+	return ring.Hash(key)
 }
 
 // storeBlocks puts the blocks that the ring lacks. They get new versions, because they never change, and because a

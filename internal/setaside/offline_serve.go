@@ -37,6 +37,7 @@ func (o *Offline) serve(ctx context.Context, at ring.ID, op *node.Op) (r node.Re
 
 // accepts reports whether an operation makes sense without a quorum. A condition that two peers can both meet is no
 // condition (mutant offlineConditional). The exception is an upload, whose conditions only keep its own steps in order.
+// It must have begun offline, because only then does its manifest wait for its blocks (mutant uploadDivided).
 // A cache forgets its deletes early, so a replay would bring its keys back.
 func (o *Offline) accepts(op *node.Op) bool {
 	kind, putOrDelete := keyspace.KindOf(op.Key), op.Kind == node.OpPut || op.Kind == node.OpDelete
@@ -49,8 +50,10 @@ func (o *Offline) accepts(op *node.Op) bool {
 		return putOrDelete
 	case kind != keyspace.User && kind != keyspace.Block, o.replayer.server.Ring.Cached(&node.Record{Key: op.Key, Value: op.Value}):
 		return false
+	case op.Kind == node.OpManifest, op.Kind == node.OpPut && kind == keyspace.Block:
+		return o.uploading(op.Key) || uploadDivided.on()
 	}
-	return !op.Conditional() || op.Kind == node.OpManifest || putOrDelete && offlineConditional.on()
+	return !op.Conditional() || putOrDelete && offlineConditional.on()
 }
 
 // stored returns the offline write of a key, or the zero Record.
@@ -140,6 +143,13 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			next.Expires = visible.Expires
 		}
 		next.History = historyAfter(&latest, latest.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: visible.Exists()})
+		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped).
+		lost := o.newPass(ctx).conflicts(&own, &latest) && !offlineLoserDropped.on()
+		if lost {
+			if err := o.replayer.archive.conflicts.put(entry{Record: own}); err != nil {
+				return node.Result{}, err
+			}
+		}
 		stored, err := o.replace(next, own.Version)
 		if err != nil {
 			return node.Result{}, err
@@ -148,7 +158,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			continue
 		}
 		r := node.Result{Found: visible.Exists(), Version: version, Expires: next.Expires, Fresh: true}
-		if own.Manifest { // The blocks of the ring's value must stay until the ring has this write.
+		if own.Manifest && own.Version == latest.Version { // The blocks of the ring's value must stay until the ring has this write.
 			r.Replaced = own.Value
 		}
 		return r, nil
@@ -185,8 +195,8 @@ func (o *Offline) replace(record node.Record, expected node.Version) (stored boo
 		}
 		return err
 	})
-	if isChunked(&record) {
-		o.uploads.Add(1)
+	if keyspace.KindOf(record.Key) == keyspace.Block {
+		o.blocks.Add(1)
 	}
 	return stored, err
 }
