@@ -136,12 +136,14 @@ func TestPeerCountsItself(t *testing.T) {
 	})
 }
 
-// Three of five peers are dropped, and then meet each other. They were a majority once, but have no quorum, and must not
-// outrank the other two. If an operator forces them to, those set their newer writes aside for the replay.
+// Three of five peers are dropped, and then meet each other. They have no quorum, but are the larger side. If they force an
+// election, the other two set their newer writes aside for the replay. Peers that can work offline wait instead.
 func TestDroppedPeersMeet(t *testing.T) {
-	for _, then := range []string{"wait", "restart", "recover"} {
+	for _, then := range []string{"force", "wait", "restart", "recover"} {
 		t.Run(then, func(t *testing.T) {
-			inSmallRing(t, 5, givingUp(5, true), func(c *cluster, procs []*process, keys [][]byte) {
+			cfg := givingUp(5, true)
+			cfg.WorkOffline = then != "force"
+			inSmallRing(t, 5, cfg, func(c *cluster, procs []*process, keys [][]byte) {
 				kept, dropped, key := procs[:2], procs[2:], string(keys[0])
 				c.setLinks(procs[3:], procs[:3], errLinkDown)
 				time.Sleep(silentTime + giveUpTime)
@@ -157,16 +159,16 @@ func TestDroppedPeersMeet(t *testing.T) {
 					}
 				}
 				time.Sleep(6 * giveUpTime)
-				c.wantUnforced(procs)
-				if r, err := dropped[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: keys[0]}); err == nil {
-					c.t.Fatalf("a dropped peer has served %q", r.Value)
+				if r, err := dropped[0].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: keys[0]}); (err == nil) != (then == "force") {
+					c.t.Fatalf("a dropped peer returns %q, %v", r.Value, err)
 				}
 				if then == "recover" {
 					c.recoverOn(dropped...)
 				}
 				c.setLinks(kept, dropped, nil)
 				c.converge(2 * time.Minute)
-				if then != "recover" {
+				if then == "wait" || then == "restart" {
+					c.wantUnforced(procs)
 					c.wantValue(dropped[0], key, "newer")
 				} else if !setAsideOn(kept, key, "newer") {
 					c.t.Error("the write of the last replica set is not set aside")
@@ -174,6 +176,18 @@ func TestDroppedPeersMeet(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Two of five peers are dropped, and return just as two others fall silent. Most peers run, so the keys are available.
+func TestSleepersSwap(t *testing.T) {
+	inSmallRing(t, 5, givingUp(5, true), func(c *cluster, procs []*process, keys [][]byte) {
+		c.setLinks(procs[3:], procs[:3], errLinkDown)
+		time.Sleep(4 * silentTime)
+		c.setLinks(procs[3:], procs[:3], nil)
+		c.silence(procs[1:3]...)
+		time.Sleep(2 * silentTime)
+		c.wantAll(keys)
+	})
 }
 
 // One of three peers is dropped, and returns just as the second falls silent. No quorum is left that the two could

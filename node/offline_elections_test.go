@@ -78,3 +78,27 @@ func TestDroppedPeerKeepsItsCopy(t *testing.T) {
 		}
 	})
 }
+
+// Six peers shrink to a set of two, which is then divided. Only the half that meets most of the peers may continue.
+func TestOnlyOneHalfContinues(t *testing.T) {
+	inSmallRing(t, 6, workingOffline(5), func(c *cluster, procs []*process, keys [][]byte) {
+		for i := 5; i >= 1; i-- {
+			c.setLinks(procs[i:i+1], procs[:i], errLinkDown)
+			time.Sleep(silentTime + 3*giveUpTime)
+		}
+		c.wantSetSize(procs[0], 2)
+		fewer, most := []*process{procs[0], procs[2]}, slices.Concat(procs[1:2], procs[3:])
+		c.setLinks(fewer[:1], fewer[1:], nil)
+		time.Sleep(12 * giveUpTime)
+		c.wantUnforced(procs)
+		for i := range most {
+			c.setLinks(most[i:i+1], most[i+1:], nil)
+		}
+		time.Sleep(12 * giveUpTime)
+		c.put(most[0], "key", "newer")
+		c.setLinks(fewer, most, nil)
+		c.converge(time.Minute)
+		c.wantValue(fewer[0], "key", "newer")
+		c.wantAll(keys)
+	})
+}

@@ -54,8 +54,8 @@ type Config struct {
 	// ring. Unlike "chordd --peer-to-peer", this field changes no other setting.
 	PeerToPeer bool
 	// WorkOffline marks a peer-to-peer ring whose peers serve their own copies while they have no quorum. The hosting
-	// program does that, and not the Process. Because the keys stay usable, ForgetDead then never gives up on replicas
-	// that may have kept their quorum without this peer. It requires PeerToPeer and a positive ForgetDead.
+	// program does that, and not the Process. Because the keys stay usable, peers that have been away then never give up
+	// on replicas that may have kept their quorum. It requires PeerToPeer and a positive ForgetDead.
 	WorkOffline bool
 
 	// Grace is the longest time to wait before replacing a replica that is down. The wait gives the replica a chance to

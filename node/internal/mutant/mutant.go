@@ -307,12 +307,12 @@ const (
 	SilentOutlastsHandoff
 	// SelfUncounted: a peer does not count itself when it compares its side with the silent neighbors.
 	SelfUncounted
-	// AbsentCounted: a peer that may have been dropped counts itself against peers that may have kept their quorum.
-	AbsentCounted
 	// TieWins: half of the servers count as the larger side.
 	TieWins
 	// SmallRingOutranked: with Config.WorkOffline, a small ring gives up on a majority of a replica set.
 	SmallRingOutranked
+	// HalfOutranks: with Config.WorkOffline, half of a small ring's replica set continues without most of the peers.
+	HalfOutranks
 	// ReturnedOutranks: with Config.WorkOffline, peers that have been away give up on a majority of a replica set.
 	ReturnedOutranks
 	// CopySwept: with Config.WorkOffline, a peer of a small ring deletes its copy after it has been dropped.

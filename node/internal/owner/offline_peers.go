@@ -12,24 +12,35 @@ import (
 // mayOutrankQuorum reports whether a forced election could outrank replicas that have kept their quorum. They would set
 // their records aside, and serve older values until the end of their replay. Peers that can work offline wait instead.
 //
-// Only a silent majority can have a quorum. It may have dropped every voter, so a small ring never gives up on one, and
-// each of its peers has a copy to work with (mutant SmallRingOutranked). A large ring must replace such replicas without
-// an operator. It does so only on the side that has stayed, and not among peers that return (mutant ReturnedOutranks).
+// A large ring must replace lost replicas without an operator. It does so only on the side that has stayed, and not among
+// peers that return (mutant ReturnedOutranks).
+//
+// A small ring never gives up on a silent majority, which may have dropped every voter (mutant SmallRingOutranked). It must
+// be able to give up on half of a set, though. Peers that fall asleep one by one leave a set of two, and if one of those
+// stays away, all the others would exchange no write for as long. The silent half has no quorum, but could force an
+// election too. So only a half that reaches most of all peers continues (mutant HalfOutranks). A replica must attest
+// that, because a dropped peer does not know who has joined since.
 func (e *Election) mayOutrankQuorum(span *Span) bool {
 	o := e.Node.owner
 	if !o.Config.WorkOffline {
 		return false
 	}
-	silent := func(m kv.Member) bool {
-		return !slices.ContainsFunc(e.Voters, func(v *Voter) bool { return v.Process == m.Process && v.Seen != nil })
+	verdict, group := o.neighbors.verdict(), span.newest.Group
+	if len(group) == 0 || len(group) >= o.Config.Replicas {
+		return !verdict.stayed && !mutant.ReturnedOutranks.On()
 	}
-	group := span.newest.Group
-	if len(group) > 0 && !kv.Most(group, silent) && !kv.Most(span.newest.Before, silent) {
-		return false
+	voterOf := func(m kv.Member) int {
+		return slices.IndexFunc(e.Voters, func(v *Voter) bool { return v.Process == m.Process && v.Seen != nil })
 	}
-	small := len(group) > 0 && len(group) < o.Config.Replicas && !mutant.SmallRingOutranked.On()
-	returned := !o.neighbors.verdict().stayed && !mutant.ReturnedOutranks.On()
-	return small || returned
+	silent := func(m kv.Member) bool { return voterOf(m) < 0 }
+	attests := func(m kv.Member) bool {
+		i := voterOf(m)
+		return i == 0 && verdict.reachesMost || i > 0 && slices.Contains(verdict.othersWithMost, e.Voters[i].Addr)
+	}
+	if kv.Most(group, silent) || kv.Most(span.newest.Before, silent) {
+		return !mutant.SmallRingOutranked.On()
+	}
+	return !slices.ContainsFunc(group, attests) && !mutant.HalfOutranks.On()
 }
 
 // keepsCopy reports whether a peer that is not in a replica set must keep its records to work offline. A set that is too

@@ -47,6 +47,9 @@ type verdict struct {
 	rejoined time.Time // when a neighbor last returned after a long time in the minority, or a long pause ended
 	awaited  []string  // the peers for whose data the neighbors wait
 	stayed   bool      // the server or a neighbor has stayed on the larger side, so the silent servers are the ones that left
+
+	reachesMost    bool     // see kv.Granted.ReachesMost
+	othersWithMost []string // the neighbors that have reported the same
 }
 
 // poll is one round of calls to the neighbors.
@@ -55,6 +58,8 @@ type poll struct {
 	current   []string // the neighbors according to the ring
 	repairing bool     // this server has a key range that is unowned or not in sync
 	responses []response
+
+	remembered int // the number of other servers that this one remembers, with Config.WorkOffline
 }
 
 type response struct {
@@ -65,6 +70,8 @@ type response struct {
 	inSync  bool // the server owns all its key ranges, and their replicas are in sync
 	side    kv.Side
 	awaited []string
+
+	reachesMost bool
 }
 
 // establish records that the server has founded its ring. The receiver may be nil.
@@ -129,7 +136,7 @@ func (h *neighborhood) resumed(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last.rejoined, h.woke = now, now
-	h.present, h.last.stayed = false, false
+	h.present, h.last.stayed, h.last.reachesMost = false, false, false
 	if h.config.WorkOffline && h.last.side == kv.SideMajority {
 		h.last.side = kv.SideReturned
 	}
@@ -197,14 +204,8 @@ func (h *neighborhood) inconclusive(p *poll) bool {
 // outnumbers reports whether a server that reaches some of its known neighbors is on the larger side. A peer counts
 // itself, or else two of three peers would be a minority (mutant SelfUncounted). Its side must still be strictly larger,
 // so that two sides that know each other never both pass, and neither does a lone peer (mutant TieWins).
-//
-// A peer that has been cut off, stopped or paused since it was last in the majority may have been dropped. Two silent
-// peers may then have kept their quorum, which a forced election would outrank, so the peer does not count itself against
-// them (mutant AbsentCounted). Drops never leave a quorum to a single peer. The caller must hold mu.
 func (h *neighborhood) outnumbers(reached, silent int) bool {
-	restarted := h.awaited > 0 && h.judged.IsZero()
-	wasAbsent := !h.cutOff.IsZero() || restarted || h.woke.After(h.judged)
-	if h.config.PeerToPeer && (!wasAbsent || silent < 2 || mutant.AbsentCounted.On()) && !mutant.SelfUncounted.On() {
+	if h.config.PeerToPeer && !mutant.SelfUncounted.On() {
 		reached++
 	}
 	return reached > silent || reached == silent && mutant.TieWins.On()
@@ -224,8 +225,11 @@ func (h *neighborhood) judge(p *poll) {
 	// If a peer reaches nobody, the refusals may come from its own firewall (mutant AloneInMajority).
 	reachesAny := slices.ContainsFunc(p.responses, func(r response) bool { return r.reached })
 	trustsRefusals := reachesAny || !h.config.PeerToPeer || mutant.AloneInMajority.On()
-	h.last.awaited = nil
+	h.last.awaited, h.last.othersWithMost = nil, nil
 	for _, r := range p.responses {
+		if r.reachesMost {
+			h.last.othersWithMost = append(h.last.othersWithMost, r.addr)
+		}
 		h.last.awaited = distinct(append(h.last.awaited, r.awaited...))
 		switch n := h.find(r.addr); {
 		case n == nil, r.refused && trustsRefusals:
@@ -276,6 +280,7 @@ func (h *neighborhood) judge(p *poll) {
 	current := !p.began.Before(h.woke)
 	h.present = majority && current && (h.present || intact || neighborStayed && !p.repairing)
 	h.last.stayed = h.present || current && neighborStayed
+	h.last.reachesMost = h.config.WorkOffline && current && running+1 > p.remembered-running
 	if side == kv.SideMajority && h.config.WorkOffline && !h.present {
 		side = kv.SideReturned
 	}

@@ -15,7 +15,8 @@ func (r *Replica) probe(to kv.Member) (kv.Granted, error) {
 	resp := r.status()
 	resp.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
 	resp.Headroom, resp.CPU = r.headroom(), r.Lateness.CPU()
-	resp.Side, resp.Awaited = r.Overseer.Side(), r.Overseer.Awaited()
+	resp.Side, resp.ReachesMost = r.Overseer.Side()
+	resp.Awaited = r.Overseer.Awaited()
 	return resp, nil
 }
 

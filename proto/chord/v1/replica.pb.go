@@ -459,9 +459,12 @@ type GrantResponse struct {
 	Awaited []string `protobuf:"bytes,16,rep,name=awaited,proto3" json:"awaited,omitempty"`
 	// The next three fields describe the last few seconds. They are set only if the request has no key ranges, and never
 	// by older versions.
-	CpuMeasured   bool    `protobuf:"varint,17,opt,name=cpu_measured,json=cpuMeasured,proto3" json:"cpu_measured,omitempty"` // the next two fields are valid
-	CpuStarved    float64 `protobuf:"fixed64,18,opt,name=cpu_starved,json=cpuStarved,proto3" json:"cpu_starved,omitempty"`   // the share of the time in which its process was kept from running
-	CpuUsed       float64 `protobuf:"fixed64,19,opt,name=cpu_used,json=cpuUsed,proto3" json:"cpu_used,omitempty"`            // the number of processors that its process kept busy
+	CpuMeasured bool    `protobuf:"varint,17,opt,name=cpu_measured,json=cpuMeasured,proto3" json:"cpu_measured,omitempty"` // the next two fields are valid
+	CpuStarved  float64 `protobuf:"fixed64,18,opt,name=cpu_starved,json=cpuStarved,proto3" json:"cpu_starved,omitempty"`   // the share of the time in which its process was kept from running
+	CpuUsed     float64 `protobuf:"fixed64,19,opt,name=cpu_used,json=cpuUsed,proto3" json:"cpu_used,omitempty"`            // the number of processors that its process kept busy
+	// With --work-offline, the server reaches more than half of all servers that it remembers, counting itself. It is set
+	// only if the request has no key ranges.
+	ReachesMost   bool `protobuf:"varint,20,opt,name=reaches_most,json=reachesMost,proto3" json:"reaches_most,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -613,6 +616,13 @@ func (x *GrantResponse) GetCpuUsed() float64 {
 		return x.CpuUsed
 	}
 	return 0
+}
+
+func (x *GrantResponse) GetReachesMost() bool {
+	if x != nil {
+		return x.ReachesMost
+	}
+	return false
 }
 
 type SettleRequest struct {
@@ -1941,7 +1951,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\adamaged\x18\x03 \x01(\bR\adamaged\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\xa5\x04\n" +
+	"unreadable\"\xc8\x04\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1963,7 +1973,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\fcpu_measured\x18\x11 \x01(\bR\vcpuMeasured\x12\x1f\n" +
 	"\vcpu_starved\x18\x12 \x01(\x01R\n" +
 	"cpuStarved\x12\x19\n" +
-	"\bcpu_used\x18\x13 \x01(\x01R\acpuUsed\"W\n" +
+	"\bcpu_used\x18\x13 \x01(\x01R\acpuUsed\x12!\n" +
+	"\freaches_most\x18\x14 \x01(\bR\vreachesMost\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
