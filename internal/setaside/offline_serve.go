@@ -27,6 +27,9 @@ func (o *Offline) serve(ctx context.Context, at ring.ID, op *node.Op) (r node.Re
 		err = o.dropBlock(at, op.Key)
 	default:
 		r, err = o.write(ctx, at, op)
+		if err == nil && !r.Found && deletesIfPresent(op) {
+			err = op.CheckCondition(new(node.Record))
+		}
 	}
 	if err != nil {
 		return node.Result{}, err
@@ -53,8 +56,12 @@ func (o *Offline) accepts(op *node.Op) bool {
 	case op.Kind == node.OpManifest, op.Kind == node.OpPut && kind == keyspace.Block:
 		return o.uploading(op.Key) || uploadDivided.on()
 	}
-	return !op.Conditional() || putOrDelete && offlineConditional.on()
+	return !op.Conditional() || deletesIfPresent(op) || putOrDelete && offlineConditional.on()
 }
+
+// deletesIfPresent reports whether an operation is a delete of Redis or memcached. Its condition only shapes the reply,
+// because a peer stores a tombstone for a missing key too.
+func deletesIfPresent(op *node.Op) bool { return op.Kind == node.OpDelete && op.If == node.IfPresent }
 
 // stored returns the offline write of a key, or the zero Record.
 func (o *Offline) stored(at ring.ID, key []byte) (record node.Record, err error) {
@@ -125,7 +132,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			return node.Result{}, errNeedsQuorum
 		}
 		visible := o.Copy.Visible(latest)
-		if err := op.CheckCondition(&visible); err != nil {
+		if err := op.CheckCondition(&visible); err != nil && !deletesIfPresent(op) {
 			return node.Result{}, err
 		}
 		version, err := o.Copy.NextVersion(ctx, latest.Version, op.Deadline)
