@@ -15,7 +15,7 @@ func (p *process) enableOffline() {
 	if p.forced.offline == nil {
 		return
 	}
-	clients := offlineClients{p.forced.offline}
+	clients := &offlineClients{p.forced.offline}
 	p.localClient.offline = clients
 	p.server.Internal(contract.InModule{}).EnableOffline(clients)
 }

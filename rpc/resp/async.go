@@ -54,7 +54,7 @@ type deferredRun struct {
 // Start begins a run, and reports whether Finish may be able to end it.
 func (s *session) Start(ctx context.Context, in []byte, r *door.Run) bool {
 	loop := s.deferrer()
-	if loop == nil || !s.door.hasTxns() {
+	if loop == nil || !s.door.hasTxns() || s.door.worksOffline() {
 		return false
 	}
 	s.beginRun(ctx, r, loop.RunBegan())

@@ -37,6 +37,8 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 		return false
 	case !s.pipeline.atomic && (s.readLevel() != node.LevelQuorum || !s.door.atOwner()):
 		return false // READONLY asks for any replica, and compare-and-set would starve a read of busy keys
+	case !s.pipeline.atomic && cmd.ParseKey != nil && s.door.worksOffline():
+		return false
 	case cmd.ParseQuery != nil:
 		keys, _, err = cmd.ParseQuery(args)
 	case cmd.ParseKey != nil && severalKeys(args[1:]) && s.oneTag(redis.WithoutEmpty(args[1:])): // all arguments are keys, as in MGET

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -70,6 +71,8 @@ func (x *dispatch) init(ctx context.Context, s *session, atOwner bool) {
 
 // atOwner reports whether programs run at the owners of their keys.
 func (d *Door) atOwner() bool { return d.cfg.Programs != nil && d.cfg.Programs() }
+
+func (d *Door) worksOffline() bool { return d.keys.Internal(contract.InModule{}).WorksOffline() }
 
 // runAll executes single operations and programs in one batch. It returns the answers to the operations.
 func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {

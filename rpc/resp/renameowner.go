@@ -14,6 +14,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -152,6 +153,9 @@ func (r *renaming) prepare(ctx context.Context, prefix string, attempt int) (*re
 	old, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: r.to, Bare: r.ifNone || !exact})
 	if err != nil {
 		return nil, err
+	}
+	if old.Offline { // copyOutcome could not tell that nothing was written
+		return nil, forced.ErrOffline
 	}
 	// The order of the reads matters, as in renaming.write.
 	source, err := r.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: r.from, Bare: true})

@@ -237,6 +237,9 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 		if !joins || s.overtakesBlocked() {
 			s.yield(ctx, cmd, args)
 		}
+		if len(s.pipeline.steps) > 0 && s.pipeline.exec == nil && s.door.worksOffline() { // steps on one key would form a program
+			s.pipeline.flush(s.current(ctx), s)
+		}
 		if s.abandoned() {
 			return
 		}

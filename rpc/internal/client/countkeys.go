@@ -24,6 +24,9 @@ import (
 func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, _ error) {
 	// Bound: each iteration either removes a part of the key ranges or pauses, and ctx limits the pauses.
 	for retries := 0; len(arcs) > 0; {
+		if _, err := c.Hello(ctx); err == nil && c.listsOffline(ctx, arcs[0]) { // the counts lack the offline writes
+			return total, census.ErrUncounted
+		}
 		counted, sizes, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], databases)
 		switch {
 		case err == nil && len(counted) == 0, errors.Is(err, access.ErrDenied): // see deniedPause

@@ -124,11 +124,8 @@ func (a *attempts) acceptOffline(ctx context.Context, s *server, r node.Result) 
 	return r, nil
 }
 
-// errStale ends an operation or a scan that must not use an offline answer.
-var errStale = errlike.New(node.ErrConsistency, "its copy may be stale")
-
 func errOffline(addr string) error {
-	return errlike.New(errStale, "%s works offline, so its copy may be stale", addr)
+	return errlike.New(forced.ErrOffline, "the peer at %s works offline, but this operation needs a quorum", addr)
 }
 
 func (c *Client) reportOffline(addr string) {

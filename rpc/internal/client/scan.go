@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -134,7 +135,7 @@ func (s *scan) run(ctx context.Context) error {
 			continue
 		case errors.As(err, &stop):
 			return stop.err
-		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), errors.Is(err, errStale), time.Since(moved) > s.opts.Patience:
+		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), errors.Is(err, forced.ErrOffline), time.Since(moved) > s.opts.Patience:
 			return s.failed(err)
 		}
 		// The ring is changing, or a server has failed. Look up the owner again, and resume at the cursor.

@@ -17,9 +17,7 @@ func (s *scan) listAtHome(ctx context.Context, piece ring.Arc) (l rangeListing, 
 	if !s.c.home.enabled.Load() {
 		return l, false, nil
 	}
-	search := attempts{c: s.c, deadline: time.Now().Add(s.c.cfg.Timeout)}
-	search.chooseHome(ctx)
-	addr := search.home.addr
+	addr := s.c.homeAddr(ctx)
 	entries, ok, err := s.c.askOfflineList(ctx, addr, piece, s.after, s.page)
 	switch {
 	case err != nil || !ok:
@@ -33,6 +31,22 @@ func (s *scan) listAtHome(ctx context.Context, piece ring.Arc) (l rangeListing, 
 		l.keys = append(l.keys, listed{id: s.placement.Of(e.Key), key: e.Key, version: e.Version, deleted: e.Tombstone})
 	}
 	return l, true, nil
+}
+
+// homeAddr returns the address of the peer that would get the next operation.
+func (c *Client) homeAddr(ctx context.Context) string {
+	search := attempts{c: c, deadline: time.Now().Add(c.cfg.Timeout)}
+	search.chooseHome(ctx)
+	return search.home.addr
+}
+
+// listsOffline reports whether a scan of a key range would list the home's copy.
+func (c *Client) listsOffline(ctx context.Context, arc ring.Arc) bool {
+	if !c.home.enabled.Load() {
+		return false
+	}
+	_, ok, _ := c.askOfflineList(ctx, c.homeAddr(ctx), arc, nil, 1) // after an error, the caller asks the ring
+	return ok
 }
 
 // askOfflineList reads a page of the keys that a peer serves without a quorum.

@@ -1,0 +1,104 @@
+package host
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// startOfflinePeers starts two peers that can work offline.
+func startOfflinePeers(t *testing.T, change func(*Config)) (w *ward, first, second *patient) {
+	w = &ward{t: t}
+	one, two := newLaptop(t, "10.0.0.1").cfg, newLaptop(t, "10.0.0.2", "10.0.0.1:7400").cfg
+	for _, cfg := range []*Config{&one, &two} {
+		cfg.WorkOffline, cfg.Sync = true, "always"
+		change(cfg)
+	}
+	first, second = w.start(one, 1), w.start(two, 2)
+	time.Sleep(10 * time.Second)
+	return w, first, second
+}
+
+// The embedding program gets offline answers, but the server's own tasks do not, because they may delete what seems to
+// be unused.
+func TestOnlyUsersWorkOffline(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		ctx := t.Context()
+		_, first, second := startOfflinePeers(t, func(*Config) {})
+		for i := range 5 {
+			put(t, first.cfg.Listen, fmt.Sprint("copied", i), "v")
+		}
+		second.crash()
+		time.Sleep(20 * time.Second)
+
+		user := patientClient(t, first.cfg.Listen, first.Here())
+		for i := range 5 {
+			if r, err := user.Put(ctx, fmt.Append(nil, "own", i), nil, node.LevelQuorum); err != nil || !r.Offline {
+				t.Fatalf("a user's put: got %+v, %v, want an offline result", r, err)
+			}
+		}
+		listed := 0
+		count := func(node.Record) error {
+			listed++
+			return nil
+		}
+		if err := user.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Page: 3}, count); err != nil || listed != 10 {
+			t.Errorf("a user's scan of several pages: got %d keys, %v, want 10", listed, err)
+		}
+
+		own, err := first.localClient.client()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.Close()
+		get := node.Op{Kind: node.OpGet, Key: []byte("missing")}
+		_, getErr := own.Do(ctx, get)
+		for what, err := range map[string]error{
+			"get":        getErr,
+			"scan":       own.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: func([]byte) bool { return false }}, count),
+			"page sweep": (&pageSweeper{process: first.process}).do(ctx, []node.Op{get})[0].Err,
+		} {
+			if !errors.Is(err, node.ErrConsistency) {
+				t.Errorf("the server's own %s: got %v, want no quorum", what, err)
+			}
+		}
+	})
+}
+
+// A revocation that has reached a peer's replica applies offline, even if the peer has stopped before its next poll.
+func TestRevocationsApplyOffline(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		secret := filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(secret, []byte(strings.Repeat("ab", 32)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w, first, second := startOfflinePeers(t, func(c *Config) { c.Insecure, c.SecretFile = false, secret })
+		list, _ := json.Marshal([]access.Revocation{{Name: "thief", Before: time.Now()}})
+		if _, err := first.core.Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte(access.Reserved + "revoked"), Value: list}); err != nil {
+			t.Fatal(err)
+		}
+		second.crash()
+		first.crash()
+		second = w.start(second.cfg, 3)
+		if known := second.encryption.guard.Revoked(); len(known) > 0 {
+			t.Fatalf("the peer had already polled the list: %v", known)
+		}
+		time.Sleep(11 * time.Second)
+		if known := second.encryption.guard.Revoked(); len(known) != 1 {
+			t.Errorf("the peer knows the revocations %v, want one", known)
+		}
+	})
+}
