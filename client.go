@@ -140,6 +140,7 @@ type Answer struct {
 	Value   []byte  // the value that a Get read
 	Number  int64   // the result of an Increment
 	Version Version // the version that was read or written
+	Offline bool    // a peer has answered without a quorum; see [ReadOffline]
 	Err     error   // the operation's error, or nil if it succeeded
 }
 
@@ -186,7 +187,7 @@ func (c *Client) run(ctx context.Context, op node.Op) (node.Result, error) {
 
 // answer converts the result of an operation to an Answer.
 func (c *Client) answer(ctx context.Context, o Op, r node.Result, err error) Answer {
-	a := Answer{Number: r.Number, Version: r.Version, Err: err}
+	a := Answer{Number: r.Number, Version: r.Version, Offline: r.Offline, Err: err}
 	switch {
 	case err == nil && o.op.Kind == node.OpGet && r.Found:
 		if r, a.Err = c.whole(ctx, o.op, r); r.Found || a.Err != nil {
@@ -202,6 +203,9 @@ func (c *Client) answer(ctx context.Context, o Op, r node.Result, err error) Ans
 	}
 	if o.version != nil && (a.Err == nil || errors.Is(a.Err, ErrNotFound) || errors.Is(a.Err, ErrWrongType)) {
 		*o.version = a.Version
+	}
+	if o.offline != nil {
+		*o.offline = a.Offline
 	}
 	a.Err = classify(a.Err)
 	return a

@@ -30,6 +30,7 @@ const (
 type Op struct {
 	op      node.Op
 	version *Version // gets that of the value
+	offline *bool    // see ReadOffline
 }
 
 // Option modifies an operation.
@@ -65,6 +66,11 @@ func IfVersion(v Version) Option {
 // ReadVersion makes an operation report the key's version. The version that the operation read or wrote is stored in
 // the variable that v points to. If the key does not exist, the variable is set to the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
+
+// ReadOffline makes an operation report whether a peer has served it without a quorum; see Config.WorkOffline. A read
+// may then be stale, and a write is only on that peer until the peer has a quorum again. Transactions are never served
+// offline.
+func ReadOffline(offline *bool) Option { return func(o *Op) { o.offline = offline } }
 
 // inReserve lets a put use the reserve of a full store. It is for the small records of locks and services, because the
 // program that needs them may be the one that has to delete data.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 )
 
@@ -206,7 +207,7 @@ func (s *Service) fenceKey(index int) string { return fmt.Sprintf("%s/{%[1]s/%d}
 
 // version returns the version of a key without reading its value. The version is zero if the key does not exist.
 func (s *Service) version(ctx context.Context, key string) (v Version, err error) {
-	_, err = s.store.Get(ctx, key, ReadVersion(&v), func(o *Op) { o.op.Bare = true })
+	_, err = s.store.Get(forced.RequireQuorum(ctx), key, ReadVersion(&v), func(o *Op) { o.op.Bare = true })
 	if errors.Is(err, ErrNotFound) {
 		return v, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
@@ -59,6 +60,7 @@ type app struct {
 	choice     connect.Choice  // of the servers and the identity, for its hints
 	identified bool            // who is decided
 	dialed     []client        // with which the command has entered the ring
+	offline    *atomic.Bool    // a peer has answered without a quorum
 }
 
 // operatorClient is what a process offers to operators.
@@ -166,7 +168,7 @@ func (a *app) connect() (client, error) {
 
 func (a *app) dialServers(addrs ...string) (client, error) {
 	cfg := rpc.DefaultClientConfig(addrs...)
-	cfg.Access = a.pass()
+	cfg.Access, cfg.OnOffline = a.pass(), a.noteOffline
 	if connect.OnlyGuests(addrs) {
 		cfg.DialOptions = append(cfg.DialOptions, rpc.WithRelays(cfg.Access, a.gateways()...))
 	}

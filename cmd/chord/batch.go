@@ -345,6 +345,7 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 	}
 	if err != nil {
 		failure = explain(err)
+		m.a.advisePeers(failure)
 		m.fail(failure)
 	} else if !r.Found && m.op.Kind != node.OpPut {
 		m.absent++

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/input/outfile"
 	"github.com/chordkv/chord/internal/observe/doctor"
@@ -36,6 +37,7 @@ type exportFlags struct {
 
 	skipUnavailable bool
 	setAside        bool
+	strict          bool
 
 	// Only for the RDB format.
 	singleShard     bool
@@ -61,6 +63,9 @@ It is database 0 unless --db names another.
 The export fails at a key range that has no quorum. With --skip-unavailable, it continues, lists the
 skipped ranges at the end, and exits with code 1. With --set-aside, it exports the records that one
 server has set aside (see "chord recover") instead of the ring's keys.
+
+A peer that works offline exports its own copy, which may be stale. With --strict, the export fails
+instead.
 
 An rdb file is for Redis 7 or later, and Valkey. It holds all types and TTLs, but no memcached flags.
 It covers databases 0 to 15. With --single-shard, it covers the single-shard databases instead, under
@@ -106,10 +111,14 @@ device, chord writes to it directly.`,
 			if isStdout(path) {
 				path = "-"
 			}
-			if format.Name(f.format) == format.RDB {
-				return a.exportRDB(cmd.Context(), path, f)
+			ctx := cmd.Context()
+			if f.strict {
+				ctx = forced.RequireQuorum(ctx)
 			}
-			return a.export(cmd.Context(), path, f)
+			if format.Name(f.format) == format.RDB {
+				return a.exportRDB(ctx, path, f)
+			}
+			return a.export(ctx, path, f)
 		},
 	}
 	fl := cmd.Flags()
@@ -120,6 +129,7 @@ device, chord writes to it directly.`,
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
 	fl.BoolVar(&f.skipUnavailable, "skip-unavailable", false, "skip the key ranges that have no quorum, and list them")
+	fl.BoolVar(&f.strict, "strict", false, "fail instead of exporting the copy of a peer that works offline")
 	fl.BoolVar(&f.setAside, "set-aside", false, "export the records that the server at --server has set aside")
 	fl.BoolVar(&f.singleShard, "single-shard", false, "for rdb: export the single-shard databases 16 to 31, as databases 0 to 15")
 	fl.StringVar(&f.listpacks, "listpacks", "portable", "for rdb: the `variant` of the stream encoding: portable, old (Redis 7.0) or new (Redis 8.8, Valkey 9.1)")

@@ -143,7 +143,7 @@ func describeUnavailable(arcs []ring.Arc) string {
 
 // suggestSkipping follows the error of an export. A scan that the replicas deny also lacks a quorum.
 func (a *app) suggestSkipping(err error, f exportFlags) {
-	if errors.Is(err, node.ErrConsistency) && !errors.Is(err, access.ErrDenied) && !f.skipUnavailable {
+	if errors.Is(err, node.ErrConsistency) && !errors.Is(err, access.ErrDenied) && !f.skipUnavailable && !f.strict {
 		a.Note("To export only the keys that have a quorum, add --skip-unavailable.")
 	}
 }

@@ -25,6 +25,9 @@ func (a *app) refreshContext(ctx context.Context) {
 	if a.identity == nil || a.identity.Name == "" || time.Since(a.identity.Learned) < refreshEvery && !slices.ContainsFunc(a.identity.Servers, a.wasUnreachable) {
 		return
 	}
+	if a.offline.Load() { // the other peers are silent, but have not left
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, a.refreshTimeout)
 	defer cancel()
 	known := slices.DeleteFunc(a.candidateServers(ctx), network.IsGuest) // a client cannot enter the ring through a guest

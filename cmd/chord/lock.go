@@ -75,7 +75,7 @@ func newLock(a *app) *cobra.Command {
 			case wait < 0:
 				return cli.Usagef("--wait must not be negative, but is %v", wait)
 			}
-			request := lock.Request{Key: args[0], Lease: lease}
+			request := lock.Request{Key: args[0], Lease: lease, FailOffline: true}
 			if cmd.Flags().Changed("wait") {
 				request.GiveUp = time.Now().Add(wait)
 			}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -70,7 +71,7 @@ func dialAdmin(addr string, pass *access.Pass, more ...grpc.DialOption) (operato
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	out := cli.NewOutput(a.Stdout)
-	a.Stdout = out
+	a.Stdout, a.offline = out, new(atomic.Bool)
 	err := cli.Execute(ctx, newRoot(a), out, args)
 	var silent errSilent
 	switch {
@@ -81,6 +82,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 		return silent.exit
 	}
 	f := a.enrich(ctx, explain(err))
+	a.advisePeers(f)
 	switch {
 	case f.Code == "UNAVAILABLE" && a.choice.IfUnreachable != "":
 		f.Hint = strings.Replace(f.Hint, hintUnavailable, a.choice.IfUnreachable, 1)

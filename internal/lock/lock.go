@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/clienterr"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -50,6 +51,8 @@ type Request struct {
 	// GiveUp is the time after which a failed attempt is not repeated, or zero to repeat forever. Unlike the deadline of
 	// a context, it always allows one complete attempt.
 	GiveUp time.Time
+	// FailOffline ends the wait when the peer works offline, which may last for days.
+	FailOffline bool
 }
 
 // Lock is an acquired lock. Its methods are safe for concurrent use.
@@ -77,7 +80,7 @@ func Acquire(ctx context.Context, ring Ring, queues *Queues, r Request) (*Lock, 
 	if strings.HasSuffix(key, leaseSuffix) { // it would overwrite the lease of another lock
 		return nil, fmt.Errorf("lock %q: %w: the key must not end in %q", key, node.ErrInvalid, leaseSuffix)
 	}
-	until, err := l.contend(ctx, queues, r.GiveUp)
+	until, err := l.contend(ctx, queues, r)
 	if err != nil {
 		return nil, fmt.Errorf("lock %q: %w", key, err)
 	}
@@ -94,7 +97,7 @@ func LeaseDeadline(lease time.Duration) time.Time {
 }
 
 // contend repeats attempts until it has the lock. It returns when the lease must be considered expired.
-func (l *Lock) contend(ctx context.Context, queues *Queues, giveUp time.Time) (until time.Time, err error) {
+func (l *Lock) contend(ctx context.Context, queues *Queues, r Request) (until time.Time, err error) {
 	leave, err := queues.enter(ctx, l.key)
 	if err != nil {
 		return until, err
@@ -115,10 +118,11 @@ func (l *Lock) contend(ctx context.Context, queues *Queues, giveUp time.Time) (u
 			queues.report(l.key, nil)
 			return until, nil
 		}
-		again := temporary(err) && (giveUp.IsZero() || time.Now().Before(giveUp))
+		offline := r.FailOffline && errors.Is(err, forced.ErrOffline)
+		again := temporary(err) && !offline && (r.GiveUp.IsZero() || time.Now().Before(r.GiveUp))
 		if again && ctx.Err() == nil {
 			queues.report(l.key, err)
-			l.wait(ctx, errors.Is(err, ErrHeld), lease.version, giveUp)
+			l.wait(ctx, errors.Is(err, ErrHeld), lease.version, r.GiveUp)
 		}
 		if again && ctx.Err() == nil {
 			continue
@@ -149,7 +153,7 @@ type lockKey struct {
 func (l *Lock) read(ctx context.Context) (key, lease lockKey, err error) {
 	var keys [2]lockKey
 	gets := []node.Op{{Kind: node.OpGet, Key: []byte(l.key)}, {Kind: node.OpGet, Key: []byte(l.leaseKey)}}
-	for i, a := range rpc.DoAll(ctx, l.ring.Do, gets) {
+	for i, a := range rpc.DoAll(forced.RequireQuorum(ctx), l.ring.Do, gets) {
 		switch {
 		case a.Err != nil:
 			return key, lease, a.Err
