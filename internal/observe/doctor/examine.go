@@ -154,7 +154,9 @@ func (p *Process) replaces(former *Process) bool {
 func (x *exam) awaited(p *Process) bool {
 	_, isReplica := x.replicas.of(p.Addr)
 	replaced := !isReplica && x.replicas.smallest == 0 && x.replicas.unowned == 0
-	return (x.waiting || !replaced) && !x.peersHaveAllKeys() || p.State == Alive || x.At.Sub(p.Since) <= closing
+	// Without gossip, every silent address seems to have just failed, including the former one of a peer that has moved.
+	tooEarly := x.At.Sub(p.Since) <= closing
+	return (x.waiting || !replaced || tooEarly) && !x.peersHaveAllKeys() || p.State == Alive
 }
 
 // sum returns the report's headline and its explanation.

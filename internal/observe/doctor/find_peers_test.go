@@ -39,6 +39,9 @@ func TestSmallRingOfPeers(t *testing.T) {
 		"one is left":            {1, func(*View) {}, false},
 		"a peer lacks keys":      {3, func(v *View) { v.Processes[0].Replication.SmallestSet = 2 }, false},
 		"a server is not a peer": {3, func(v *View) { v.Processes[0].Settings = nil }, false},
+		"a peer has moved": {2, func(v *View) {
+			v.Processes = append(v.Processes, Process{Addr: "10.0.0.9:7400", State: Dead, Since: now})
+		}, true},
 		"a lost peer still votes": {2, func(v *View) {
 			lose(v)
 			v.Processes[0].Replication.Behind = []replication.Lag{{Addr: "10.0.0.5:7400", State: replication.Down, Share: 0.5}}
