@@ -484,3 +484,30 @@ func TestSlog(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// Start returns for a former member that finds nobody, even if it cannot derive its address from Config.Join.
+func TestStartWorksOffline(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		first := start(t, chord.Config{Data: t.TempDir(), PeerToPeer: true, WorkOffline: true})
+		cfg := chord.Config{Data: t.TempDir(), PeerToPeer: true, WorkOffline: true, Join: []string{first.Addr()}}
+		second := start(t, cfg)
+		time.Sleep(10 * time.Second) // until it is a replica
+		if err := errors.Join(second.Close(), first.Close()); err != nil {
+			t.Fatal(err)
+		}
+		cfg.Join = []string{"file://" + filepath.Join(t.TempDir(), "missing")}
+		ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+		defer cancel()
+		r, err := chord.Start(ctx, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if err := r.Put(ctx, "k", []byte("v")); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := r.Get(ctx, "k"); err != nil || string(got) != "v" {
+			t.Errorf("got %q and %v, want v", got, err)
+		}
+	})
+}

@@ -103,6 +103,12 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 		return err
 	}
 	defer entry.Close()
+	if why := entry.status.GetOffline().GetDisconnected(); why != "" {
+		return &cli.Failure{
+			Exit: cli.ExitPrecondition, Code: "NOTHING_CLOSED", Message: "recover: the peer has not looked for its ring, because " + why + "; nothing was done",
+			Hint: `Connect the machine to its network, and check the ring with "chord doctor".`,
+		}
+	}
 	view := a.examineRing(ctx, entry)
 	servers := []adminConn{entry}
 	for _, p := range view.Processes {

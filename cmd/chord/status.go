@@ -109,7 +109,7 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 		why = append(why, fmt.Sprintf("%.1f%% of all keys are unavailable until this server has finished an election or a copy", 100*share))
 	}
 	for _, n := range s.GetNodes() {
-		if !n.GetServing() {
+		if !n.GetServing() && !offline.Active {
 			why = append(why, "virtual node "+refOfWire(n.GetSelf()).ID.Short()+" has not joined the ring yet")
 		}
 	}

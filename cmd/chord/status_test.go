@@ -74,3 +74,15 @@ func TestHealthIsOneLine(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestOfflineWritesAreUnhealthy(t *testing.T) {
+	for want, offline := range map[string]*chordv1.OfflineStatus{
+		"works offline, and has 2 writes waiting for a:1": {Active: true, Waiting: 2, Missing: []string{"a:1"}},
+		"has yet to replay 2 offline writes":              {Waiting: 2},
+		"has yet to replay 2 offline writes: disk full":   {Waiting: 2, Error: "disk full"},
+	} {
+		if got := unhealthy(&chordv1.StatusResponse{Ready: true, Offline: offline}); !slices.Equal(got, []string{want}) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

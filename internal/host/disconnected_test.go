@@ -125,6 +125,7 @@ func TestRestartWithNobodyInReach(t *testing.T) {
 			l.connect(test.back)
 			l.awaitStarts("10.0.0.2", test.back)
 			wantValue(t, localPort, "k", "v")
+			l.awaitLog("no longer working offline")
 			if log := first.log(); strings.Contains(log, "127.0.0.1:7400") {
 				t.Errorf("the ring has learned the loopback address:\n%s", log)
 			}

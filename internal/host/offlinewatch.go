@@ -31,10 +31,12 @@ var errNotPeer = errors.New("only a server with --peer-to-peer replays offline w
 
 // offlineStatus also covers a server that is no longer a peer, whose offline writes stay on its disk.
 func (f *forcedElections) offlineStatus() setaside.OfflineStatus {
-	if f.offline != nil {
+	switch waiting := f.data.aside.OfflineWrites(); {
+	case waiting > 0 && f.member.stayingOut(): // an earlier release does not refuse the leave
+		return setaside.OfflineStatus{Waiting: waiting, Err: errHasLeft{f.local.Addr}}
+	case f.offline != nil:
 		return f.offline.Status()
-	}
-	if waiting := f.data.aside.OfflineWrites(); waiting > 0 {
+	case waiting > 0:
 		return setaside.OfflineStatus{Waiting: waiting, Err: errNotPeer}
 	}
 	return setaside.OfflineStatus{}
@@ -86,8 +88,10 @@ func (p *process) watchOffline(ctx context.Context, admit func() error) {
 		return
 	}
 	// Bound: the loop ends with ctx.
-	for was := false; p.live.Sleep(ctx, offlineInterval) == nil; {
+	for was, running := false, true; running; {
+		running = p.live.Sleep(ctx, offlineInterval) == nil
 		s := p.forced.offlineStatus()
+		s.Active = s.Active && running // after a restart within the program, the peer first looks for its ring again
 		switch {
 		case s.Active && !was:
 			p.log.Warn().Strs("missing", s.Missing).Msg("working offline: gets may be stale, and writes stay on this peer until it has a quorum")

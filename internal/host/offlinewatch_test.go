@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
@@ -183,5 +185,28 @@ func TestDepartedPeerDoesNotWorkOffline(t *testing.T) {
 		if log := l.log(); strings.Contains(log, "working offline") {
 			t.Errorf("a peer that has left accepts writes:\n%s", log)
 		}
+	})
+}
+
+// A peer that starts over must not replay into another ring by itself, but the remedy in its log must work.
+func TestStartOverKeepsOfflineWrites(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		first, l := pairWithOfflineWrite(t)
+		l.stop()
+		p, err := startProcess(t.Context(), l.cfg, Options{Log: zerolog.New(l), TuneStore: smallStore}, true)
+		mustSucceed(t, err)
+		mustSucceed(t, p.release())
+		l.awaitLog("move them back")
+		moved, err := filepath.Glob(filepath.Join(l.cfg.Data, "records-stale-*", "offline-writes"))
+		if err != nil || len(moved) != 1 {
+			t.Fatalf("found %v and %v, want the offline writes", moved, err)
+		}
+		back, _ := archive.OfflineWrites(l.cfg.Data)
+		mustSucceed(t, os.Rename(moved[0], back))
+		first.cfg.Data = t.TempDir()
+		first.start()
+		l.start()
+		awaitReplay(t, first.cfg.Listen)
 	})
 }

@@ -53,13 +53,13 @@ func worksOffline(x *exam) []Finding {
 // offlineWrites reports the writes that are left on servers that no longer work offline.
 func offlineWrites(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		f := p.found(DescribeOffline(p.Offline), "it accepted them without a quorum, and other peers do not see them yet", Step{Text: "keep the peer running"})
+		f := p.found(DescribeOffline(p.Offline), "other peers cannot see an offline write before its replay", Step{Text: "keep the peer running"})
 		switch {
 		case p.Offline.Error != "":
-			f.Why += "; the replay is stuck: " + p.Offline.Error
+			f.Why += ", which is stuck: " + p.Offline.Error
 			f.Do = []Step{{On: p.machine(), Text: "remove that cause, and keep the data directory"}}
 		case !p.Ready || len(p.Closed) > 0:
-			f.Why += "; the replay waits for a quorum"
+			f.Why += ", which waits for a quorum"
 		}
 		return f, !p.Offline.Active && p.Offline.Waiting > 0
 	})
