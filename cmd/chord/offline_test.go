@@ -232,7 +232,8 @@ func TestHomePeer(t *testing.T) {
 		r := startPeers(t, 4, true)
 		r.peers[2].setAsleep(true)
 		r.peers[3].setAsleep(true)
-		time.Sleep(15 * time.Second)
+		memnet.Connect(memnet.Link{Delay: prompt}, r.peers[0].Host, r.peers[1].Host) // no operation may cross it
+		time.Sleep(20 * time.Second)
 		first, second := r.peers[0].cfg.Listen, r.peers[1].cfg.Listen
 		for i := range 20 {
 			r.offline(0, "", fmt.Sprintf("put k%d first --server %s", i, first))

@@ -86,7 +86,8 @@ func (o *Offline) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err != nil {
 		return node.Result{}, err
 	}
-	if o.Copy.Offline() && o.accepts(&op) && !o.available(ctx, op.Key) {
+	// The probe takes up to three round trips if another peer is awake, so it is skipped where its result is known.
+	if o.Copy.Offline() && o.accepts(&op) && (o.Copy.LacksQuorum(at) || !o.available(ctx, op.Key)) {
 		if r, err := o.serve(ctx, at, &op); err != errNeedsQuorum {
 			return r, err
 		}

@@ -16,6 +16,9 @@ type Copy interface {
 	Offline() bool
 	// Missing returns the sorted addresses of the replicas whose absence leaves the peer without a quorum.
 	Missing() []string
+	// LacksQuorum reports whether the peer is a replica at a ring position, and half or more of the replicas there are
+	// Missing. Only the owner knows for certain, so false proves nothing.
+	LacksQuorum(at ring.ID) bool
 
 	// Check validates an operation, and returns the ring position of its key.
 	Check(op *kv.Op) (ring.ID, error)

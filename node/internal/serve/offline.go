@@ -46,6 +46,12 @@ func (c localCopy) Missing() (addrs []string) {
 	return slices.Compact(slices.Sorted(slices.Values(addrs)))
 }
 
+func (c localCopy) LacksQuorum(at ring.ID) bool {
+	group, missing := c.replica.Promises.At(at).Group, c.Missing()
+	responds := func(m kv.Member) bool { return !slices.Contains(missing, m.Addr) }
+	return slices.ContainsFunc(group, c.replica.Self().Is) && !kv.Most(group, responds)
+}
+
 func (c localCopy) Check(op *kv.Op) (ring.ID, error) {
 	if err := c.validate(op); err != nil {
 		return ring.ID{}, err
