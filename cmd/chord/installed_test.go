@@ -195,3 +195,26 @@ func TestOfflinePeerBeside(t *testing.T) {
 		}
 	})
 }
+
+// Doctor's commands name the server in the working directory by its advertised address, which the directory lacks.
+func TestAdvertisedServerBeside(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		cfg := host.PeerToPeerConfig()
+		cfg.Listen, cfg.Advertise, cfg.Admin, cfg.Data, cfg.TLS = "127.0.0.1:7410", "10.0.0.1:7410", host.Off, "chord-data", host.TLSOn
+		running.Go(func() { _ = host.Run(ctx, ctx, cfg, host.Options{}) }) // a failure changes the choice
+		time.Sleep(time.Second)
+		for addr, want := range map[string]bool{cfg.Advertise: true, "10.0.0.3:7410": false} {
+			w := newWorld()
+			w.dial = recordServer(w, new(string))
+			w.chord(t, "get", "k", "--server", addr)
+			if got := w.identity != nil; got != want {
+				t.Errorf("--server %s: got a login: %t, want %t\n%s", addr, got, want, w.err.String())
+			}
+		}
+	})
+}

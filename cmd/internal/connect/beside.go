@@ -70,7 +70,12 @@ func (t Target) loginBeside(console *cli.Console) *access.Context {
 		return nil
 	}
 	members := append(readIdentity(dir).Peers, login.Servers...)
-	if slices.ContainsFunc(t.Addrs, func(addr string) bool { return !slices.Contains(members, addr) }) {
+	outsider := func(addr string) bool { return !slices.Contains(members, addr) }
+	if slices.ContainsFunc(t.Addrs, outsider) && len(login.Servers) > 0 {
+		// The directory has only the address on which the server listens, which need not be the one that it advertises.
+		members = append(members, askSelf(login.Servers[0], login).GetAddr())
+	}
+	if slices.ContainsFunc(t.Addrs, outsider) {
 		return nil
 	}
 	return login
@@ -83,24 +88,29 @@ func preferLoopback(addr, dir string, login *access.Context) string {
 	if IsLoopback(addr) || id == "" {
 		return addr
 	}
+	_, port, _ := net.SplitHostPort(addr)
+	loopback := net.JoinHostPort("127.0.0.1", port)
+	if self := askSelf(loopback, login); hex.EncodeToString(self.GetId()) != id {
+		return addr
+	}
+	return loopback
+}
+
+// askSelf returns the ID and the advertised address of the server at addr, or nil if it does not respond. login may be nil.
+func askSelf(addr string, login *access.Context) *chordv1.Process {
 	var pass *access.Pass
 	if login != nil {
 		pass = login.Token.Pass()
 	}
-	_, port, _ := net.SplitHostPort(addr)
-	loopback := net.JoinHostPort("127.0.0.1", port)
-	conn, err := rpc.NewConn(loopback, rpc.WithPass(pass)...)
+	conn, err := rpc.NewConn(addr, rpc.WithPass(pass)...)
 	if err != nil {
-		return addr
+		return nil
 	}
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
 	defer cancel()
-	hello, err := chordv1.NewRingServiceClient(conn).Hello(ctx, &chordv1.HelloRequest{Protocol: 1})
-	if err != nil || hex.EncodeToString(hello.GetSelf().GetId()) != id {
-		return addr
-	}
-	return loopback
+	hello, _ := chordv1.NewRingServiceClient(conn).Hello(ctx, &chordv1.HelloRequest{Protocol: 1}) // nil after an error
+	return hello.GetSelf()
 }
 
 // identity is the part of a data directory's chord.json that clients use.
