@@ -22,6 +22,14 @@ func TestOfflinePeersSpareAQuorum(t *testing.T) {
 		c.converge(time.Minute)
 		c.wantValue(others[1], "key", "newer")
 	})
+	// Even replicas that have announced their stop may restart where the third cannot reach them.
+	inSmallRing(t, 3, workingOffline(5), func(c *cluster, procs []*process, _ [][]byte) {
+		time.Sleep(2 * giveUpTime)
+		c.stopWithData(procs[0])
+		c.stopWithData(procs[1])
+		time.Sleep(6 * giveUpTime)
+		c.wantUnforced(procs[2:])
+	})
 }
 
 // Six of ten peers leave in two groups, and are replaced. When they meet, they are the larger side.

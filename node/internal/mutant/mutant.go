@@ -79,6 +79,8 @@ const (
 	DeadlineIgnored
 	// SnapshotUnpaused: an owner keeps committing while the other owners open their views for a snapshot.
 	SnapshotUnpaused
+	// OfflineRefusalsTrusted: with Config.WorkOffline, a neighbor that refuses connections counts as stopped.
+	OfflineRefusalsTrusted
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
