@@ -81,6 +81,8 @@ const (
 	SnapshotUnpaused
 	// OfflineRefusalsTrusted: with Config.WorkOffline, a neighbor that refuses connections counts as stopped.
 	OfflineRefusalsTrusted
+	// EmptyCopyKept: with Config.WorkOffline, the sweep skips the empty key ranges of a former replica.
+	EmptyCopyKept
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.

@@ -50,6 +50,13 @@ func (o *Owner) keepsCopy(current *kv.Promise) bool {
 		!mutant.CopySwept.On()
 }
 
+// servesEmpty reports whether a peer would serve a key range offline even if it has no records there. The sweep must not
+// skip such a range. Its keys would look missing forever, and their offline writes would wait forever to appear in the
+// copy (mutant EmptyCopyKept).
+func (o *Owner) servesEmpty(own *kv.Promise) bool {
+	return o.Config.WorkOffline && !own.Filled.IsZero() && !mutant.EmptyCopyKept.On()
+}
+
 // LongWithoutQuorum reports whether some keys of this server's virtual nodes have had no quorum for Config.ForgetDead.
 func (o *Owner) LongWithoutQuorum() bool {
 	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {

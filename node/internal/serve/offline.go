@@ -68,7 +68,8 @@ func (c localCopy) Read(at ring.ID, key []byte) (kv.Record, error) {
 	if err != nil || found {
 		return record, err
 	}
-	filled := !before.IsZero() && !c.replica.Promises.At(at).Filled.IsZero()
+	// Without the setting, the sweep leaves empty ranges marked as filled, although no owner updates them.
+	filled := c.Config.WorkOffline && !before.IsZero() && !c.replica.Promises.At(at).Filled.IsZero()
 	if !(filled && reads.IntactAt(at)) && !mutant.OfflineUnfilled.On() {
 		return kv.Record{}, forced.ErrNoCopy
 	}
