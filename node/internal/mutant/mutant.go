@@ -83,6 +83,8 @@ const (
 	OfflineRefusalsTrusted
 	// EmptyCopyKept: with Config.WorkOffline, the sweep skips the empty key ranges of a former replica.
 	EmptyCopyKept
+	// SurvivorsLast: with Config.WorkOffline, the candidate of a forced election stores its result before the old replicas.
+	SurvivorsLast
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
@@ -313,7 +315,7 @@ const (
 	SelfUncounted
 	// TieWins: half of the servers count as the larger side.
 	TieWins
-	// SmallRingOutranked: with Config.WorkOffline, a small ring gives up on a majority of a replica set.
+	// SmallRingOutranked: with Config.WorkOffline, a small ring gives up on a majority of a replica set, or on half of any.
 	SmallRingOutranked
 	// HalfOutranks: with Config.WorkOffline, half of a small ring's replica set continues without most of the peers.
 	HalfOutranks

@@ -1,9 +1,11 @@
 package owner
 
 import (
+	"context"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -19,7 +21,8 @@ import (
 // be able to give up on half of a set, though. Peers that fall asleep one by one leave a set of two, and if one of those
 // stays away, all the others would exchange no write for as long. The silent half has no quorum, but could force an
 // election too. So only a half that reaches most of all peers continues (mutant HalfOutranks). A replica must attest
-// that, because a dropped peer does not know who has joined since.
+// that, because a dropped peer does not know who has joined since. And the set must consist of just two, because
+// only then does the first server that stores the result end the old set's quorum; see fillSurvivors.
 func (e *Election) mayOutrankQuorum(span *Span) bool {
 	o := e.Node.owner
 	if !o.Config.WorkOffline {
@@ -40,7 +43,37 @@ func (e *Election) mayOutrankQuorum(span *Span) bool {
 	if kv.Most(group, silent) || kv.Most(span.newest.Before, silent) {
 		return !mutant.SmallRingOutranked.On()
 	}
+	responds := func(m kv.Member) bool { return !silent(m) }
+	before := span.newest.Before
+	halfSilent := !kv.Most(group, responds) || len(before) > 0 && !kv.Most(before, responds)
+	if halfSilent && (len(group) > 2 || len(before) > 0) && !mutant.SmallRingOutranked.On() {
+		return true
+	}
 	return !slices.ContainsFunc(group, attests) && !mutant.HalfOutranks.On()
+}
+
+// fillSurvivors installs a forced election of a small ring on the surviving half of the old set, before any other server
+// stores it. If the candidate stopped in between, that half could regain its quorum without knowing the result, which would
+// outrank it on the candidate's return (mutant SurvivorsLast).
+func (e *Election) fillSurvivors(ctx context.Context, reads replica.DamageGuard) error {
+	o := e.Node.owner
+	if !o.Config.WorkOffline || e.force != guarded || mutant.SurvivorsLast.On() {
+		return nil
+	}
+	for _, span := range e.Spans {
+		if !span.givesUp || len(span.newest.Group) >= o.Config.Replicas {
+			continue
+		}
+		for _, m := range span.group[1:] { // The first one is this server.
+			if !span.isReplica(m) {
+				continue
+			}
+			if err := e.fill(ctx, m, []*Span{span}, reads); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // keepsCopy reports whether a peer that is not in a replica set must keep its records to work offline. A set that is too
