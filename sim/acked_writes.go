@@ -35,7 +35,7 @@ func (p *ackedWrites) end(op *Operation) {
 		r, owed := &op.Result, &op.owed
 		op.Judged, op.Stale = true, owed.version.Newer(r.Version) && (r.Found || p.mustExist(owed, op.End))
 	case op.Kind == OpGet:
-	case op.Outcome == Done:
+	case op.Outcome == Done && !op.Result.Offline: // The ring owes nobody an offline write before its replay.
 		p.acknowledged(op)
 	case op.ends() && op.Outcome != Failed:
 		p.mayBeGone(op.Key)

@@ -135,7 +135,8 @@ func (c *Checker) End(op *Operation) {
 	if op.Kind != OpGet {
 		k.touched = c.w.Now()
 	}
-	if i := slices.Index(k.unknown, op.Begin); op.ends() && op.Outcome != Unknown && op.Outcome != Aborted && i >= 0 {
+	mayFollow := op.Outcome == Unknown || op.Outcome == Aborted || op.Result.Offline // the ring may get the write later
+	if i := slices.Index(k.unknown, op.Begin); op.ends() && !mayFollow && i >= 0 {
 		k.unknown = slices.Delete(k.unknown, i, i+1)
 	}
 	switch {
@@ -187,6 +188,10 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		if !c.checkOnce(w, op) {
 			return
 		}
+	}
+	if op.Result.Offline { // The ring has yet to get the write; see checkOffline.
+		_ = c.checkClock(op) && c.checkEnd(k, op)
+		return
 	}
 	if level != node.LevelOne && b.kept && c.kept() && c.armedFrom == b.from && b.exact.version.Newer(v) {
 		c.report(CheckOrder, fmt.Sprintf("the %s of %q was acknowledged with version %v, but the newer version %v had been acknowledged at %v, before this write started", op.Kind, op.Key, v,
@@ -289,7 +294,7 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 			return
 		}
 	}
-	if op.Level == node.LevelOne || k.lost || c.cfg.ReadQuorum+c.cfg.WriteQuorum <= c.cfg.Replicas {
+	if op.Level == node.LevelOne || r.Offline || k.lost || c.cfg.ReadQuorum+c.cfg.WriteQuorum <= c.cfg.Replicas {
 		return
 	}
 	if b.stable && c.stable && c.since == b.since {

@@ -69,7 +69,7 @@ func (c *Checker) sameEnd(k *keyHistory, op *Operation, v node.Version, end int6
 // staysExpired: once a quorum read has found a value expired, no later one returns it, although the clocks differ.
 func (c *Checker) staysExpired(k *keyHistory, op *Operation) bool {
 	l, r := &k.lives, &op.Result
-	if _, read := c.cfg.Quorums(); op.Level == node.LevelOne || 2*read <= c.cfg.Replicas {
+	if _, read := c.cfg.Quorums(); op.Level == node.LevelOne || r.Offline || 2*read <= c.cfg.Replicas {
 		return true
 	}
 	if r.Expired() && r.Version.Newer(l.expired) {

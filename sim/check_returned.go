@@ -17,7 +17,7 @@ import (
 // checkReturned is the promise of --peer-to-peer. Once all disks are back and have been replayed:
 //
 //   - Every key has its newest acknowledged write or delete, or a later attempt whose outcome was unknown.
-//   - Every other acknowledged value has expired, was overwritten by an owner that had it, or is set aside.
+//   - Every other acknowledged value has expired, was overwritten by an owner or offline peer that had it, or is set aside.
 //
 // The ring must also report a possible loss for as long as it lacks an acknowledged value; see lossesCleared.
 const checkReturned = "Returned"
@@ -81,6 +81,19 @@ func (c *returnedCheck) applying(h *Host, records []node.Record) {
 		if r.Version.Newer(found) {
 			k.stored = append(k.stored, node.Note{Version: r.Version, Found: found})
 		}
+	}
+}
+
+// wroteOffline records an offline write. It overwrites the newest record that the peer has: its previous offline write, the
+// record in its replica, or one that it is replaying.
+func (c *returnedCheck) wroteOffline(h *Host, record *node.Record, newest node.Version) {
+	if stored, _ := h.Store().VersionAt(record.Place, record.Key); stored.Newer(newest) { // a store in memory never fails
+		newest = stored
+	}
+	k := c.key(record.Key)
+	k.given, k.overwritten = append(k.given, node.Note{Version: record.Version}), append(k.overwritten, newest)
+	if aside, _ := h.traits.archive.Get(record.Place, record.Key); aside.Version.Newer(newest) && h.traits.replayer.Status().Replaying > 0 {
+		k.overwritten = append(k.overwritten, aside.Version)
 	}
 }
 
@@ -166,6 +179,9 @@ func (c *returnedCheck) judge() {
 			c.fail(key, "version %v cannot be read, although all disks are back: %v", served.Version, err)
 		}
 		c.judgeKey(key, &served, aside[name])
+		if c.r.offline != nil {
+			c.r.offline.judgeConflicts(key, aside[name])
+		}
 	}
 }
 

@@ -146,7 +146,8 @@ func (s *servesCheck) perform(c *canary) {
 	for !s.r.calm && s.due(c.from, c.key) {
 		began := w.now
 		ctx, cancel := w.withTimeout(context.Background(), canaryTimeout)
-		_, _, err := s.r.frontend(c.from.Number()).settle(ctx, c.op, !c.op.Reads())
+		f := s.r.frontend(c.from.Number())
+		_, _, err := f.settle(ctx, f.do, c.op, !c.op.Reads())
 		cancel()
 		if err == nil {
 			return

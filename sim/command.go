@@ -112,7 +112,7 @@ func (c *command) uncertain() bool { return c.Outcome != Done && c.Outcome != Fa
 
 // do executes an operation with retries, and reports whether it has succeeded.
 func (c *command) do(op node.Op, writes bool) bool {
-	c.Result, c.Attempts, c.Err = c.frontend.settle(c.ctx, op, writes)
+	c.Result, c.Attempts, c.Err = c.frontend.settle(c.ctx, c.frontend.serve, op, writes)
 	c.Owner = c.Result.Owner
 	switch {
 	case c.Err == nil:
@@ -132,7 +132,7 @@ func (c *command) get(keys ...string) []node.Result {
 		ops[i] = node.Op{Kind: node.OpGet, Key: []byte(key)}
 	}
 	results := make([]node.Result, len(keys))
-	for i, a := range c.frontend.settleAll(c.ctx, ops) {
+	for i, a := range c.frontend.settleAll(c.ctx, c.frontend.serve, ops) {
 		if results[i] = a.Result; a.Err != nil {
 			c.Outcome, c.Attempts, c.Err = Failed, 1, a.Err
 			return nil

@@ -62,6 +62,7 @@ type traits struct {
 
 	archive  *setaside.Archive  // of a peer; a part of the disk
 	replayer *setaside.Replayer // of the latest process
+	offline  *setaside.Offline  // of the latest process
 	partners forced.Partners    // a part of the disk
 
 	held    []event   // while the process is paused

@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/internal/reach"
@@ -119,7 +121,24 @@ var mutants = []mutant{
 	{replay: "tombstones-skipped", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "losers-dropped", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "pending-confirmed", scenario: "returning-peers", seed: 26, check: "Returned"},
-	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 26, check: "Returned"},
+	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 122, check: "Returned"},
+
+	// Peers that work offline. The tests of package node detect the remaining rules.
+	{replay: "offline-unreplayed", scenario: "offline-flapping", seed: 1, check: sim.CheckHeal},
+	{replay: "offline-unrelated", scenario: "offline-flapping", seed: 1, check: "Returned"},
+	{replay: "losers-dropped", scenario: "offline-flapping", seed: 1, check: "Returned"},
+	{replay: "displaced-dropped", scenario: "offline-flapping", seed: 1, check: "Returned"},
+	{replay: "offline-unread", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
+	{replay: "offline-bypassed", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
+	{replay: "offline-dropped-early", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
+	{node: "empty-copy-kept", scenario: "offline-empty", seed: 1, check: sim.CheckHeal},
+	{node: "offline-unfilled", scenario: "offline-firewall", seed: 1, check: "Offline"},
+	{node: "copy-swept", scenario: "offline-dropped", seed: 10, check: "FullCopy"},
+	{node: "half-outranks", scenario: "offline-rivals", seed: 1, check: "QuorumKept"},
+	{node: "survivors-last", scenario: "offline-interrupted", seed: 1, check: "QuorumKept"},
+	{node: "returned-outranks", scenario: "offline-returned", seed: 1, check: "QuorumKept"},
+	{node: "offline-refusals-trusted", scenario: "offline-firewall", seed: 1, check: "QuorumKept"},
+	{node: "ack-early", scenario: "offline-rough", seed: 1, check: "QuorumKept"}, // the ring's version falls
 
 	// Corrupt disks.
 	{node: "damaged-owner-reads", scenario: "corruption", seed: 270, check: sim.CheckAnswers},
@@ -242,8 +261,31 @@ func (m mutant) run(t *testing.T) error {
 	if m.check == checkHistory {
 		return checkHistories(t, m.scene(t), make(map[string]int))
 	}
-	_, err := sim.Run(t.Context(), m.scene(t), sim.Observer{})
+	var observer sim.Observer
+	if m.scenario == "offline-interrupted" {
+		observer = cutOffAtForcedResult()
+	}
+	_, err := sim.Run(t.Context(), m.scene(t), observer)
 	return err
+}
+
+// cutOffAtForcedResult disconnects host 2 for a minute, at the moment at which it stores its own forced election.
+func cutOffAtForcedResult() sim.Observer {
+	var w *sim.World
+	done := false
+	return sim.Observer{Start: func(world *sim.World) { w = world }, Prepare: func(o *sim.Options) {
+		checks := o.Deeded
+		o.Deeded = func(h *sim.Host) {
+			checks(h)
+			promises, _ := h.Store().Deeds() // a store in memory never fails
+			own := func(d node.Promise) bool { return d.Lineage.Forced != 0 && d.Group[0].Addr == h.Addr() }
+			if !done && h.Number() == 2 && slices.ContainsFunc(promises, own) {
+				done = true
+				w.Net().Partition(h, 1)
+				w.At(w.Now()+time.Minute, func() { w.Net().Partition(h, 0) })
+			}
+		}
+	}}
 }
 
 // scene returns the scenario of a mutant, the standard fault scenario for one that has none.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -87,6 +88,10 @@ type Options struct {
 	// applying, if set, is called before a disk applies records.
 	applying   func(*Host, []node.Record)
 	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
+
+	wroteOffline func(*Host, *node.Record, node.Version) // if not nil, called with an offline write and the one that it has replaced
+	settingAside func(*Host)                             // if not nil, called when a peer sets abandoned records aside
+	forcing      func(*Host, forced.Election)            // if not nil, called before a peer stores a forced election
 
 	lossesCleared func() // if not nil, called when peers have confirmed the replays for all forced elections
 

@@ -31,7 +31,7 @@ func (r *runner) installRunner(h *Host) {
 		rt.AfterFunc(delay, func() {
 			ctx, cancel := rt.WithTimeout(context.Background(), freeTimeout)
 			defer cancel()
-			work(func(ops []node.Op) []node.Answer { return f.settleAll(ctx, ops) })
+			work(func(ops []node.Op) []node.Answer { return f.settleAll(ctx, f.do, ops) })
 		})
 	}
 	sizes := smallSizes

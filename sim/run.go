@@ -48,6 +48,7 @@ type runner struct {
 	serves    *servesCheck                     // nil unless Checks.Serves is set
 	replicas  *replicatedCheck                 // nil unless Checks.Replicated is set
 	returned  *returnedCheck                   // nil unless the scenario promisesReturn
+	offline   *offlineCheck                    // nil unless it also has Config.WorkOffline
 
 	hosts   []account // by number
 	members []int     // numbers of the hosts whose process is a member and not about to leave, in no order
@@ -128,6 +129,9 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {
 		r.checker.Prepare(&o)
+	}
+	if r.returned != nil && s.Node.WorkOffline {
+		r.offline = newOfflineCheck(r, &o)
 	}
 	if check := o.AfterStep; s.Heal > 0 {
 		o.AfterStep = func(step Step) {
@@ -237,6 +241,9 @@ func (r *runner) begin() error {
 	if r.s.Checks.Replicated > 0 {
 		r.replicas = &replicatedCheck{r: r}
 		r.replicas.start()
+	}
+	if r.offline != nil {
+		r.offline.sample()
 	}
 	r.startChurn()
 	r.startFaults()

@@ -151,6 +151,21 @@ func (r *runner) admit(h *Host) {
 	r.membersChanged()
 }
 
+// serving returns the numbers of the hosts that have clients. With Config.WorkOffline, that includes the peers that have
+// restarted, and are still looking for their ring.
+func (r *runner) serving() []int {
+	if !r.s.Node.WorkOffline {
+		return r.members
+	}
+	numbers := slices.Clone(r.members)
+	for i, h := range r.w.hosts {
+		if r.hosts[i].phase == phaseJoining && h.Running() && h.trait().wasPart {
+			numbers = append(numbers, i)
+		}
+	}
+	return numbers
+}
+
 // dismiss takes a process off the members that get work.
 func (r *runner) dismiss(st *account) {
 	if st.member < 0 {

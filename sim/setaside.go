@@ -12,15 +12,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// installForcedHooks connects a starting server to its machine. A peer also gets the replayer of chordd, whose archive
-// is a part of the host's disk.
+// installForcedHooks connects a starting server to its machine. A peer also gets chordd's code for replays and offline
+// work, whose archive is a part of the host's disk.
 func (h *Host) installForcedHooks(p *node.Process) {
 	server, hooks := p.Internal(contract.InModule{}), forced.Hooks{Refuses: h.refuses}
 	if o := &h.w.options; o.Config.PeerToPeer && !o.Bare {
 		t := h.trait()
 		if t.archive == nil {
 			m := setaside.InMemory(func() node.Store { return store.NewMemory() })
-			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m}) // nothing is opened yet
+			offline := setaside.InMemory(func() node.Store { return offlineDisk{store.NewMemory(), h} })
+			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: offline}) // nothing is opened yet
 		}
 		replayer := setaside.NewReplayer(t.archive, setaside.Server{
 			Ring: server.Replays(), Runtime: hostRuntime{h}, Ready: p.Ready, Placement: p.Placement, Sizes: smallSizes,
@@ -31,17 +32,63 @@ func (h *Host) installForcedHooks(p *node.Process) {
 		})
 		hooks.SetAside = func(ctx context.Context, arc ring.Arc) error {
 			_, err := replayer.Add(ctx, h.serverStore(), arc)
+			if o.settingAside != nil {
+				o.settingAside(h)
+			}
 			return err
 		}
-		hooks.Electing = func(e forced.Election) { h.w.losses = append(h.w.losses, &possibleLoss{Loss: e.Loss}) }
+		hooks.Electing = func(e forced.Election) {
+			h.w.losses = append(h.w.losses, &possibleLoss{Loss: e.Loss})
+			if o.forcing != nil {
+				o.forcing(h, e)
+			}
+		}
 		hooks.Abandoning = func(epoch uint64, partners []forced.Disk) { t.partners = t.partners.With(epoch, partners...) }
-		t.replayer = replayer
+		offline := setaside.NewOffline(replayer, setaside.Peer{
+			Copy: server.Copy(), Do: p.Do, Report: func(setaside.Report) {},
+			Overwritten: func(_, _ []byte) {}, // no workload writes chunked values
+		})
+		t.replayer, t.offline = replayer, offline
 		h.Go(func() { replayer.Run(context.Background()) })
+		h.Go(func() { offline.Run(context.Background()) })
 		if o.lossesCleared != nil {
 			h.Go(func() { h.confirmReplays(replayer, server.Replays()) })
 		}
 	}
 	server.SetForcedHooks(hooks)
+}
+
+// offlineDisk is the store of a peer's offline writes.
+type offlineDisk struct {
+	*store.Memory
+	h *Host
+}
+
+// Replace implements node.Store.
+func (d offlineDisk) Replace(records []node.Record, expected []node.Version) ([]bool, error) {
+	done, err := d.Memory.Replace(records, expected)
+	for i := range done {
+		if written := d.h.w.options.wroteOffline; done[i] && written != nil {
+			written(d.h, &records[i], expected[i])
+		}
+	}
+	return done, err
+}
+
+// offline returns what serves the clients of the host's server, or nil if they use the ring directly at present.
+func (h *Host) offline() *setaside.Offline {
+	if h.traits == nil || h.traits.offline == nil || h.traits.offline.Idle() {
+		return nil
+	}
+	return h.traits.offline
+}
+
+// do executes a client's operation, on a task of the host.
+func (h *Host) do(ctx context.Context, op node.Op) (node.Result, error) {
+	if o := h.offline(); o != nil {
+		return o.Do(ctx, op)
+	}
+	return h.process.Do(ctx, op)
 }
 
 // replaying returns an error while the host's server has records to give back.
@@ -51,6 +98,9 @@ func (h *Host) replaying() error {
 	}
 	if s := h.traits.replayer.Status(); s.Replaying > 0 {
 		return fmt.Errorf("%s is still replaying %d records (last error: %v)", h.addr, s.Replaying, s.Err)
+	}
+	if s := h.traits.offline.Status(); s.Active || s.Waiting > 0 {
+		return fmt.Errorf("%s has %d offline writes to replay (working offline: %v, last error: %v)", h.addr, s.Waiting, s.Active, s.Err)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 // scenario, so its YAML shows which values were chosen.
 //
 // A scenario with nights has different variants: they have 2 to 12 servers, keep the workload, and vary the absences.
+// If they are peers, the variants with an odd seed work offline, and have additional outages and operations.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
@@ -28,6 +29,9 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	s.Churn, s.Faults, s.Workload = slices.Clone(s.Churn), slices.Clone(s.Faults), slices.Clone(s.Workload)
 	if slices.ContainsFunc(s.Churn, func(c Churn) bool { return c.Kind == churnNights }) {
 		s.drawPeers(r)
+		if seed%2 == 1 && s.Node.PeerToPeer && s.Node.ForgetDead > 0 {
+			s.drawOffline(NewRand(seed, "swarm-offline", 0))
+		}
 		return s
 	}
 	s.Faults = append(s.Faults, partialFaults(s.Faults, r)...)
@@ -172,6 +176,9 @@ func (s Scenario) Header() string {
 	fmt.Fprintf(&b, "%s seed %d: %d nodes, %v", s.Name, s.Seed, s.Nodes, s.Duration)
 	if s.VNodes > 1 {
 		fmt.Fprintf(&b, "; %d vnodes each", s.VNodes)
+	}
+	if s.Node.WorkOffline {
+		b.WriteString("; work-offline")
 	}
 	for _, c := range s.Churn {
 		fmt.Fprintf(&b, "; %s", c.Kind)

@@ -88,11 +88,11 @@ func (c *client) loop(host int) {
 	again := func(pause time.Duration) { r.w.At(r.w.Now()+pause, func() { c.loop(host) }) }
 	switch {
 	case r.calm || r.w.Now() >= c.until:
-	case len(r.members) == 0:
+	case len(r.serving()) == 0:
 		c.effect.due(1)
 		c.unserved(false)
 		again(retryPause)
-	case !slices.Contains(r.members, host):
+	case !slices.Contains(r.serving(), host):
 		c.effect.due(1)
 		again(retryPause)
 	default:
@@ -192,6 +192,9 @@ func (c *client) issue(host, key int, preload bool, then func(*Operation)) {
 		r.observer.Begin(op)
 	}
 	r.ackedWrites.begin(op)
+	if r.offline != nil {
+		r.offline.began(op)
+	}
 	if r.checker != nil && !isCommand(op.Kind) {
 		r.checker.Begin(op)
 	}
@@ -293,7 +296,7 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation, re
 	case OpLookup:
 		return c.lookup(ctx, p, op)
 	case OpCas:
-		if op.If == node.Always && !c.expect(ctx, p, op) {
+		if op.If == node.Always && !c.expect(ctx, op) {
 			return Failed
 		}
 		if request.If = op.If; request.If == node.IfVersion {
@@ -301,12 +304,12 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation, re
 		}
 	}
 	if c.w.Batch > 0 {
-		op.Result, op.Err = c.r.frontend(op.From).do(ctx, *request)
+		op.Result, op.Err = c.r.frontend(op.From).serve(ctx, *request)
 	} else {
 		deadline := deadlineOf(ctx, c.r.w)
 		c.r.w.Host(op.From).stamp(request, deadline)
 		c.r.sent(request, deadline)
-		op.Result, op.Err = p.Do(ctx, *request)
+		op.Result, op.Err = c.r.w.Host(op.From).do(ctx, *request)
 	}
 	op.Owner = op.Result.Owner
 	switch {
@@ -319,8 +322,8 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation, re
 }
 
 // expect reads the key of a cas, on which its condition depends in all attempts.
-func (c *client) expect(ctx context.Context, p *node.Process, op *Operation) bool {
-	if op.Expected, op.Err = p.Do(ctx, node.Op{Kind: node.OpGet, Key: op.Key, Level: op.Level}); op.Err != nil {
+func (c *client) expect(ctx context.Context, op *Operation) bool {
+	if op.Expected, op.Err = c.r.w.Host(op.From).do(ctx, node.Op{Kind: node.OpGet, Key: op.Key, Level: op.Level}); op.Err != nil {
 		return false
 	}
 	if op.If = node.IfVersion; !op.Expected.Found {
@@ -416,6 +419,9 @@ func (r *runner) finish(op *Operation) {
 	r.ackedWrites.end(op)
 	if r.returned != nil {
 		r.returned.ended(op)
+	}
+	if r.offline != nil {
+		r.offline.ended(op)
 	}
 	if r.checker != nil && !isCommand(op.Kind) {
 		r.checker.End(op)

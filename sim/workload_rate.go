@@ -35,7 +35,7 @@ func (c *client) schedule(t time.Duration) {
 	}
 }
 
-// arrive issues a batch at a random member.
+// arrive issues a batch at a random server.
 func (c *client) arrive() {
 	if c.r.calm {
 		return
@@ -43,9 +43,9 @@ func (c *client) arrive() {
 	who := c.when.Float64() // drawn in any case, so that the next draw does not depend on how many there are
 	for range max(1, c.w.Batch) {
 		c.effect.due(1)
-		if n := len(c.r.members); n > 0 {
+		if hosts := c.r.serving(); len(hosts) > 0 {
 			c.effect.realize()
-			c.issue(c.r.members[int(who*float64(n))], c.drawKey(), false, nil)
+			c.issue(hosts[int(who*float64(len(hosts)))], c.drawKey(), false, nil)
 		} else {
 			c.unserved(false)
 		}

@@ -1,6 +1,7 @@
 # Peers that come back. The whole ring turns off at night, and starts again in another order. During the day, single
 # peers stop, sleep or lose their network. At the end all disks are back, and every key must become available without
 # an operator. To run it with 2 to 12 peers: chordsim seeds returning-peers --swarm --count 100.
+# The peers of the odd seeds then work offline.
 name: returning-peers
 description: Peers stop, sleep and turn off for the night, and all return with their disks.
 preset: chordd
