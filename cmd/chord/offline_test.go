@@ -35,13 +35,16 @@ type testPeer struct {
 	crash func()
 }
 
-func startPeers(t *testing.T, n int, workOffline bool) *peerRing {
+func startPeers(t *testing.T, n int, change ...func(*host.Config)) *peerRing {
 	r := &peerRing{t: t}
 	for i := range n {
 		p := &testPeer{Host: memnet.Server(i), cfg: host.PeerToPeerConfig()}
 		ip := strings.TrimSuffix(p.Addr(), ":0")
 		p.cfg.Listen, p.cfg.Resp, p.cfg.Memcached, p.cfg.Admin = ip+":7500", ip+":6379", ip+":11211", host.Off
-		p.cfg.Data, p.cfg.Sync, p.cfg.VNodes, p.cfg.WorkOffline = t.TempDir(), "always", 2, workOffline
+		p.cfg.Data, p.cfg.Sync, p.cfg.VNodes, p.cfg.WorkOffline = t.TempDir(), "always", 2, true
+		for _, f := range change {
+			f(&p.cfg)
+		}
 		if i > 0 {
 			p.cfg.Join = []string{r.peers[0].cfg.Listen}
 		}
@@ -175,7 +178,7 @@ func (r *peerRing) checkCommands() {
 
 func TestOfflinePeer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		r := startPeers(t, 2, true)
+		r := startPeers(t, 2)
 		if _, stderr := r.run(0, prompt, "", "mput a/1=old a/2=old a/3=old"); strings.Contains(stderr, offlineNote) {
 			t.Errorf("a peer with a quorum is called offline: %s", stderr)
 		}
@@ -209,7 +212,7 @@ func TestOfflinePeer(t *testing.T) {
 func TestOfflinePeerAfterRestart(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		r := startPeers(t, 2, true)
+		r := startPeers(t, 2)
 		r.run(0, prompt, "", "mput a/1=old a/2=old a/3=old")
 		slices.Reverse(r.peers) // the first peer would restart the ring by itself
 		home, asleep := r.peers[0], r.peers[1]
@@ -229,7 +232,7 @@ func TestOfflinePeerAfterRestart(t *testing.T) {
 func TestHomePeer(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		r := startPeers(t, 4, true)
+		r := startPeers(t, 4)
 		r.peers[2].setAsleep(true)
 		r.peers[3].setAsleep(true)
 		memnet.Connect(memnet.Link{Delay: prompt}, r.peers[0].Host, r.peers[1].Host) // no operation may cross it
@@ -253,7 +256,7 @@ func TestHomePeer(t *testing.T) {
 func TestAdviceToWorkOffline(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		r := startPeers(t, 2, false)
+		r := startPeers(t, 2, func(c *host.Config) { c.WorkOffline = false })
 		r.peers[1].setAsleep(true)
 		time.Sleep(15 * time.Second)
 		for command, want := range map[string]bool{"get k": true, "mput k=v": true, "keys": true, "incr n": false} {
@@ -261,5 +264,20 @@ func TestAdviceToWorkOffline(t *testing.T) {
 				t.Errorf("chord %s: advises --work-offline: want %v: %s", command, want, stderr)
 			}
 		}
+	})
+}
+
+// In a ring with more peers than replicas, a listing would be incomplete.
+func TestOfflineListingNeedsAllKeys(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		r := startPeers(t, 5, func(c *host.Config) { c.Replicas, c.VNodes = 3, 4 })
+		slices.Reverse(r.peers) // the earlier peers have had all keys
+		for _, p := range r.peers[1:] {
+			p.setAsleep(true)
+		}
+		time.Sleep(30 * time.Second)
+		r.run(0, time.Second, "", "put k v")
+		r.run(cli.ExitConsistency, time.Minute, "", "keys nothing")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -48,6 +49,14 @@ func TestOnlyUsersWorkOffline(t *testing.T) {
 			if r, err := user.Put(ctx, fmt.Append(nil, "own", i), nil, node.LevelQuorum); err != nil || !r.Offline {
 				t.Fatalf("a user's put: got %+v, %v, want an offline result", r, err)
 			}
+		}
+		conn, err := rpc.NewConn(first.cfg.Listen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if m, err := chordv1.NewKVServiceClient(conn).Get(ctx, &chordv1.GetRequest{Key: []byte("own1")}); !m.GetFound() || !m.GetOffline() {
+			t.Errorf("a unary get: got %v, %v, want an offline value", m, err)
 		}
 		listed := 0
 		count := func(node.Record) error {
