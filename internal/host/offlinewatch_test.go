@@ -169,6 +169,9 @@ func TestOfflineWriteAfterSleep(t *testing.T) {
 				time.Sleep(10 * time.Second) // the time is corrected at most every 5 s
 			}
 			l.awaitLog("offline writes use this machine's")
+			if log := l.log(); strings.Contains(log, "no longer working offline") {
+				t.Errorf("a sleep has interrupted the offline work:\n%s", log)
+			}
 		})
 	}
 }

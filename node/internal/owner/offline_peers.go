@@ -98,6 +98,6 @@ func (o *Owner) LongWithoutQuorum() bool {
 			return false
 		}
 		overdue := o.Steady().Sub(last.noQuorumSince()) >= o.Config.ForgetDead || mutant.OfflineEarly.On()
-		return overdue && len(closedIn(last.err)) > 0
+		return overdue && last.lacksQuorum()
 	})
 }
