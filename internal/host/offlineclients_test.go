@@ -111,3 +111,39 @@ func TestRevocationsApplyOffline(t *testing.T) {
 		}
 	})
 }
+
+// A client waits for its restarted peer. It would later miss the writes that another peer has accepted offline.
+func TestClientWaitsForItsStartingPeer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		w, first, second := startOfflinePeers(t, func(*Config) {})
+		cfg := first.cfg
+		cfg.Listen, cfg.Data, cfg.Join = "10.0.0.3:7400", t.TempDir(), []string{first.cfg.Listen}
+		others := []*patient{second, w.start(cfg, 3)}
+		cfg.Listen, cfg.Data = "10.0.0.4:7400", t.TempDir()
+		last := w.start(cfg, 4)
+		time.Sleep(20 * time.Second)
+		user := patientClient(t, last.cfg.Listen, nil)
+		if _, err := user.Get(t.Context(), []byte("any"), node.LevelQuorum); err != nil { // It discovers the other peers.
+			t.Fatal(err)
+		}
+		for _, p := range append(others, last) {
+			p.crash()
+		}
+		time.Sleep(20 * time.Second)
+
+		w.start(last.cfg, 4) // Two of four are no quorum.
+		var keys [][]byte
+		for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+			key := fmt.Append(nil, "own", len(keys))
+			if _, err := user.Put(t.Context(), key, nil, node.LevelQuorum); err != nil {
+				t.Fatal(err)
+			}
+			keys = append(keys, key)
+		}
+		for _, key := range keys {
+			if r, err := user.Get(t.Context(), key, node.LevelQuorum); err != nil || !r.Found {
+				t.Errorf("get %s: got %+v, %v, want the client's own write", key, r, err)
+			}
+		}
+	})
+}

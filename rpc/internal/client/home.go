@@ -95,6 +95,10 @@ func (a *attempts) remedyAtHome(ctx context.Context, r remedy, err error) remedy
 	switch {
 	case r == tryLater && errors.Is(err, node.ErrMinority) && a.mayWorkOffline(ctx):
 		return tryAgain
+	case r == tryElsewhere && notReady(err) && a.home.configured && a.c.servers.snap.Load().configured == 1:
+		// The client's own peer will serve within seconds. Another peer lacks its offline writes, and may accept new ones
+		// that the client would then miss.
+		return tryAgain
 	case r != tryElsewhere || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrNotSent):
 		return r
 	}
