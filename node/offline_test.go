@@ -33,6 +33,8 @@ type laptop struct {
 
 	refuseBlocks atomic.Bool
 	frozenCopy   atomic.Pointer[node.Record] // what the copy returns instead of its own record
+
+	inspections int // calls of forced.Ring.Inspect
 }
 
 // blockRefuser is a ring that may have no quorum for blocks.
@@ -168,6 +170,31 @@ func (s split) reconnect() {
 	s.setLinks(s.procs[:1], s.procs[1:], nil)
 	s.converge(time.Minute)
 	time.Sleep(giveUpTime)
+}
+
+func (r blockRefuser) Inspect(ctx context.Context, keys [][]byte, bare bool) []forced.Inspected {
+	r.l.inspections++
+	return r.Ring.Inspect(ctx, keys, bare)
+}
+
+// A round trip for each conflict would keep a laptop replaying for minutes.
+func TestConflictsAreFetchedTogether(t *testing.T) {
+	inSplit(t, 3, func(s split) {
+		s.disconnect()
+		var conflicts []string
+		for i := range 3 * 16 {
+			key := fmt.Sprintf("key%02d", i)
+			s.put(s.procs[1], key, "ring")
+			time.Sleep(time.Millisecond)
+			s.must(plainPut(key, "offline"))
+			conflicts = append(conflicts, key+"=ring")
+		}
+		s.reconnect()
+		s.wantReplayed(conflicts...)
+		if s.inspections > 1+3 {
+			s.t.Errorf("the replay has taken %d inspections, want one for the versions and three for the values", s.inspections)
+		}
+	})
 }
 
 // One of three peers is cut off, and both sides write. Only the keys that both have written leave a conflict.

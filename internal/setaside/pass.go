@@ -23,6 +23,8 @@ type pass struct {
 	upTo uint32                 // the last copy that was complete when the pass began
 	held map[collection.ID]bool // the collections whose heads stay pending, and so need their pages
 
+	displaced map[string]forced.Inspected // by key; see fetchDisplaced
+
 	finish  func(done ...entry) error // receives the entries that need no further attempt
 	offline *Offline                  // nil unless the entries are offline writes
 	stopped error                     // the result of run
@@ -93,6 +95,7 @@ func (p *pass) replayBatch(entries []entry) error {
 	var d decisions
 	var asked []entry
 	var keys [][]byte
+	p.displaced = nil
 	for _, e := range entries {
 		switch {
 		case p.scattered(&e.Record):
@@ -104,8 +107,12 @@ func (p *pass) replayBatch(entries []entry) error {
 	if len(d.losers) > 0 { // The ring may lack these collections, so the loss must stay reported.
 		p.server.Discarding()
 	}
-	for i, current := range p.inspect(keys, true) {
+	currents := p.inspect(keys, true)
+	for i, current := range currents {
 		err := current.Err
+		if _, fetched := p.displaced[string(keys[i])]; !fetched && p.displacesSmall(&asked[i], &current) {
+			p.fetchDisplaced(asked[i:], currents[i:])
+		}
 		if err == nil {
 			err = p.decide(&d, asked[i], &current.Record)
 		}
@@ -120,6 +127,33 @@ func (p *pass) replayBatch(entries []entry) error {
 		}
 	}
 	return p.carryOut(&d)
+}
+
+// The size of a ring's value is unknown until it has been fetched. A pass therefore fetches few at once, and only for keys
+// whose own values are small.
+const (
+	displacedAtOnce = 16
+	smallValueBytes = 16 << 10
+)
+
+// displacesSmall reports whether an entry with a small value turns the ring's record into a conflict.
+func (p *pass) displacesSmall(e *entry, current *forced.Inspected) bool {
+	small := len(e.Value) <= smallValueBytes && !paged(&e.Record) && keyspace.KindOf(e.Key) == keyspace.User
+	return small && current.Err == nil && e.Version.Newer(current.Version) && p.conflicts(&current.Record, &e.Record)
+}
+
+// fetchDisplaced fetches the values that the next entries displace, so that a conflict does not cost a round trip.
+func (p *pass) fetchDisplaced(entries []entry, currents []forced.Inspected) {
+	var keys [][]byte
+	for i := 0; i < len(entries) && len(keys) < displacedAtOnce; i++ {
+		if p.displacesSmall(&entries[i], &currents[i]) {
+			keys = append(keys, entries[i].Key)
+		}
+	}
+	p.displaced = make(map[string]forced.Inspected)
+	for i, whole := range p.inspect(keys, false) {
+		p.displaced[string(keys[i])] = whole
+	}
 }
 
 // decide compares an entry with the ring's record, which lacks its value.
@@ -159,7 +193,10 @@ func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
 	var garbage []byte
 	displaces := p.conflicts(current, &e.Record) && !displacedDropped.on()
 	if displaces || current.Manifest && p.offline != nil {
-		whole := p.inspect([][]byte{e.Key}, false)[0]
+		whole, fetched := p.displaced[string(e.Key)]
+		if !fetched {
+			whole = p.inspect([][]byte{e.Key}, false)[0]
+		}
 		switch {
 		case whole.Err != nil:
 			return whole.Err
