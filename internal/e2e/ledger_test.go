@@ -134,7 +134,9 @@ func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string
 	if err != nil && !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
-	w.racing = w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
+	// An offline write takes no round trip, unless its peer has first waited for the ring.
+	immediate := r.Offline && time.Since(w.began) < 40*time.Millisecond
+	w.racing = !immediate && w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
 	previous := k.lastAcked("")
 	k.writes = append(k.writes, w)
 	if err != nil {
@@ -254,6 +256,10 @@ func (l *ledger) audit(peers map[string]doFunc, export string, exact bool) {
 		})
 	}
 	auditors.Wait()
+	// The ledger cannot tell such a race from a lost conflict, but a race needs a replay within one round trip.
+	if raced.Load() > 10+reported.Load()/25 {
+		l.t.Errorf("%d values are neither served nor exported, which is too many for races with their replay", raced.Load())
+	}
 	l.t.Logf("so far, %d writes were acknowledged, %d of them offline; %d values are conflicts, and %d were overwritten just after their replay",
 		acked.Load(), offline.Load(), reported.Load(), raced.Load())
 }

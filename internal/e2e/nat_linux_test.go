@@ -24,6 +24,7 @@ type friend struct {
 	t               *testing.T
 	namespace, home string
 	token           string
+	screen          *os.File // the server's standard output; may be nil
 	server          *exec.Cmd
 }
 
@@ -68,6 +69,9 @@ func (f *friend) start(program string, args ...string) {
 	}
 	defer log.Close()
 	server := f.command(f.t.Context(), program, args...)
+	if f.screen != nil {
+		server.Stdout = f.screen
+	}
 	if server.Stderr = log; f.token != "" {
 		server.Env = append(server.Env, "CHORDD_TOKEN="+f.token)
 	}

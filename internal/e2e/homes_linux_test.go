@@ -1,0 +1,215 @@
+package e2e
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var nightsFlag = flag.Int("homes.nights", 5, "number of nights in TestNightsAtHome")
+
+const (
+	// servingAfter is the time after an event from which every running peer must serve. It is also the silence after which
+	// a peer is dropped.
+	servingAfter = 30 * time.Second
+	// judgedOperations is how many operations each peer must attempt then, at least.
+	judgedOperations = 200
+)
+
+// homes is a ring of one reachable machine, and three laptops in two homes.
+type homes struct {
+	t       *testing.T
+	rand    *rand.Rand
+	net     *internet
+	ledger  *ledger
+	relay   *laptop
+	laptops []*laptop
+	all     []*laptop
+
+	busy sync.RWMutex // an audit excludes the clients
+
+	judged, failed map[*laptop]int // operations, in all periods
+}
+
+// homeEvent is something that happens to one machine.
+type homeEvent struct {
+	who    *laptop
+	leaves absence // empty: it comes back
+	moves  bool    // it comes back in the other home
+	judged bool    // the next event waits until the peers have shown that they serve
+}
+
+// TestNightsAtHome runs the commands of docs/peer-to-peer.md as a few friends would. Each night, their laptops go away
+// and return in random orders. One laptop changes homes, and the only relay is down once. From 30 s after each event, 99%
+// of the plain operations must succeed on each running peer. Clients must read their own writes, and each morning, the
+// page's promise must hold. The test needs real time, because it uses the kernel's NAT and TCP.
+func TestNightsAtHome(t *testing.T) {
+	if os.Getenv("CHORD_LONG") == "" {
+		t.Skip("set CHORD_LONG=1; the stage turnover of .ci/run does")
+	}
+	fullTier(t)
+	h := startHomes(t)
+	moveNight, relayNight := h.rand.IntN(*nightsFlag), h.rand.IntN(*nightsFlag)
+	for night := range *nightsFlag {
+		t.Logf("night %d", night+1)
+		for _, e := range h.plan(night == moveNight, night == relayNight) {
+			h.cause(e)
+		}
+		h.audit(night == *nightsFlag-1)
+	}
+	for _, l := range h.all {
+		t.Logf("%s: %d of %d judged operations have failed, and %d of %d updates of chunked values at any time",
+			l.name, h.failed[l], h.judged[l], l.failedTransfers.Load(), l.transfers.Load())
+	}
+}
+
+func startHomes(t *testing.T) *homes {
+	h := &homes{
+		t: t, rand: rand.New(rand.NewPCG(testSeed(t), 0)), net: newInternet(t, 3), ledger: newLedger(t, 2000, 12),
+		judged: map[*laptop]int{}, failed: map[*laptop]int{},
+	}
+	h.ledger.ownWrites = true
+	add := func(name, namespace string, site int, args ...string) *laptop {
+		l := &laptop{friend: newFriend(t, namespace), name: name, net: h.net, ledger: h.ledger, site: site, args: args}
+		h.all = append(h.all, l)
+		t.Cleanup(func() {
+			if log := l.log(); t.Failed() {
+				t.Logf("end of the log of %s:\n%s", name, log[max(0, len(log)-4<<10):])
+			}
+		})
+		return l
+	}
+	screen := openTerminal(t)
+	h.relay = add("the relay", h.net.sites[0], 0, "--peer-to-peer", "--work-offline", "--listen", ":7400")
+	h.relay.screen = screen.slave
+	h.relay.boot()
+	pasted, token := readJoinLine(t, screen)
+
+	h.net.makeHome(1)
+	h.net.makeHome(2)
+	for i := range 3 { // The first two have the same private address.
+		l := add(fmt.Sprint("laptop ", i+1), h.net.namespace(fmt.Sprint("laptop", i)), 1+i%2, strings.Fields(pasted)[2:]...)
+		h.net.plug(l.namespace, l.site, 10+i/2)
+		l.token = token
+		l.boot()
+		l.await(fmt.Sprint("acknowledged by ", i+2), "chord put hello world --consistency all")
+	}
+	h.laptops = h.all[1:]
+	h.waitForDoctor()
+
+	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait)
+	for _, l := range h.all {
+		run := func(meanPause time.Duration, step func(*localClient, *rand.Rand)) {
+			r := rand.New(rand.NewPCG(h.rand.Uint64(), 0))
+			clients.Go(func() { l.repeat(&h.busy, r, meanPause, step) })
+		}
+		for range 8 {
+			run(250*time.Millisecond, l.update)
+		}
+		run(8*time.Second, l.updatePhoto)
+	}
+	h.judge(0)
+	return h
+}
+
+// plan returns the events of one night.
+func (h *homes) plan(move, relayDown bool) (events []homeEvent) {
+	anyAbsence := func() absence { return []absence{asleep, interrupted, powerless}[h.rand.IntN(3)] }
+	for _, i := range h.rand.Perm(3) {
+		events = append(events, homeEvent{who: h.laptops[i], leaves: anyAbsence()})
+	}
+	for _, i := range h.rand.Perm(3) {
+		events = append(events, homeEvent{who: h.laptops[i]})
+	}
+	events[3+h.rand.IntN(3)].moves = move
+	for _, i := range h.rand.Perm(5)[:1+h.rand.IntN(2)] {
+		events[i].judged = true
+	}
+	if relayDown { // Some laptops see it go, and some return while nobody is in reach.
+		down, up := h.rand.IntN(3), 4+h.rand.IntN(3)
+		events[up-1].judged = true
+		events = slices.Insert(events, up, homeEvent{who: h.relay, judged: true})
+		events = slices.Insert(events, down, homeEvent{who: h.relay, leaves: anyAbsence(), judged: true})
+	}
+	events[len(events)-1].judged = true
+	return events
+}
+
+// cause lets an event happen, and waits until the next one is due.
+func (h *homes) cause(e homeEvent) {
+	began, l := time.Now(), e.who
+	switch {
+	case e.leaves != "":
+		h.logf("%s %s", l.name, e.leaves)
+		l.leave(e.leaves)
+	case e.moves:
+		h.logf("%s comes back in the other home", l.name)
+		l.site = 3 - l.site
+		h.net.unplug(l.namespace)
+		h.net.plug(l.namespace, l.site, 20)
+		l.comeBack()
+	default:
+		h.logf("%s comes back", l.name)
+		l.comeBack()
+	}
+	x := h.rand.Float64()
+	if !e.judged {
+		time.Sleep(time.Until(began.Add(time.Duration(x * x * float64(servingAfter)))))
+		return
+	}
+	time.Sleep(time.Until(began.Add(servingAfter)))
+	h.judge(time.Duration(x * x * x * float64(20*time.Second)))
+}
+
+func (h *homes) logf(format string, args ...any) {
+	h.t.Helper()
+	h.t.Log(time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+// judge counts the plain operations of each running peer for at least the given period.
+func (h *homes) judge(period time.Duration) {
+	running := slices.DeleteFunc(slices.Clone(h.all), func(l *laptop) bool { return l.awake.Load() == nil })
+	for _, l := range running {
+		l.share.Store(new(share))
+	}
+	time.Sleep(period)
+	undecided := func(l *laptop) bool {
+		s := l.share.Load()
+		s.Lock()
+		defer s.Unlock()
+		return s.total < judgedOperations && len(s.failed) <= judgedOperations/100
+	}
+	// Bound: each operation ends at the client's timeout, unless all keys are in use.
+	for end := time.Now().Add(patience(time.Minute)); slices.ContainsFunc(running, undecided); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			h.t.Fatal("the clients make no progress")
+		}
+	}
+	var shares []*share
+	var summary []string
+	for _, l := range running {
+		shares = append(shares, l.share.Swap(nil))
+	}
+	for i, l := range running {
+		s := shares[i]
+		for s.active.Load() > 0 { // An operation that hangs must count too. Bound: the client's timeout.
+			time.Sleep(10 * time.Millisecond)
+		}
+		s.Lock()
+		h.judged[l], h.failed[l] = h.judged[l]+s.total, h.failed[l]+len(s.failed)
+		summary = append(summary, fmt.Sprintf("%d of %d on %s", len(s.failed), s.total, l.name))
+		if 100*len(s.failed) > s.total {
+			h.t.Errorf("%s: %d of %d operations have failed, including:\n%v", l.name, len(s.failed), s.total, errors.Join(s.failed[:min(len(s.failed), 5)]...))
+		}
+		s.Unlock()
+	}
+	h.logf("failed operations: %s", strings.Join(summary, ", "))
+}

@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/node"
+)
+
+// laptop is a friend's machine with a peer and its clients. The reachable machine is one too.
+type laptop struct {
+	*friend
+	name   string
+	net    *internet
+	ledger *ledger
+	args   []string // of chordd, at every start
+	site   int
+
+	absence absence
+	client  *localClient
+	awake   atomic.Pointer[localClient] // nil while the machine is off
+	share   atomic.Pointer[share]       // counts the plain operations that begin now; may be nil
+
+	transfers, failedTransfers atomic.Int64 // of chunked values
+}
+
+// absence is a way in which a peer goes away.
+type absence string
+
+const (
+	asleep      absence = "falls asleep"
+	interrupted absence = "is stopped with Ctrl-C"
+	powerless   absence = "loses power"
+)
+
+// share counts the operations of one peer's clients in one period.
+type share struct {
+	sync.Mutex
+	active atomic.Int32 // updates in flight
+	total  int
+	failed []error
+}
+
+func (s *share) count(err error) {
+	s.Lock()
+	defer s.Unlock()
+	if s.total++; err != nil {
+		s.failed = append(s.failed, fmt.Errorf("%s: %w", time.Now().Format("15:04:05.000"), err))
+	}
+}
+
+func (l *laptop) boot() {
+	l.start("chordd", l.args...)
+	l.client = startLocalClient(l.friend)
+	l.awake.Store(l.client)
+}
+
+// leave interrupts the clients in the middle of their operations.
+func (l *laptop) leave(how absence) {
+	l.absence = how
+	switch how {
+	case asleep:
+		l.awake.Store(nil)
+		l.net.must(errors.Join(l.client.signal(syscall.SIGSTOP), l.server.Process.Signal(syscall.SIGSTOP)))
+		l.net.filter(l.namespace, silenceRules)
+	case interrupted:
+		l.stop()
+		l.awake.Store(nil)
+		l.net.must(l.client.signal(syscall.SIGKILL))
+		l.net.filter(l.namespace, silenceRules)
+	case powerless:
+		l.awake.Store(nil)
+		l.net.filter(l.namespace, silenceRules)
+		l.net.must(errors.Join(l.client.signal(syscall.SIGKILL), l.server.Process.Kill()))
+		_ = l.server.Wait() // it reports the signal
+	}
+}
+
+func (l *laptop) comeBack() {
+	l.ledger.expectReplay()
+	l.net.filter(l.namespace, "")
+	if l.absence != asleep {
+		l.boot()
+		return
+	}
+	l.net.must(errors.Join(l.server.Process.Signal(syscall.SIGCONT), l.client.signal(syscall.SIGCONT)))
+	l.awake.Store(l.client)
+}
+
+// repeat calls step while the machine is awake, until the test ends.
+func (l *laptop) repeat(busy *sync.RWMutex, r *rand.Rand, meanPause time.Duration, step func(*localClient, *rand.Rand)) {
+	for {
+		select {
+		case <-l.t.Context().Done():
+			return
+		case <-time.After(time.Duration(r.Int64N(int64(2 * meanPause)))):
+		}
+		busy.RLock()
+		if c := l.awake.Load(); c != nil {
+			step(c, r)
+		}
+		busy.RUnlock()
+	}
+}
+
+func (l *laptop) update(c *localClient, r *rand.Rand) {
+	s := cmp.Or(l.share.Load(), new(share))
+	s.active.Add(1)
+	defer s.active.Add(-1)
+	l.ledger.update(l.name, c.do, r, s.count)
+}
+
+// photo returns the chunked value of a size. Sizes are unique, so that a manifest identifies its value.
+func photo(size int) []byte {
+	var seed [32]byte
+	copy(seed[:], strconv.Itoa(size))
+	data := make([]byte, size)
+	_, _ = rand.NewChaCha8(seed).Read(data) // it never fails
+	return data
+}
+
+var photos atomic.Int64
+
+// updatePhoto downloads a chunked value with chord, and replaces it with one of two or three blocks.
+func (l *laptop) updatePhoto(c *localClient, r *rand.Rand) {
+	k := takeKey(l.ledger.chunked, r)
+	if k == nil {
+		return
+	}
+	defer k.turn.Unlock()
+	l.transfers.Add(1)
+	saw, err := l.ledger.read(k, l.name, c.do)
+	if err == nil && saw != nil {
+		_, err = l.download(c, k)
+	}
+	if err == nil {
+		size := 300_000 + r.IntN(2)*300_000 + int(photos.Add(1))
+		err = l.ledger.write(k, l.name, saw, strconv.Itoa(size), func() (node.Result, error) { return l.upload(c, k, size) })
+	}
+	if err != nil && l.t.Context().Err() == nil {
+		l.failedTransfers.Add(1)
+		l.t.Logf("%s: %s: %s: %.300v", time.Now().Format("15:04:05.000"), l.name, k.name, err)
+	}
+}
+
+// download returns the size of a chunked value, and checks its content.
+func (l *laptop) download(c *localClient, k *ledgerKey) (int, error) {
+	out := c.chord("get", k.name)
+	if out.code != cli.ExitOK {
+		return 0, fmt.Errorf("chord get: exit code %d: %s", out.code, out.stderr)
+	}
+	if len(out.stdout) == 0 || out.stdout != string(photo(len(out.stdout))) {
+		l.ledger.complain(k, "%s serves %d bytes that nobody has written", l.name, len(out.stdout))
+	}
+	return len(out.stdout), nil
+}
+
+func (l *laptop) upload(c *localClient, k *ledgerKey, size int) (r node.Result, err error) {
+	if err := os.WriteFile(filepath.Join(l.home, "photo"), photo(size), 0o600); err != nil {
+		return r, err
+	}
+	out := c.chord("put", "--chunked", k.name, "photo", "-o", "json")
+	var stored struct {
+		Version string
+		Offline bool
+	}
+	if out.code != cli.ExitOK {
+		return r, fmt.Errorf("%w: chord put: exit code %d: %s", node.ErrUnknown, out.code, out.stderr)
+	}
+	if err := json.Unmarshal([]byte(out.stdout), &stored); err != nil {
+		return r, err
+	}
+	r.Offline = stored.Offline
+	r.Version, err = node.ParseVersion(stored.Version)
+	return r, err
+}
