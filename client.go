@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/lock"
@@ -107,7 +108,7 @@ func (c *Client) Add(ctx context.Context, key string, value []byte, options ...O
 // avoid the read.
 func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []byte, options ...Option) error {
 	var v Version
-	now, err := c.Get(ctx, key, ReadVersion(&v))
+	now, err := c.Get(forced.RequireQuorum(ctx), key, ReadVersion(&v))
 	if err == nil && bytes.Equal(now, old) {
 		return c.Put(ctx, key, value, append(options[:len(options):len(options)], IfVersion(v))...)
 	}

@@ -40,6 +40,9 @@ func TestReadOffline(t *testing.T) {
 		if a := r.Batch(ctx, chord.Get("k"))[0]; string(a.Value) != "new" || !a.Offline {
 			t.Errorf("a get: got %+v, want the new value and Offline", a)
 		}
+		if err := r.CompareAndSwap(ctx, "k", []byte("other"), nil); !errors.Is(err, chord.ErrUnavailable) {
+			t.Errorf("a comparison with the copy: got %v, want ErrUnavailable", err)
+		}
 		if _, err := r.Increment(ctx, "n", 1); !errors.Is(err, chord.ErrUnavailable) || errors.Is(err, chord.ErrUnknown) {
 			t.Errorf("an increment: got %v, want ErrUnavailable", err)
 		}

@@ -41,7 +41,7 @@ func startPeers(t *testing.T, n int, change ...func(*host.Config)) *peerRing {
 		p := &testPeer{Host: memnet.Server(i), cfg: host.PeerToPeerConfig()}
 		ip := strings.TrimSuffix(p.Addr(), ":0")
 		p.cfg.Listen, p.cfg.Resp, p.cfg.Memcached, p.cfg.Admin = ip+":7500", ip+":6379", ip+":11211", host.Off
-		p.cfg.Data, p.cfg.Sync, p.cfg.VNodes, p.cfg.WorkOffline = t.TempDir(), "always", 2, true
+		p.cfg.Data, p.cfg.Sync, p.cfg.VNodes, p.cfg.WorkOffline, p.cfg.AllowFlush = t.TempDir(), "always", 2, true, true
 		for _, f := range change {
 			f(&p.cfg)
 		}
@@ -161,7 +161,7 @@ func (r *peerRing) checkCommands() {
 	r.offline(cli.ExitNotFound, "", "get b/1")
 	r.offline(0, "", "put a/3 again")
 
-	for _, command := range []string{"incr n", "put --create c 1", "lock l -- go", "gc-chunks", "export --strict --prefix nothing", "get a/1 --consistency all"} {
+	for _, command := range []string{"incr n", "put --create c 1", "cas a/1 other 1", "lock l -- go", "gc-chunks", "export --strict --prefix nothing", "get a/1 --consistency all"} {
 		if _, stderr := r.run(cli.ExitConsistency, prompt, "", command); !strings.Contains(stderr, "Other operations") {
 			r.t.Errorf("chord %s does not explain what needs a quorum: %s", command, stderr)
 		}
@@ -173,7 +173,9 @@ func (r *peerRing) checkCommands() {
 		"RENAME r s", "-UNAVAILABLE",
 		"KEYS r", "*1 $1 r", "SCAN 0 MATCH r COUNT 1000", "*2 $1 0 *1 $1 r", "DEL r e x", ":2", "GET r", "$-1", "INCR r", "-UNAVAILABLE", "LPUSH l x", "-UNAVAILABLE")
 	r.converse(r.peers[0].cfg.Memcached,
-		"set m 5 0 1\r\nx", "STORED", "get m", "VALUE m 5 1 x END", "delete m", "DELETED", "delete m", "NOT_FOUND", "get m", "END", "add m 0 0 1\r\nx", "SERVER_ERROR")
+		"set m 5 0 1\r\nx", "STORED", "get m", "VALUE m 5 1 x END", "delete m", "DELETED", "delete m", "NOT_FOUND", "get m", "END", "add m 0 0 1\r\nx", "SERVER_ERROR",
+		"cas m 0 0 1 1\r\nx", "SERVER_ERROR", "flush_all", "SERVER_ERROR")
+	r.converse(r.peers[0].cfg.Resp, "SUNIONSTORE x y z", "-UNAVAILABLE", "FLUSHALL", "-UNAVAILABLE", "GET a/1", "$3 old")
 }
 
 func TestOfflinePeer(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract/feed"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -44,6 +45,7 @@ func (k *Keys) ClearRanges(ctx context.Context, arcs []ring.Arc, match func(key 
 
 // ClearRangesAcked is like [Keys.ClearRanges], and calls acked with the [node.Result.Acks] of each deletion in turn.
 func (k *Keys) ClearRangesAcked(ctx context.Context, arcs []ring.Arc, match func(key []byte) bool, acked func(replicas int)) error {
+	ctx = forced.RequireQuorum(ctx) // a flush of a peer's copy would miss keys, and delete the others much later
 	began := time.Now()
 	if k.clearing != nil { // nil if k does not come from NewKeys
 		select {
