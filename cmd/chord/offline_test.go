@@ -280,6 +280,18 @@ func TestOfflineListingNeedsAllKeys(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		r.run(0, time.Second, "", "put k v")
+		uncopied := 0
+		for i := range 20 {
+			key := fmt.Sprint(i, "key")
+			a, _, _ := realApp()
+			if a.run(t.Context(), []string{"get", key, "--timeout", "2s", "--server", r.peers[0].cfg.Listen}) != cli.ExitNotFound {
+				uncopied++
+				r.run(0, time.Second, "", "del "+key) // the key may exist
+			}
+		}
+		if uncopied == 0 {
+			t.Error("the peer has a copy of all keys")
+		}
 		r.run(cli.ExitConsistency, time.Minute, "", "keys nothing")
 	})
 }

@@ -149,7 +149,8 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if op.KeepsExpiry() && next.Exists() && visible.Exists() {
 			next.Expires = visible.Expires
 		}
-		next.History = historyAfter(&latest, latest.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: visible.Exists()})
+		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
+		next.History = historyAfter(&latest, latest.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
 		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped).
 		lost := o.newPass(ctx).conflicts(&own, &latest) && !offlineLoserDropped.on()
 		if lost {
@@ -164,7 +165,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if !stored {
 			continue
 		}
-		r := node.Result{Found: visible.Exists(), Version: version, Expires: next.Expires, Fresh: true}
+		r := node.Result{Found: existed, Version: version, Expires: next.Expires, Fresh: true}
 		if own.Manifest && own.Version == latest.Version { // The blocks of the ring's value must stay until the ring has this write.
 			r.Replaced = own.Value
 		}
