@@ -27,14 +27,21 @@ func (a *app) acknowledgeLoss(ctx context.Context, yes bool) error {
 		return err
 	}
 	open := slices.DeleteFunc(doctor.ForcedElections(view), func(e doctor.ForcedElection) bool { return !e.Lasting() })
+	// Holds need an acknowledgement of their own, because acknowledging an unrelated loss must not expose their blocks.
+	var holds []doctor.Hold
+	what := doctor.DescribeForced(open)
 	if len(open) == 0 {
+		holds = holdsOfAbsentPeers(view)
+		what = describeHolds(holds)
+	}
+	if len(open)+len(holds) == 0 {
 		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "NOTHING_LOST", Message: "recover: found no loss to acknowledge; nothing was done"}
 	}
 	if !yes {
 		if !a.stdinTTY {
 			return unconfirmable()
 		}
-		fmt.Fprintf(a.ErrPage(), "On record: %s.\nThe ring will no longer report that.\nContinue? [y/N] ", doctor.DescribeForced(open))
+		fmt.Fprintf(a.ErrPage(), "On record: %s.\nThe ring will no longer report that.\nContinue? [y/N] ", what)
 		if err := a.readConfirmation(); err != nil {
 			return err
 		}
@@ -43,8 +50,11 @@ func (a *app) acknowledgeLoss(ctx context.Context, yes bool) error {
 	for _, e := range open {
 		request.Ids = append(request.Ids, e.ID)
 	}
+	for _, h := range holds {
+		request.Ids = append(request.Ids, h.ID)
+	}
 	for _, p := range view.Processes {
-		if !slices.ContainsFunc(p.Forced, doctor.ForcedElection.Lasting) {
+		if len(p.Holds) == 0 && !slices.ContainsFunc(p.Forced, doctor.ForcedElection.Lasting) {
 			continue
 		}
 		server, err := a.openAdmin(ctx, p.Addr)
@@ -60,6 +70,6 @@ func (a *app) acknowledgeLoss(ctx context.Context, yes bool) error {
 	if a.JSON() {
 		return a.PrintJSON(map[string]any{"state": "acknowledged", "elections": len(open)})
 	}
-	a.Printf("Acknowledged: %s\n", doctor.DescribeForced(open))
+	a.Printf("Acknowledged: %s\n", what)
 	return nil
 }

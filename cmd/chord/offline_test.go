@@ -295,3 +295,47 @@ func TestOfflineListingNeedsAllKeys(t *testing.T) {
 		r.run(cli.ExitConsistency, time.Minute, "", "keys nothing")
 	})
 }
+
+// The conflict of an offline write comes with no forced election, whose possible loss would protect its blocks.
+func TestChunkedConflictOfAbsentPeer(t *testing.T) {
+	testtier.FullOnly(t)
+	for _, end := range []string{"discarded", "acknowledged"} {
+		t.Run(end, func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				r := startPeers(t, 3)
+				const collect = "gc-chunks --yes --older-than 1m"
+				holder, there := r.peers[2], " --server "+r.peers[2].cfg.Listen
+				connect := func(link memnet.Link) {
+					memnet.Connect(link, holder.Host, r.peers[0].Host)
+					memnet.Connect(link, holder.Host, r.peers[1].Host)
+				}
+				connect(memnet.Link{Down: true})
+				time.Sleep(20 * time.Second)
+				r.offline(0, blocks("a"), "put --chunked k -"+there)
+				time.Sleep(time.Second)
+				r.run(0, time.Second, "", "put k newer")
+				connect(memnet.Link{})
+				time.Sleep(time.Minute)
+				r.run(cli.ExitPrecondition, time.Second, "", "recover --acknowledge-loss --yes") // nothing is lost
+
+				holder.crash()
+				time.Sleep(time.Minute)
+				if _, stderr := r.run(cli.ExitPrecondition, time.Minute, "", collect); !strings.Contains(stderr, holder.cfg.Listen) {
+					t.Errorf("the refusal does not name the peer: %s", stderr)
+				}
+				if end == "discarded" {
+					<-holder.start(t)
+					time.Sleep(20 * time.Second)
+					r.run(0, time.Second, "", "recover --discard-set-aside --yes"+there)
+				} else {
+					r.run(0, time.Minute, "", "recover --acknowledge-loss --yes")
+				}
+				time.Sleep(10 * time.Second)
+				got, _ := r.run(0, time.Minute, "", collect+" -o json")
+				if !strings.Contains(got, `{"freed_blocks":3}`) {
+					t.Errorf("the value's two blocks and its index were not freed: %s", got)
+				}
+			})
+		})
+	}
+}

@@ -123,7 +123,8 @@ func explainSetAside(c adminConn, err error) error {
 }
 
 // checkNothingAway returns an error if blocks may only look orphaned, because their value is on a peer's disk that is
-// away, or has been set aside. A peer that keeps a chunked value as a conflict leaves its loss open for this check.
+// away, or has been set aside. A peer that keeps a chunked value as a conflict leaves its loss or a hold open for
+// this check.
 func (a *app) checkNothingAway(ctx context.Context, c client) error {
 	view, err := dash.Collect(ctx, a.globals.servers, c)
 	if err != nil {
@@ -131,6 +132,13 @@ func (a *app) checkNothingAway(ctx context.Context, c client) error {
 	}
 	holds := func(p doctor.Process) bool {
 		return p.SetAside+p.Replaying+p.Offline.Waiting > 0 || slices.ContainsFunc(p.Forced, doctor.ForcedElection.Lasting)
+	}
+	if away := holdsOfAbsentPeers(view); len(away) > 0 {
+		return &cli.Failure{
+			Exit: cli.ExitPrecondition, Code: "BLOCKS_IN_USE",
+			Message: "gc-chunks: nothing was deleted, because " + describeHolds(away),
+			Hint:    `When that peer is back, export and discard its conflicts. If it is permanently lost, run "chord recover --acknowledge-loss".`,
+		}
 	}
 	if !slices.ContainsFunc(view.Processes, holds) {
 		return nil
@@ -140,4 +148,25 @@ func (a *app) checkNothingAway(ctx context.Context, c client) error {
 		Message: "gc-chunks: nothing was deleted, because the blocks may belong to values that are set aside, or on a peer that is away",
 		Hint:    `When all peers are back, follow the advice of "chord doctor" on forced elections and set-aside records, and then try again.`,
 	}
+}
+
+// holdsOfAbsentPeers returns the holds, each once, except for those of the peers that report their conflicts themselves.
+func holdsOfAbsentPeers(view doctor.View) (away []doctor.Hold) {
+	for _, p := range view.Processes {
+		for _, h := range p.Holds {
+			reports := func(p doctor.Process) bool { return p.Addr == h.Addr && p.Conflicts > 0 }
+			if !slices.Contains(away, h) && !slices.ContainsFunc(view.Processes, reports) {
+				away = append(away, h)
+			}
+		}
+	}
+	return away
+}
+
+func describeHolds(holds []doctor.Hold) string {
+	var addrs []string
+	for _, h := range holds {
+		addrs = append(addrs, h.Addr)
+	}
+	return "a chunked value is set aside on a peer that is away (" + strings.Join(addrs, ", ") + ")"
 }

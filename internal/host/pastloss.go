@@ -50,7 +50,7 @@ func (p *process) recallLosses(registry *prometheus.Registry) {
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chord_unacknowledged_losses",
 		Help: "Forced elections in the whole ring that may have lost writes, and that no operator has acknowledged. Those of a cache do not count.",
-	}, func() float64 { return float64(len(p.openLosses())) }))
+	}, func() float64 { return float64(len(slices.DeleteFunc(slices.Clone(p.openLosses()), losses.IsHold))) }))
 }
 
 func (p *process) savedLosses() (*chordv1.LossRecord, error) {

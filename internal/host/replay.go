@@ -35,12 +35,17 @@ func (f *forcedElections) replay(ctx context.Context) {
 // confirmEvery is how often a peer looks for a replay to confirm.
 const confirmEvery = 2 * time.Second
 
-// confirmReplays tells the ring which forced elections this peer has replayed its records for, until the server stops.
+// confirmReplays tells the ring which forced elections this peer has replayed its records for, and whether it needs
+// a hold, until the server stops.
 func (f *forcedElections) confirmReplays(ctx context.Context) {
+	writesOffline := f.cfg.WorkOffline || f.data.aside.OfflineWrites() > 0
 	server := f.core.Internal(contract.InModule{}).Replays()
 	// Bound: the loop ends when ctx does.
 	for f.live.Sleep(ctx, confirmEvery) == nil {
 		f.losses.Confirm(server.Disk(), func(loss *forced.Loss) bool { return f.replayer.Confirms(ctx, loss) })
+		if needed := f.replayer.KeepsManifest(); writesOffline || !needed {
+			f.losses.SetHold(server.Disk(), f.local.Addr, needed)
+		}
 	}
 }
 

@@ -64,7 +64,10 @@ type Replayer struct {
 	built  map[node.Version]built // by the version of the source; only passes use it
 	failed map[ring.Arc]uint32    // the copies that Add has not completed; only Add uses it
 
-	manifestAt ring.ID // where a conflict was last seen to be a manifest; only Confirms uses it
+	// Only Confirms and KeepsManifest use these fields.
+	manifestAt    ring.ID // where a conflict was last seen to be a manifest
+	searched      int64   // the number of conflicts when keepsManifest was set
+	keepsManifest bool
 }
 
 // NewReplayer returns a Replayer, which does nothing until Run is called.
@@ -169,11 +172,20 @@ func (r *Replayer) Confirms(ctx context.Context, loss *forced.Loss) bool {
 	return rejoined && replayed && !r.mayKeepManifest()
 }
 
+// KeepsManifest reports whether a conflict may be a chunked value. It searches the conflicts only if their number has
+// changed. Calls must not overlap with each other, or with those of Confirms.
+func (r *Replayer) KeepsManifest() bool {
+	if n := r.archive.conflicts.size(); n != r.searched {
+		r.searched, r.keepsManifest = n, r.mayKeepManifest()
+	}
+	return r.keepsManifest
+}
+
 var errManifest = errors.New("a conflict is the manifest of a chunked value")
 
 // mayKeepManifest reports whether a conflict may be a chunked value, whose blocks are in the ring. While this peer is
-// away, only the possible loss keeps "chord gc-chunks" from deleting them. A manifest stays until an operator discards
-// it, so the search starts where it last ended.
+// away, only a possible loss or a hold (package losses) keeps "chord gc-chunks" from deleting them. A manifest stays until
+// an operator discards it, so the search starts where it last ended.
 func (r *Replayer) mayKeepManifest() bool {
 	search := func(entries []entry) error {
 		i := slices.IndexFunc(entries, func(e entry) bool { return e.Manifest })

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/replication"
+	"github.com/chordkv/chord/internal/host/losses"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -88,9 +90,13 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	conns := m.GetConnections()
 	p.Connections = doctor.Connections{Open: int(conns.GetOpen()), Limit: int(conns.GetLimit()), Refusing: conns.GetRefusing()}
 	p.Load = doctor.Load{Overloaded: m.GetLoad().GetOverloaded(), Waiting: int(m.GetLoad().GetWaiting())}
-	p.Forced, p.SetAside = nil, m.GetForced().GetSetAside()
+	p.Forced, p.Holds, p.SetAside = nil, nil, m.GetForced().GetSetAside()
 	p.Conflicts, p.Replaying, p.ReplayError = m.GetForced().GetConflicts(), m.GetForced().GetReplaying(), m.GetForced().GetReplayError()
 	for _, e := range m.GetForced().GetElections() {
+		if losses.IsHold(e) {
+			p.Holds = append(p.Holds, doctor.Hold{ID: e.GetId(), Addr: strings.Join(e.GetMissed(), ", ")})
+			continue
+		}
 		p.Forced = append(p.Forced, doctor.ForcedElection{
 			ID: e.GetId(), At: doctor.Time(e.GetAtMs()), Share: e.GetShare(), EmptyShare: e.GetEmptyShare(), Missed: e.GetMissed(),
 			Damaged: e.GetDamaged(), SalvagedShare: e.GetSalvagedShare(),

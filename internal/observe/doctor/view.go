@@ -97,6 +97,7 @@ type Process struct {
 
 	Forced   []ForcedElection `json:"forced,omitempty"`           // see chordv1.ForcedStatus
 	SetAside int64            `json:"set_aside,string,omitempty"` // records
+	Holds    []Hold           `json:"-"`                          // of all peers, as far as it has learned of them
 
 	Conflicts   int64  `json:"conflicts,string,omitempty"` // the part of SetAside that a replay has left
 	Replaying   int64  `json:"replaying,string,omitempty"` // records that a peer has yet to give back
@@ -145,6 +146,12 @@ type ForcedElection struct {
 
 	Damaged       []string `json:"damaged,omitempty"`        // addresses of the replicas whose corrupt records were given up
 	SalvagedShare float64  `json:"salvaged_share,omitempty"` // the part of Share that had no intact replica
+}
+
+// Hold says that a peer keeps a chunked value as a conflict, so its blocks must stay in the ring.
+type Hold struct {
+	ID   uint64 // as that of a ForcedElection
+	Addr string // of the peer, when it announced the hold
 }
 
 // Lasting reports whether the election is reported until an operator acknowledges it.
