@@ -36,6 +36,10 @@ type OwnerTag interface {
 	// can still bring back. The Runner must verify such a collection before it changes it. Otherwise the torn collection
 	// would outrank the intact one.
 	MayBeTorn(head kv.Version) bool
+	// LaterPages returns a function like Pages for the cleanup after a batch, or nil if any server may execute that. The
+	// function fails once another server has owned the tag. On a peer, that owner may continue another history, whose
+	// collection still uses the pages that this batch has dropped.
+	LaterPages() func(ops []kv.Op) []kv.Answer
 
 	// MayOverdraw implements redis.Reserve.
 	MayOverdraw(key []byte) bool

@@ -34,6 +34,8 @@ type followUp struct {
 type Cleanup struct {
 	// Delay is how long the caller should wait before it calls Run, for the sake of readers of the previous head.
 	Delay time.Duration
+	// Owner, if not nil, executes the work in place of the argument of Run; see contract.OwnerTag.LaterPages.
+	Owner Ring
 
 	pages *pages // holds only the names of the collection and its dropped pages
 }
@@ -68,8 +70,12 @@ func (c *Collection) Commit(ring Ring) *Cleanup {
 	return cleanup
 }
 
-// Run frees the space. It is safe at any time, whatever has happened to the collection since the update.
+// Run frees the space. It is safe at any time, whatever has happened to the collection since the update, unless a forced
+// election has undone that update.
 func (c *Cleanup) Run(ring Ring) {
+	if c.Owner != nil {
+		ring = c.Owner
+	}
 	p := c.pages
 	p.ring = ring
 	p.remove(p.after.dropped)

@@ -397,6 +397,10 @@ const (
 	PartnersUntold
 	// TornUpdated: a peer changes a collection that has lost pages in a forced election.
 	TornUpdated
+	// CleanupForwarded: a peer deletes dropped pages at whichever server owns them by then.
+	CleanupForwarded
+	// CleanupResumed: a peer deletes dropped pages although another server has owned them since the update.
+	CleanupResumed
 	// DamagedOwnerReads: an owner trusts a record in a key range in which its store has lost records.
 	DamagedOwnerReads
 	// DamagedReplicaReads: a replica's record in such a range counts toward the quorum of the owner's read.

@@ -55,7 +55,7 @@ var names = []string{
 	"journal-unlisted", "listed-once",
 	"inspect-uncommitted", "missing-undeleted", "deletes-forgotten", "deletes-unlimited", "replay-purged-unelected",
 	"rewrite-outranks", "overwrite-unrecorded", "anchor-never", "tombstones-unshortened", "rejoined-unchecked", "partners-untold",
-	"torn-updated",
+	"torn-updated", "cleanup-forwarded", "cleanup-resumed",
 	"damaged-owner-reads", "damaged-replica-reads", "damaged-near-reads", "damaged-votes", "damaged-merged",
 	"damaged-certifies", "damaged-overwrites", "damaged-refills", "refill-trusts-owner", "damaged-range-held",
 	"damaged-filled", "damaged-listed",
