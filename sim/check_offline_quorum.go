@@ -79,8 +79,15 @@ func (r *runner) side(h *Host) []*Host {
 
 func (s sides) update(r *runner) {
 	all := make([][]*Host, len(r.w.hosts))
+	// counted is the size of each side as the other sides know it. They count a returning peer from their next poll.
+	counted := make([]int, len(r.w.hosts))
 	for i, h := range r.w.hosts {
 		all[i] = r.side(h)
+		for _, p := range all[i] {
+			if r.w.now-s[[2]*Host{p, p}].parted >= 2*r.s.Node.HealInterval {
+				counted[i]++
+			}
+		}
 	}
 	for i, h := range r.w.hosts {
 		for j, other := range r.w.hosts {
@@ -92,7 +99,7 @@ func (s sides) update(r *runner) {
 				st.mayStay, st.stayed = true, st.stayed && r.w.now-st.parted < r.s.Node.ForgetDead
 			default:
 				st.parted = r.w.now
-				st.stayed = st.stayed || !awake(other) || st.mayStay && len(all[i]) > len(all[j])
+				st.stayed = st.stayed || !awake(other) || st.mayStay && len(all[i]) > counted[j]
 			}
 			s[[2]*Host{h, other}] = st
 		}

@@ -163,7 +163,7 @@ func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (w
 		interval = h.config.HealInterval / 10
 	case outage:
 		interval = max(h.config.RingTimeout, h.config.ForgetDead/10)
-	case h.config.WorkOffline && !h.present:
+	case h.config.WorkOffline && (!h.present || changed > 0): // One uncounted peer would decide an even partition.
 	case h.last.holds && 10*changed <= len(h.known):
 		return 0, false
 	}
