@@ -58,4 +58,6 @@ const (
 	offlineLoserDropped
 	// uploadDivided: an upload that has begun with a quorum continues offline.
 	uploadDivided
+	// overwrittenBlocksKept: the blocks of an overwritten chunked value stay as conflicts.
+	overwrittenBlocksKept
 )

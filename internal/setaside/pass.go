@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
@@ -35,6 +36,7 @@ type pass struct {
 func (p *pass) run() error {
 	pending := &p.archive.pending
 	maps.DeleteFunc(p.built, func(_ node.Version, b built) bool { return p.server.Runtime.Now().After(b.until) })
+	maps.DeleteFunc(p.overwritten, func(_ string, at time.Time) bool { return p.server.Runtime.Now().Sub(at) > overwrittenFor })
 	err := pending.scan(ring.FullArc(), func(entries []entry) error {
 		return cmp.Or(p.replayBatch(slices.DeleteFunc(entries, p.tooNew)), p.ctx.Err())
 	})
@@ -50,6 +52,7 @@ func (p *pass) run() error {
 	if err != nil {
 		return err
 	}
+	_ = p.dropOverwrittenBlocks() // A failure only leaves conflicts, and must not hold up the replay.
 	_, err = pending.removeIf(func(records int64) bool { return records == 0 })
 	return err
 }
@@ -175,6 +178,8 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 		return p.offer(d, e, current)
 	case p.conflicts(&e.Record, current) && !losersDropped.on():
 		d.losers = append(d.losers, entry{Record: e.Record})
+	case e.Manifest && e.Exists() && p.offline == nil:
+		err = p.noteLostManifest(&e, current)
 	}
 	if err == nil {
 		d.done = append(d.done, e)
@@ -192,7 +197,7 @@ func (p *pass) continuesUpload(e *entry, current *node.Record) bool {
 func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
 	var garbage []byte
 	displaces := p.conflicts(current, &e.Record) && !displacedDropped.on()
-	if displaces || current.Manifest && p.offline != nil {
+	if displaces || current.Manifest {
 		whole, fetched := p.displaced[string(e.Key)]
 		if !fetched {
 			whole = p.inspect([][]byte{e.Key}, false)[0]
@@ -235,8 +240,12 @@ func (p *pass) carryOut(d *decisions) error {
 			continue
 		}
 		p.Restored++
-		if d.garbage[i] != nil && !bytes.Equal(d.garbage[i], d.offered[i].Value) {
+		switch {
+		case d.garbage[i] == nil || bytes.Equal(d.garbage[i], d.offered[i].Value):
+		case p.offline != nil:
 			p.offline.Overwritten(d.offered[i].Key, d.garbage[i])
+		default:
+			p.noteOverwritten(d.offered[i].Key, d.garbage[i])
 		}
 		d.done = append(d.done, d.offered[i])
 	}

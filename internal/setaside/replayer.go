@@ -64,6 +64,8 @@ type Replayer struct {
 	built  map[node.Version]built // by the version of the source; only passes use it
 	failed map[ring.Arc]uint32    // the copies that Add has not completed; only Add uses it
 
+	overwritten map[string]time.Time // see noteOverwritten; only the passes of Run use it
+
 	// Only Confirms and KeepsManifest use these fields.
 	manifestAt    ring.ID // where a conflict was last seen to be a manifest
 	searched      int64   // the number of conflicts when keepsManifest was set
@@ -73,7 +75,10 @@ type Replayer struct {
 // NewReplayer returns a Replayer, which does nothing until Run is called.
 func NewReplayer(a *Archive, s Server) *Replayer {
 	s.Sizes.Runtime = s.Runtime
-	r := &Replayer{archive: a, server: s, built: make(map[node.Version]built), failed: make(map[ring.Arc]uint32)}
+	r := &Replayer{
+		archive: a, server: s, built: make(map[node.Version]built), failed: make(map[ring.Arc]uint32),
+		overwritten: make(map[string]time.Time),
+	}
 	r.begun.Store(uint32(s.Runtime.Uint64()))
 	r.complete.Store(r.begun.Load())
 	return r

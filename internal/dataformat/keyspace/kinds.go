@@ -83,6 +83,27 @@ func hasPrefix(key []byte, prefix string) bool {
 // UploadOf returns the key of the upload record for the user's key with the given hash.
 func UploadOf(keyHash [20]byte) []byte { return append([]byte(UploadPrefix), keyHash[:]...) }
 
+// uploadIDBytes is the length of an upload's ID. It follows the format byte in a manifest, and the hash in a block's key.
+const uploadIDBytes = 16
+
+// BlocksOf returns the common prefix of the blocks of a manifest, given the hash of the user's key. It returns "" if the
+// manifest has an unknown format.
+func BlocksOf(keyHash [20]byte, manifest []byte) string {
+	if len(manifest) <= uploadIDBytes || manifest[0] != 1 {
+		return ""
+	}
+	return BlockPrefix + string(keyHash[:]) + string(manifest[1:1+uploadIDBytes])
+}
+
+// BlocksWith returns the prefix that a block shares with the others of its upload, or "" if key is not a block's key.
+func BlocksWith(key []byte) string {
+	const length = len(BlockPrefix) + 20 + uploadIDBytes
+	if !hasPrefix(key, BlockPrefix) || len(key) < length {
+		return ""
+	}
+	return string(key[:length])
+}
+
 // ChunkedKeyHash returns the hash of the user's key to which a block or an upload record belongs.
 func ChunkedKeyHash(key []byte) (hash [20]byte, ok bool) {
 	for _, prefix := range [...]string{BlockPrefix, UploadPrefix} {
