@@ -112,6 +112,9 @@ func (a *app) readValue(arg string, literal bool) ([]byte, error) {
 	case arg == "-":
 		return readAll(a.stdin, "standard input", defaultMaxRead)
 	case strings.HasPrefix(arg, "@"):
+		if _, err := os.Stat(arg[1:]); errors.Is(err, os.ErrNotExist) {
+			return nil, cli.Usagef("open %s: %v", arg[1:], errors.Unwrap(err)).WithHint(`A value that starts with "@" names a file. To use the text itself, add --literal.`)
+		}
 		return readFile(arg[1:], defaultMaxRead)
 	case strings.HasPrefix(arg, `\@`), arg == `\-`:
 		return []byte(arg[1:]), nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -184,6 +185,9 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, in batchI
 		err = m.addNullKeys(ctx, limitsOf(hello))
 	} else if fromStdin {
 		err = m.addInput(ctx, format.Name(in.format), limitsOf(hello))
+		if f := cli.AsFailure(err); f != nil && f.Exit == cli.ExitUsage && isKeys(in.format) { // such a list looks like one long line
+			err = f.WithHint("%s", strings.TrimSpace(f.Hint+" "+nullHint))
+		}
 	}
 	for _, p := range pairs {
 		err = errors.Join(err, m.add(ctx, p))
@@ -349,9 +353,9 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 		m.fail(failure)
 	} else if !r.Found && m.op.Kind != node.OpPut {
 		m.absent++
-		if m.mayBeEscaped && m.absentHint == "" {
-			m.absentHint = escapeHint(key)
-		}
+	}
+	if m.mayBeEscaped && m.absentHint == "" && !r.Found && (err == nil || bytes.HasSuffix(key, []byte{0})) {
+		m.absentHint = lineHint(key)
 	}
 	if err == nil && r.Replaced != nil {
 		m.left++

@@ -97,6 +97,9 @@ func (a *app) del(ctx context.Context, op node.Op) error {
 		if err != nil {
 			return err
 		}
+		if !r.Found && string(a.shownKey(key)) == "-" {
+			return notFound("delete", key).WithHint(`The argument "-" means standard input only with -0: chord keys -0 PREFIX | chord del -0 -`)
+		}
 		if !r.Found {
 			return notFound("delete", key)
 		}

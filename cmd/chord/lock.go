@@ -85,6 +85,12 @@ func newLock(a *app) *cobra.Command {
 	cmd.Flags().DurationVar(&lease, "lease", lock.DefaultLease, "how long the lock stays taken after its holder has failed")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "give up if the lock is not free within this time; 0 tries once (default: wait forever)")
 	cli.AlsoCalled(cmd, "lease", "ttl")
+	hintAtFlagErrors(cmd, func(error) string {
+		if cmd.Flags().NArg() < 2 { // the flag precedes the command, so it is meant for chord
+			return ""
+		}
+		return `Put "--" before the command, so that its flags are not read as those of chord: chord lock NAME -- COMMAND`
+	})
 	return cmd
 }
 

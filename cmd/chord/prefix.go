@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/contract/census"
@@ -25,6 +27,13 @@ func addPrefixFlag(cmd *cobra.Command, on *bool, verb string) {
 	cmd.Flags().BoolVar(on, "prefix", false, verb+" all keys that start with KEY")
 	cli.CommandLineOnly(cmd, "prefix")
 	cli.AlsoCalled(cmd, "prefix", "recurse", "recursive")
+	hintAtFlagErrors(cmd, func(err error) string {
+		var refused *pflag.InvalidValueError
+		if !errors.As(err, &refused) || refused.GetFlag().Name != "prefix" {
+			return ""
+		}
+		return "The prefix is a separate argument: " + cmd.CommandPath() + " --prefix " + shell.Quote(refused.GetValue())
+	})
 }
 
 // prefixFilter selects the users' keys of the selected database that start with a stored prefix.
