@@ -95,6 +95,8 @@ func (p *process) watchOffline(ctx context.Context, admit func() error) {
 		switch {
 		case s.Active && !was:
 			p.log.Warn().Strs("missing", s.Missing).Msg("working offline: gets may be stale, and writes stay on this peer until it has a quorum")
+		case was && !running:
+			p.log.Info().Int64("waiting", s.Waiting).Msg("stopping or restarting without a quorum, and therefore no longer working offline")
 		case was && !s.Active:
 			p.log.Info().Int64("waiting", s.Waiting).Msg("no longer working offline")
 		}

@@ -213,3 +213,14 @@ func TestStartOverKeepsOfflineWrites(t *testing.T) {
 		awaitReplay(t, first.cfg.Listen)
 	})
 }
+
+func TestStoppingIsNotLoggedAsReconnecting(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		_, l := pairWithOfflineWrite(t)
+		l.awaitLog("working offline: gets may be stale")
+		l.stop()
+		if log := l.log(); !strings.Contains(log, "stopping or restarting without a quorum") {
+			t.Errorf("the log does not say why the offline work has ended:\n%s", log)
+		}
+	})
+}
