@@ -121,6 +121,54 @@ tests:
               summary: 'Some keys on a are under-replicated (replicas: 2)'
               description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
 
+  # A small peer-to-peer ring is healthy if each of at least two peers has every key. That holds only for the rings pair and four.
+  - interval: 1m
+    input_series:
+      - {series: 'chord_peer_to_peer{job="pair",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="pair",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="pair",instance="a",node="1"}', values: '2x30'}
+      - {series: 'chord_replica_set_min_size{job="pair",instance="a"}', values: '2x30'}
+      - {series: 'chord_peer_to_peer{job="four",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="four",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="four",instance="a",node="1"}', values: '4x30'}
+      - {series: 'chord_replica_set_min_size{job="four",instance="a"}', values: '4x30'}
+      - {series: 'chord_peer_to_peer{job="unfilled",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="unfilled",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="unfilled",instance="a",node="1"}', values: '4x30'}
+      - {series: 'chord_replica_set_min_size{job="unfilled",instance="a"}', values: '3x30'}
+      - {series: 'chord_peer_to_peer{job="lone",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="lone",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="lone",instance="a",node="1"}', values: '1x30'}
+      - {series: 'chord_replica_set_min_size{job="lone",instance="a"}', values: '1x30'}
+      - {series: 'chord_peer_to_peer{job="split",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="split",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="split",instance="a",node="1"}', values: '2x30'}
+      - {series: 'chord_replica_set_min_size{job="split",instance="a"}', values: '2x30'}
+      - {series: 'chord_peer_to_peer{job="split",instance="b"}', values: '1x30'}
+      - {series: 'chord_replicas{job="split",instance="b"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="split",instance="b",node="1"}', values: '3x30'}
+      - {series: 'chord_replica_set_min_size{job="split",instance="b"}', values: '2x30'}
+      - {series: 'chord_peer_to_peer{job="large",instance="a"}', values: '1x30'}
+      - {series: 'chord_replicas{job="large",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="large",instance="a",node="1"}', values: '5x30'}
+      - {series: 'chord_replica_set_min_size{job="large",instance="a"}', values: '4x30'}
+      - {series: 'chord_peer_to_peer{job="servers",instance="a"}', values: '0x30'}
+      - {series: 'chord_replicas{job="servers",instance="a"}', values: '5x30'}
+      - {series: 'chord_node_group_size{job="servers",instance="a",node="1"}', values: '2x30'}
+      - {series: 'chord_replica_set_min_size{job="servers",instance="a"}', values: '2x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertname=~"ChordFewCopies|ChordReplicaSetSmall", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChordFewCopies",job="lone"}', value: 1}
+          - {labels: '{alertname="ChordFewCopies",job="split"}', value: 1}
+          - {labels: '{alertname="ChordFewCopies",job="servers"}', value: 1}
+          - {labels: '{alertname="ChordReplicaSetSmall",job="unfilled"}', value: 1}
+          - {labels: '{alertname="ChordReplicaSetSmall",job="lone"}', value: 1}
+          - {labels: '{alertname="ChordReplicaSetSmall",job="split"}', value: 1}
+          - {labels: '{alertname="ChordReplicaSetSmall",job="large"}', value: 1}
+          - {labels: '{alertname="ChordReplicaSetSmall",job="servers"}', value: 1}
+
   # Two of three and three of five are majorities, two of five are not.
   - interval: 1m
     input_series:

@@ -132,14 +132,14 @@ groups:
           summary: 'Some keys are under-replicated while the ring waits for a server to return'
           description: 'Restart the server, or repair the network. If the server is permanently lost, run chord repair on each remaining server to re-replicate now. See https://github.com/chordkv/chord/blob/main/docs/operations.md#a-machine-is-lost'
       - alert: ChordFewCopies
-        expr: 'min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas'
+        expr: 'min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas unless min by (instance, job) (chord_node_group_size) >= on (job) group_left () (clamp_min(max by (job) (chord_node_group_size), 2) and min by (job) (chord_peer_to_peer) == 1)'
         for: 15m
         labels: {severity: soon}
         annotations:
           summary: 'Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})'
           description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
       - alert: ChordReplicaSetSmall
-        expr: 'min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas)'
+        expr: 'min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas) unless min by (job) (chord_replica_set_min_size) >= (clamp_min(max by (job) (chord_node_group_size), 2) and min by (job) (chord_peer_to_peer) == 1)'
         for: 5m
         labels: {severity: soon}
         annotations:

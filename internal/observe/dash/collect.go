@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
@@ -215,11 +216,19 @@ func runOf(a *chordv1.Acquaintance) doctor.Run {
 	return doctor.Run{Command: command, PID: pid, Failure: a.GetFailure()}
 }
 
+// seenRecently is how long after a server's last response its failure counts as having just begun.
+const seenRecently = 10 * time.Second
+
 // silent takes in that a process did not answer.
 func silent(p *doctor.Process, err error, there presence, heard bool) {
 	p.Error, p.Hangs = err.Error(), there == mute || there == talking && errors.Is(err, context.DeadlineExceeded)
-	p.Absent = there == nobody
+	p.Absent, p.SecretReplaced = there == nobody, 0
+	if other := new(access.OtherRingError); errors.As(err, &other) {
+		p.SecretReplaced = doctor.TimeOf(other.Replaced)
+	}
 	if (p.State == doctor.Alive || p.State == doctor.Unknown) && (there == nobody || !heard) { // gossip takes some seconds to say so, or there is none
-		p.State, p.Since = doctor.Dead, doctor.TimeOf(time.Now())
+		now := doctor.TimeOf(time.Now())
+		justAlive := heard && p.State == doctor.Alive || now.Sub(p.Seen) <= seenRecently
+		p.State, p.Since, p.SinceUnknown = doctor.Dead, now, !justAlive
 	}
 }

@@ -100,7 +100,7 @@ func (c *collector) hear(a *chordv1.Acquaintance, own bool) {
 	}
 	s.heard = a
 	s.Addr, s.Zone, s.State, s.Since = a.GetAddr(), a.GetZone(), doctor.State(a.GetState()), doctor.Time(a.GetSinceMs())
-	s.Run = runOf(a)
+	s.Run, s.SinceUnknown = runOf(a), false
 	if s.Version == "" {
 		s.Version, s.Incarnation = a.GetVersion(), a.GetIncarnation()
 	}

@@ -91,8 +91,15 @@ func forEach(text, command string, at []*Process) Step {
 	return Step{Text: text, Command: shell.Local().ForEach("chord "+command+" --server", addrs)}
 }
 
-// dataOf finds the working directory and the data directory in a server's restart command. Shell words may be quoted.
-var dataOf = regexp.MustCompile(strings.ReplaceAll(`^cd (WORD) && .* --data[ =](WORD)`, "WORD", `(?:'[^']*'|\\.|[^\s'\\])+`))
+// shellWord matches a word of a POSIX shell, which may be quoted.
+const shellWord = `(?:'[^']*'|\\.|[^\s'\\])+`
+
+var (
+	// changeDirectory finds the start of a server's restart command.
+	changeDirectory = regexp.MustCompile(`^cd (` + shellWord + `) && `)
+	// dataOf finds the working directory and the data directory in that command.
+	dataOf = regexp.MustCompile(changeDirectory.String() + `.* --data[ =](` + shellWord + `)`)
+)
 
 // dataFlag returns the --data flag of a server that was started by hand with one. chordd finds the default directories
 // by itself.
@@ -118,5 +125,15 @@ func (p *Process) tokenCommand() string {
 	if m := powerShellStart.FindStringSubmatch(p.Run.Command); m != nil && p.shell() == shell.PowerShell {
 		return m[1] + " token" + m[2]
 	}
-	return "sudo chordd token" + p.dataFlag()
+	if !p.isPeer() || p.unit() != "" {
+		return "sudo chordd token" + p.dataFlag()
+	}
+	// A peer usually runs as the user who started it, and keeps its data in its working directory.
+	if data := p.dataFlag(); data != "" {
+		return "chordd token" + data
+	}
+	return changeDirectory.FindString(p.Run.Command) + "chordd token"
 }
+
+// isPeer reports whether the server runs with --peer-to-peer.
+func (p *Process) isPeer() bool { return p.Settings["peer-to-peer"] == "true" }

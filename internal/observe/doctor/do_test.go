@@ -30,3 +30,17 @@ func TestStepsOnWindows(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenCommandOfPeer(t *testing.T) {
+	for started, want := range map[string]string{
+		"":                                      "chordd token",
+		"cd '/home/a b' && chordd --join a:1":   "cd '/home/a b' && chordd token",
+		"cd /home/a && chordd --data ring":      "chordd token --data /home/a/ring",
+		"sudo systemctl restart chordd.service": "sudo chordd token",
+	} {
+		p := &Process{Run: Run{Command: started}, Settings: map[string]string{"peer-to-peer": "true"}}
+		if got := p.tokenCommand(); got != want {
+			t.Errorf("%q: got %q, want %q", started, got, want)
+		}
+	}
+}

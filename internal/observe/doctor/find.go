@@ -145,8 +145,11 @@ func (p *Process) absent() Finding {
 		what, why = "is stopped", "it announced its shutdown and kept its data"
 	}
 	f := p.found(what, why, p.restart("the server"))
-	if f.Since = p.Since; p.State == Alive {
+	switch {
+	case p.State == Alive:
 		f.Since = p.Seen
+	case !p.SinceUnknown:
+		f.Since = p.Since
 	}
 	return f
 }
@@ -217,14 +220,16 @@ func fewCopies(x *exam) []Finding {
 
 // more returns the steps that add servers to the ring.
 func (x *exam) more(member *Process, missing int) []Step {
-	start := fmt.Sprintf("start %s with --join %s", count(missing, "more server"), member.seed())
+	seed, steps := x.seed(member)
+	start := fmt.Sprintf("start %s with --join %s", count(missing, "more server"), seed)
 	if !x.Encrypted {
-		return []Step{{Text: start}}
+		return append(steps, Step{Text: start})
 	}
-	return []Step{
-		{On: member.machine(), Text: "create a join token, because the ring is encrypted", Command: member.tokenCommand()},
-		{Text: start + " and the token in CHORDD_TOKEN"},
+	token := Step{On: member.machine(), Text: "create a join token, because the ring is encrypted", Command: member.tokenCommand()}
+	if member.isPeer() && member.Run.Command == "" {
+		token.Text += "; run this in the peer's working directory"
 	}
+	return append(steps, token, Step{Text: start + " and the token in CHORDD_TOKEN"})
 }
 
 // group returns the size of p's smallest replica set, or a huge number if that size is not meaningful yet.

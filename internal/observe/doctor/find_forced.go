@@ -134,7 +134,7 @@ func setAside(x *exam) (found []Finding) {
 		}
 		why := "the ring continued without this server's replicas, and does not merge their records"
 		if p.Conflicts > 0 {
-			why = "their keys were written again while the ring was split or a disk was away, and the ring serves only the newest value; some values may just be outdated, and a large one takes many records"
+			why = "a key that was written again while the ring was split or a disk was away keeps only its newest value, and the older one is set aside; that value may just be outdated, and a large one takes many records"
 		}
 		found = append(found, Finding{
 			Process: p.ID, Addr: p.Addr,
@@ -171,5 +171,5 @@ func replaying(x *exam) (found []Finding) {
 
 // peerToPeer reports whether all members run with --peer-to-peer.
 func (x *exam) peerToPeer() bool {
-	return len(x.members) > 0 && !slices.ContainsFunc(x.members, func(p *Process) bool { return p.Settings["peer-to-peer"] != "true" })
+	return len(x.members) > 0 && !slices.ContainsFunc(x.members, func(p *Process) bool { return !p.isPeer() })
 }

@@ -14,7 +14,7 @@ func DescribeOffline(o Offline) string {
 	case !o.Active:
 		return "has yet to replay " + count(int(o.Waiting), "offline write")
 	case o.Waiting == 0:
-		return "works offline, and has no writes waiting for " + o.awaited()
+		return "works offline while it waits for " + o.awaited() + ", and has no writes to replay"
 	}
 	return "works offline, and has " + count(int(o.Waiting), "write") + " waiting for " + o.awaited()
 }

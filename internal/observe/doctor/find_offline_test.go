@@ -27,6 +27,11 @@ func TestOfflineFindings(t *testing.T) {
 		recovers bool
 	}{
 		"a member":  {func(v *View) { cutOff(v) }, "offline", []string{"works offline, and has 12 writes waiting for 10.0.0.2:7400", "10.0.0.3:7400"}, true},
+		"no writes": {func(v *View) { cutOff(v).Offline.Waiting = 0 }, "offline", []string{"waits for 10.0.0.2:7400, 10.0.0.3:7400, and has no writes to replay"}, true},
+		"a replaced secret": {func(v *View) {
+			cutOff(v)
+			v.Processes[1].SecretReplaced = TimeOf(time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC))
+		}, "old-secret offline", []string{"10.0.0.2:7400 has a different ring secret", "replaced on 2026-12-01 at 08:00:00 UTC", "CHORDD_TOKEN"}, true},
 		"restarted": {func(v *View) { cutOff(v).Ready = false }, "offline", nil, true},
 		"no network": {func(v *View) {
 			p := cutOff(v)

@@ -1,6 +1,12 @@
 package doctor
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	basenet "github.com/chordkv/chord/internal/base/network"
+)
 
 // The kinds of Trouble of a server whose contact with a server of another ring was refused.
 const (
@@ -46,4 +52,28 @@ func secondRing(x *exam) (all []Finding) {
 		})
 	}
 	return all
+}
+
+// oldSecret reports the latest replacement of the secret that the reporting servers may have missed. If they serve all
+// keys, it is more likely that the other server has missed a later one.
+func oldSecret(x *exam) []Finding {
+	cutOff := func(p *Process) bool { return p.Offline.Active || p.RelayError != "" || len(p.Closed) > 0 }
+	if !slices.ContainsFunc(x.members, cutOff) {
+		return nil
+	}
+	var latest Process
+	for _, p := range x.Processes {
+		if p.SecretReplaced > latest.SecretReplaced && !basenet.IsGuest(p.Addr) { // nobody can join through a guest
+			latest = p
+		}
+	}
+	if latest.SecretReplaced == 0 {
+		return nil
+	}
+	return []Finding{latest.found("has a different ring secret",
+		"its secret was replaced on "+time.UnixMilli(int64(latest.SecretReplaced)).UTC().Format("2006-01-02 at 15:04:05 UTC")+", and a server that missed the replacement needs a new token",
+		Step{On: latest.machine(), Text: `create a join token with "chordd token"`},
+		Step{Text: fmt.Sprintf(`if %s still has the old secret, stop it, run "chordd secret --replace" on its data directory, and start it with --join %s and the token in CHORDD_TOKEN; it keeps its data and its offline writes`,
+			names(x.members), latest.Addr)},
+	)}
 }

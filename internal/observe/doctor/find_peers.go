@@ -2,6 +2,10 @@ package doctor
 
 import "fmt"
 
+// allPeers is the PromQL for the number of replicas with which a small peer-to-peer ring is healthy: one on each peer, and
+// at least two. It is --replicas in a larger ring, and has no value in a ring of other servers.
+const allPeers = "(clamp_min(max by (job) (chord_node_group_size), 2) and min by (job) (chord_peer_to_peer) == 1)"
+
 // peersHaveAllKeys reports whether a peer-to-peer ring has fewer peers than --replicas, but at least two, and each of them
 // is in sync with every key. That is as healthy as a ring of its size can be.
 func (x *exam) peersHaveAllKeys() bool {

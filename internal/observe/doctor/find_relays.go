@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	basenet "github.com/chordkv/chord/internal/base/network"
 )
 
 // natSection is the section about guests and their relays.
@@ -65,10 +67,17 @@ func relayed(x *exam) []Finding {
 	}}
 }
 
-// seed returns the address through which a new server can join the ring of p.
-func (p *Process) seed() string {
+// seed returns the address through which a new server can join the ring of p. Nobody can join through a guest, so a ring
+// that has only guests first needs the returned steps.
+func (x *exam) seed(p *Process) (addr string, first []Step) {
 	if len(p.Relays) > 0 {
-		return p.Relays[0]
+		return p.Relays[0], nil
 	}
-	return p.Addr
+	for _, m := range append([]*Process{p}, x.members...) {
+		if !basenet.IsGuest(m.Addr) {
+			return m.Addr, nil
+		}
+	}
+	const public = "PUBLIC-HOST:7400"
+	return public, []Step{{On: p.machine(), Text: "make this guest reachable: forward TCP port 7400 to it, and restart it with --advertise " + public}}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -29,6 +30,24 @@ func TestRelays(t *testing.T) {
 		}
 		if got := strings.Join(got, "\n"); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestNobodyIsToldToJoinGuest(t *testing.T) {
+	const guest, reachable = "0a.guest.invalid:7400", "10.0.0.2:7400"
+	for _, c := range []struct {
+		members []*Process
+		want    string
+	}{
+		{[]*Process{{Addr: guest, Relays: []string{reachable}}}, reachable},
+		{[]*Process{{Addr: guest}, {Addr: reachable}}, reachable},
+		{[]*Process{{Addr: guest}}, "PUBLIC-HOST:7400"},
+	} {
+		x := &exam{View: View{Encrypted: true}, members: c.members}
+		steps := fmt.Sprint(x.more(c.members[0], 1))
+		if !strings.Contains(steps, "--join "+c.want) || strings.Contains(steps, "--advertise") == (c.want == reachable) {
+			t.Errorf("got %s, want steps that join through %s", steps, c.want)
 		}
 	}
 }

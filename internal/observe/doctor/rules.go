@@ -43,6 +43,12 @@ func ofReplica(aggregate, metric, text string) string {
 func Rules() []Rule {
 	return []Rule{
 		{
+			ID: "old-secret", Severity: Now, find: oldSecret,
+			Means:   "A server is cut off, and may have missed a replacement of the ring secret.",
+			Do:      "Replace its secret too, and start it with a new token.",
+			Section: "peer-reference.md#a-stolen-machine",
+		},
+		{
 			ID: "offline", Severity: Now, find: worksOffline,
 			Means:   "A peer has no quorum. It serves its own copy, and keeps its writes until it reaches the others.",
 			Do:      "Connect the peer to the missing peers, or start them. If they are permanently lost, run `chord recover`.",
@@ -261,14 +267,17 @@ func Rules() []Rule {
 		},
 		{
 			ID: "few-copies", Severity: Soon, find: fewCopies,
-			Means:   "Some keys have fewer replicas than `--replicas`, usually because the ring has too few servers.",
+			Means:   "Some keys have fewer replicas than `--replicas`, usually because the ring has too few servers. This is only a note if each peer of a peer-to-peer ring has every key.",
 			Do:      "Add servers.",
 			Section: "deployment.md#starting-a-ring",
 			Alerts: []Alert{{
-				Name: "ChordFewCopies", Expr: "min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas", For: "15m",
+				Name: "ChordFewCopies", For: "15m",
+				Expr: "min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas" +
+					" unless min by (instance, job) (chord_node_group_size) >= on (job) group_left () " + allPeers,
 				Summary: "Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})",
 			}, {
-				Name: "ChordReplicaSetSmall", Expr: "min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas)", For: "5m",
+				Name: "ChordReplicaSetSmall", For: "5m",
+				Expr:    "min by (job) (chord_replica_set_min_size) < max by (job) (chord_replicas) unless min by (job) (chord_replica_set_min_size) >= " + allPeers,
 				Summary: "Some replica sets are too small (members: {{ $value }}) until a server has returned or joined, and has been filled",
 			}},
 		},
@@ -407,7 +416,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "forced", Severity: Soon, find: forcedElections,
-			Means:   "The ring has given up on a majority of some keys' replicas, which can lose writes. The finding stays until you acknowledge it. In a cache, it is only a note.",
+			Means:   "The ring has given up on a majority of some keys' replicas, which can lose writes. In a cache, this is only a note.",
 			Do:      "Write the affected keys again if you need them, and then run `chord recover --acknowledge-loss`.",
 			Section: "operations.md#past-losses",
 			Alerts: []Alert{{

@@ -59,6 +59,9 @@ type Process struct {
 	Absent bool   `json:"absent"` // its machine refused the connection then, so the server is not running
 	Run    Run    `json:"run"`    // by hearsay
 
+	SinceUnknown   bool `json:"-"` // Since is only when the failure was noticed, which may be much later
+	SecretReplaced Time `json:"-"` // set if it has a different secret than the observer, and that secret has replaced another
+
 	Version       string `json:"version"`
 	Incarnation   uint64 `json:"incarnation,string"`
 	Started       Time   `json:"started"`
