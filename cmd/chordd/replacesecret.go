@@ -31,7 +31,8 @@ func replaceSecret(env environment, from secretSource) error {
 		return secretFailure(err)
 	}
 	fmt.Fprint(env.stderr, `Replaced the secret. Do the same on all other servers. Then start one server without a token, and run
-"chordd token" there. Start the others with that token, and with --join set to the first.
+"chordd token" there. That server must accept connections, so it cannot be a guest behind NAT. Start the
+others with that token, and with --join set to the first.
 `)
 	return nil
 }
