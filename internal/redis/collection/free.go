@@ -34,11 +34,14 @@ type followUp struct {
 type Cleanup struct {
 	// Delay is how long the caller should wait before it calls Run, for the sake of readers of the previous head.
 	Delay time.Duration
-	// Owner, if not nil, executes the work in place of the argument of Run; see contract.OwnerTag.LaterPages.
-	Owner Ring
 
 	pages *pages // holds only the names of the collection and its dropped pages
+	owner Ring   // see Confine
 }
+
+// Confine makes a Cleanup use owner in place of the argument of Run, unless owner is nil; see
+// contract.OwnerTag.LaterPages. It is not a method, because package rpc/collection exports the type.
+func Confine(c *Cleanup, owner Ring) { c.owner = owner }
 
 // Commit finishes an update. Call it only after the result of [Collection.Value] has been stored. It returns the work
 // that can be done in the background, or nil if there is none. Failures are ignored, because they only waste space
@@ -73,8 +76,8 @@ func (c *Collection) Commit(ring Ring) *Cleanup {
 // Run frees the space. It is safe at any time, whatever has happened to the collection since the update, unless a forced
 // election has undone that update.
 func (c *Cleanup) Run(ring Ring) {
-	if c.Owner != nil {
-		ring = c.Owner
+	if c.owner != nil {
+		ring = c.owner
 	}
 	p := c.pages
 	p.ring = ring
