@@ -21,7 +21,9 @@ func testSharedSettings(t *testing.T) {
 	odd.ForgetDead, odd.TombstoneGrace, odd.GossipPace = time.Hour, time.Hour, 3*time.Second
 	odd.MaxKeyBytes, odd.MaxValueBytes, odd.MemcachedDB = 500, 500_000, 1
 	odd.Evict, odd.RespSentinelNames = []string{"1=2MiB"}, []string{"other"}
-	for i, cfg := range []Config{usual, odd, cache} {
+	laptop := onDisk(t) // only peers report --work-offline
+	laptop.Join, laptop.PeerToPeer, laptop.ForgetDead, laptop.WorkOffline = odd.Join, true, time.Hour, true
+	for i, cfg := range []Config{usual, odd, cache, laptop} {
 		w.servers = append(w.servers, w.start(cfg, byte(i+1)))
 		time.Sleep(3 * time.Second)
 	}
@@ -36,7 +38,7 @@ func testSharedSettings(t *testing.T) {
 	if len(reported) != want {
 		t.Errorf("chord doctor reports %v, want all %d settings", reported, want)
 	}
-	families, err := w.servers[0].metrics.Gather()
+	families, err := w.servers[1].metrics.Gather()
 	series := 0
 	for _, f := range families {
 		if f.GetName() == "chord_setting_info" {

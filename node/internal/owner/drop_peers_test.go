@@ -25,17 +25,17 @@ func TestShrinkageNeedsAQuorum(t *testing.T) {
 	}
 }
 
-// One of five peers reaches two others. It is on the larger side, unless it has slept since its last poll.
-func TestWokenPeerDoesNotCountItself(t *testing.T) {
+// One of five peers reaches two others. It is on the larger side, but if it has slept, it is not the side that has stayed.
+func TestWokenPeerHasNotStayed(t *testing.T) {
 	for _, slept := range []bool{false, true} {
 		h := &neighborhood{config: &kv.Config{PeerToPeer: true, HealInterval: 10 * time.Second}, established: true}
 		addrs, now := []string{"a", "b", "c", "d"}, time.Unix(1, 0)
 		h.begin(addrs, false)
 		reach := func(count int) {
 			now = now.Add(time.Second)
-			p := &poll{began: now, current: addrs[:count], repairing: true}
+			p := &poll{began: now, current: addrs[:count], repairing: count < len(addrs)}
 			for i, addr := range addrs {
-				p.responses = append(p.responses, response{addr: addr, reached: i < count})
+				p.responses = append(p.responses, response{addr: addr, reached: i < count, inSync: !p.repairing})
 			}
 			h.judge(p)
 		}
@@ -45,8 +45,9 @@ func TestWokenPeerDoesNotCountItself(t *testing.T) {
 			h.resumed(now)
 		}
 		for range 2 {
-			if reach(2); h.verdict().holds == slept {
-				t.Errorf("the peer has slept: %v; the guard holds: %v", slept, h.verdict().holds)
+			reach(2)
+			if v := h.verdict(); !v.holds || v.stayed == slept {
+				t.Errorf("the peer has slept: %v; the guard holds: %v; it has stayed: %v", slept, v.holds, v.stayed)
 			}
 		}
 	}
