@@ -33,7 +33,7 @@ func notReady(err error) bool {
 }
 
 // RequireQuorum implements contract.Client.
-func (i internals) RequireQuorum() { i.home.quorumOnly.Store(true) }
+func (c internals) RequireQuorum() { c.home.quorumOnly.Store(true) }
 
 func (c *Client) requiresQuorum(ctx context.Context) bool {
 	return c.home.quorumOnly.Load() || forced.QuorumRequired(ctx)
