@@ -2,12 +2,10 @@ package e2e
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 )
 
@@ -145,8 +144,7 @@ func (l *laptop) updatePhoto(c *localClient, r *rand.Rand) {
 		_, err = l.download(c, k)
 	}
 	if err == nil {
-		size := 300_000 + r.IntN(2)*300_000 + int(photos.Add(1))
-		err = l.ledger.write(k, l.name, saw, strconv.Itoa(size), func() (node.Result, error) { return l.upload(c, k, size) })
+		err = l.upload(c, k, saw, 300_000+r.IntN(2)*300_000+int(photos.Add(1)))
 	}
 	if err != nil && l.t.Context().Err() == nil {
 		l.failedTransfers.Add(1)
@@ -166,22 +164,18 @@ func (l *laptop) download(c *localClient, k *ledgerKey) (int, error) {
 	return len(out.stdout), nil
 }
 
-func (l *laptop) upload(c *localClient, k *ledgerKey, size int) (r node.Result, err error) {
-	if err := os.WriteFile(filepath.Join(l.home, "photo"), photo(size), 0o600); err != nil {
+// upload replaces a chunked value. That takes seconds, in which a replay may change the key. With a quorum, the ledger
+// therefore learns which write the upload has really replaced.
+func (l *laptop) upload(c *localClient, k *ledgerKey, saw *ledgerWrite, size int) error {
+	var replaced node.Version
+	err := l.ledger.write(k, l.name, saw, strconv.Itoa(size), func() (r node.Result, err error) {
+		r, replaced, err = c.upload(k.name, photo(size))
 		return r, err
+	})
+	i := slices.IndexFunc(k.writes, func(w *ledgerWrite) bool { return forced.SameWrite(w.version, replaced) })
+	if err == nil && !replaced.IsZero() && i >= 0 {
+		w := k.writes[len(k.writes)-1]
+		w.saw, w.racing = k.writes[i], false
 	}
-	out := c.chord("put", "--chunked", k.name, "photo", "-o", "json")
-	var stored struct {
-		Version string
-		Offline bool
-	}
-	if out.code != cli.ExitOK {
-		return r, fmt.Errorf("%w: chord put: exit code %d: %s", node.ErrUnknown, out.code, out.stderr)
-	}
-	if err := json.Unmarshal([]byte(out.stdout), &stored); err != nil {
-		return r, err
-	}
-	r.Offline = stored.Offline
-	r.Version, err = node.ParseVersion(stored.Version)
-	return r, err
+	return err
 }

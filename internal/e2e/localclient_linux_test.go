@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/chunk"
 )
 
 // localClientVariable has the path of chord if this process is a localClient.
@@ -56,16 +58,26 @@ func startLocalClient(f *friend) *localClient {
 func (c *localClient) signal(s syscall.Signal) error { return syscall.Kill(-c.group, s) }
 
 func (c *localClient) do(op node.Op) (node.Result, error) {
-	var r LocalResult
-	switch err := c.calls.Call("LocalService.Do", LocalOp{op.Kind, op.Key, op.Value}, &r); {
+	r, err := c.call("LocalService.Do", LocalOp{op.Kind, op.Key, op.Value})
+	return node.Result{Found: r.Found, Manifest: r.Manifest, Offline: r.Offline, Value: r.Value, Version: r.Version}, err
+}
+
+// upload stores a chunked value. It also returns the version that the manifest has replaced, unless the peer is offline.
+func (c *localClient) upload(key string, value []byte) (_ node.Result, replaced node.Version, _ error) {
+	r, err := c.call("LocalService.Upload", LocalOp{Key: []byte(key), Value: value})
+	return node.Result{Offline: r.Offline, Version: r.Version}, r.Replaced, err
+}
+
+func (c *localClient) call(method string, op LocalOp) (r LocalResult, _ error) {
+	switch err := c.calls.Call(method, op, &r); {
 	case err != nil:
-		return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, err)
+		return LocalResult{}, fmt.Errorf("%w: %w", node.ErrUnknown, err)
 	case r.Unknown:
-		return node.Result{}, fmt.Errorf("%w: %s", node.ErrUnknown, r.Err)
+		return LocalResult{}, fmt.Errorf("%w: %s", node.ErrUnknown, r.Err)
 	case r.Err != "":
-		return node.Result{}, errors.New(r.Err)
+		return LocalResult{}, errors.New(r.Err)
 	}
-	return node.Result{Found: r.Found, Manifest: r.Manifest, Offline: r.Offline, Value: r.Value, Version: r.Version}, nil
+	return r, nil
 }
 
 // chord runs the command line. If the client is killed meanwhile, the exit code is -1.
@@ -110,7 +122,7 @@ type (
 	LocalResult struct {
 		Found, Manifest, Offline, Unknown bool
 		Value                             []byte
-		Version                           node.Version
+		Version, Replaced                 node.Version
 		Err                               string
 	}
 	LocalOutput struct {
@@ -149,6 +161,37 @@ func (s *LocalService) Do(op LocalOp, result *LocalResult) error {
 	*result = LocalResult{Found: r.Found, Manifest: r.Manifest, Offline: r.Offline, Value: r.Value, Version: r.Version}
 	if err != nil {
 		result.Err, result.Unknown = err.Error(), errors.Is(err, node.ErrUnknown)
+	}
+	return nil
+}
+
+// manifestWatcher notes the version on which an upload makes its manifest conditional.
+type manifestWatcher struct {
+	*rpc.Client
+	expected node.Version
+}
+
+func (w *manifestWatcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind == node.OpManifest {
+		w.expected = op.Version
+	}
+	return w.Client.Do(ctx, op)
+}
+
+func (s *LocalService) Upload(op LocalOp, result *LocalResult) error {
+	client, err := s.connect()
+	if err != nil {
+		result.Err = err.Error()
+		return nil
+	}
+	ring := &manifestWatcher{Client: client}
+	u, err := chunk.Upload(context.Background(), ring, op.Key, bytes.NewReader(op.Value), int64(len(op.Value)), chunk.Options{})
+	if err != nil {
+		result.Err, result.Unknown = err.Error(), true
+		return nil
+	}
+	if *result = (LocalResult{Offline: u.Result.Offline, Version: u.Result.Version}); !result.Offline {
+		result.Replaced = ring.expected
 	}
 	return nil
 }
