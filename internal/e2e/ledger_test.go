@@ -18,7 +18,8 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// replayPeriod is how long after a peer's return the ledger expects its records to arrive.
+// replayPeriod is how long the ledger expects a peer's records to arrive, after it has returned and has stopped working
+// offline.
 const replayPeriod = 30 * time.Second
 
 // ledger records what the clients of a peer-to-peer ring have read and written, and checks the promise of
@@ -136,7 +137,11 @@ func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string
 	}
 	// An offline write takes no round trip, unless its peer has first waited for the ring.
 	immediate := r.Offline && time.Since(w.began) < 40*time.Millisecond
-	w.racing = !immediate && w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
+	replaying := w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
+	w.racing = !immediate && replaying
+	if replaying && r.Offline { // A peer has yet to regain its quorum, so its replay is still to come.
+		l.expectReplay()
+	}
 	previous := k.lastAcked("")
 	k.writes = append(k.writes, w)
 	if err != nil {
