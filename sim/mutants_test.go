@@ -92,12 +92,12 @@ var mutants = []mutant{
 	{node: "read-alone", scenario: "rough", seed: 4, check: sim.CheckAnswers},
 	{node: "read-unrepaired", scenario: "rough", seed: 8, check: sim.CheckAnswers},
 	{node: "requests-left", scenario: "rough", seed: 2, check: sim.CheckAnswers},
-	{node: "newcomers-witness", scenario: "rough", seed: 10, check: sim.CheckAnswers},
+	{node: "newcomers-witness", scenario: "rough", seed: 19, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
 	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
 	{sender: "sender-resends-anew", scenario: "commands", seed: 3, check: sim.CheckOnce},
-	{node: "deadline-ignored", scenario: "late-requests", seed: 18, check: sim.CheckLate},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 19, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
 	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
@@ -120,7 +120,7 @@ var mutants = []mutant{
 	{replay: "versions-renewed", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "tombstones-skipped", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "losers-dropped", scenario: "returning-peers", seed: 6, check: "Returned"},
-	{replay: "pending-confirmed", scenario: "returning-peers", seed: 26, check: "Returned"},
+	{replay: "pending-confirmed", scenario: "returning-peers", seed: 122, check: "Returned"},
 	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 122, check: "Returned"},
 
 	// Peers that work offline. The tests of package node detect the remaining rules.
@@ -133,7 +133,7 @@ var mutants = []mutant{
 	{replay: "offline-dropped-early", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
 	{node: "empty-copy-kept", scenario: "offline-empty", seed: 1, check: sim.CheckHeal},
 	{node: "offline-unfilled", scenario: "offline-firewall", seed: 1, check: "Offline"},
-	{node: "copy-swept", scenario: "offline-dropped", seed: 10, check: "FullCopy"},
+	{node: "copy-swept", scenario: "offline-dropped", seed: 51, check: "FullCopy"},
 	{node: "half-outranks", scenario: "offline-rivals", seed: 1, check: "QuorumKept"},
 	{node: "survivors-last", scenario: "offline-interrupted", seed: 1, check: "QuorumKept"},
 	{node: "returned-outranks", scenario: "offline-returned", seed: 1, check: "QuorumKept"},
@@ -141,17 +141,17 @@ var mutants = []mutant{
 	{node: "ack-early", scenario: "offline-rough", seed: 1, check: "QuorumKept"}, // the ring's version falls
 
 	// Corrupt disks.
-	{node: "damaged-owner-reads", scenario: "corruption", seed: 270, check: sim.CheckAnswers},
+	{node: "damaged-owner-reads", scenario: "corruption", seed: 311, check: sim.CheckAnswers},
 	{node: "damaged-certifies", scenario: "corruption-early", seed: 51, check: sim.CheckCopies},
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
 	// Deltas.
-	{node: "delta-unchecked", scenario: "commands", seed: 9, check: sim.CheckValue},
+	{node: "delta-unchecked", scenario: "commands", seed: 10, check: sim.CheckValue},
 
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 108, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 170, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
@@ -166,10 +166,10 @@ var mutants = []mutant{
 	{node: "receipts-ignored", scenario: "failover", seed: 7, check: sim.CheckQueue},
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "messages-overlap", scenario: "commands", seed: 6, check: sim.CheckOnce},
+	{node: "messages-overlap", scenario: "commands", seed: 7, check: sim.CheckOnce},
 	{node: "canceled-unwritten", scenario: "busy-tag", seed: 23, check: sim.CheckOnce},
 	{node: "program-reads-underway", scenario: "commands", seed: 8, check: sim.CheckQueue},
-	{node: "retry-unrecorded", scenario: "late-pops", seed: 7, check: sim.CheckOnce},
+	{node: "retry-unrecorded", scenario: "late-pops", seed: 10, check: sim.CheckOnce},
 	{node: "abort-keeps-receipts", scenario: "filling", seed: 2, check: sim.CheckOnce},
 	{node: "program-unconfirmed", scenario: "deposed", seed: 12, check: sim.CheckStale},
 	{node: "ballot-per-commit", scenario: "regained", seed: 3, check: sim.CheckOnce},
