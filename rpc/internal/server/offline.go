@@ -9,14 +9,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// EnableOffline makes a peer pass the operations that are not direct through o. Call it before Serve.
-func (i internals) EnableOffline(o forced.Offline) { i.s.offline = o }
+// EnableOffline makes a peer pass the operations that are not direct through o. Call it before Serve. The server's
+// background work is running by then, and reads the revocations through it.
+func (i internals) EnableOffline(o forced.Offline) { i.s.offline.Store(&o) }
 
 // doForClient executes an operation that is not direct. A peer may do so even while it is not a member of its ring.
 func (s *Server) doForClient(ctx context.Context, p *process, op node.Op) (node.Result, error) {
-	switch {
-	case s.offline != nil && !s.offline.Idle():
-		return s.offline.Do(ctx, op)
+	switch offline := s.offline.Load(); {
+	case offline != nil && !(*offline).Idle():
+		return (*offline).Do(ctx, op)
 	case !p.Ready():
 		return node.Result{}, node.ErrNotReady
 	}
@@ -25,15 +26,15 @@ func (s *Server) doForClient(ctx context.Context, p *process, op node.Op) (node.
 
 // listOffline answers a request that has the field Offline.
 func (s *Server) listOffline(ctx context.Context, p *process, arc ring.Arc, request *chordv1.ListRequest) (*chordv1.ListResponse, error) {
-	placement := p.Placement()
-	if s.offline == nil || placement == ring.Unplaced {
+	placement, offline := p.Placement(), s.offline.Load()
+	if offline == nil || placement == ring.Unplaced {
 		return new(chordv1.ListResponse), nil
 	}
 	var from node.Cursor
 	if key := request.GetFromKey(); len(key) > 0 {
 		from = node.Cursor{Place: placement.Of(key), Key: key}
 	}
-	entries, ok, err := s.offline.List(ctx, arc, from, int(request.GetLimit()))
+	entries, ok, err := (*offline).List(ctx, arc, from, int(request.GetLimit()))
 	if err != nil || !ok {
 		return new(chordv1.ListResponse), err
 	}
