@@ -50,6 +50,9 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 
 // Reads and puts of a new key consult the Bloom filters, instead of reading a block of every table that could hold it.
 func TestNewKeysReadNoBlocks(t *testing.T) {
+	if store.Invariants {
+		t.Skip("this build repeats each direct read with DB.Get, which ignores the filters of the last level")
+	}
 	opts := manualOptions()
 	opts.FS, opts.CacheBytes = vfs.NewMem(), 32<<20
 	p := openPebble(t, "store", opts)
