@@ -17,6 +17,7 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/job"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/lock"
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -49,7 +50,8 @@ COMMAND receives the signals HUP, INT, QUIT, TERM, USR1 and USR2. Ctrl-Z is igno
 
 The exit code is that of COMMAND, or 128+N if signal N has ended it. Otherwise it is 4 if the lock
 is still held after --wait, 1 if the lock was lost, 126 if COMMAND cannot be run, 127 if COMMAND was
-not found, or another of the codes in "chord --help".`
+not found, or another of the codes in "chord --help". On Unix, chord ends with SIGINT in place of the
+code 130, so that Ctrl-C also stops the calling script.`
 
 func newLock(a *app) *cobra.Command {
 	var lease, wait time.Duration
@@ -108,11 +110,8 @@ func (a *app) runLocked(ctx context.Context, request lock.Request, args []string
 		fmt.Fprintf(a.ErrPage(), "Warning: locks are not safe in this ring, because %s. Two commands may run at once.\n", risk)
 	}
 	held, err := lock.Acquire(ctx, c, new(lock.Queues), request)
-	if errors.Is(err, lock.ErrHeld) && ctx.Err() == nil {
-		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "LOCKED", Message: err.Error(), Retryable: true}
-	}
 	if err != nil {
-		return err
+		return notAcquired(ctx, err)
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, fenceVariable+"=") }) // of an outer lock
 	code, err := job.Run(ctx, job.Command{
@@ -136,6 +135,20 @@ func (a *app) runLocked(ctx context.Context, request lock.Request, args []string
 		return errSilent{code}
 	}
 	return nil
+}
+
+func notAcquired(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, lock.ErrHeld) && ctx.Err() == nil:
+		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "LOCKED", Message: err.Error(), Retryable: true}
+	case errors.Is(err, node.ErrCondition): // scripts take ExitPrecondition for a busy lock, and try again later
+		return cli.Usagef("%v", err).WithHint("Choose another name.")
+	}
+	f := explain(err)
+	if strings.Contains(f.Hint, "--consistency") {
+		f.Hint = `A lock needs a quorum. Run "chord doctor" to see which servers are missing.`
+	}
+	return f
 }
 
 func lockLost(name string, err error) error {

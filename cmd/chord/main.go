@@ -31,6 +31,9 @@ func main() {
 	a.Stderr = stderr
 	code := a.run(ctx, os.Args[1:])
 	stderr.Flush()
+	if code == cli.ExitInterrupted && a.command == "lock" { // the other commands promise an exit code
+		job.Interrupt()
+	}
 	os.Exit(code)
 }
 
@@ -81,7 +84,11 @@ func (a *app) run(ctx context.Context, args []string) int {
 	case errors.As(err, &silent):
 		return silent.exit
 	}
-	f := a.enrich(ctx, explain(err))
+	f := explain(err)
+	if ctx.Err() != nil && f.Code == "UNAVAILABLE" { // the interruption has canceled a connection attempt
+		f = explain(ctx.Err())
+	}
+	f = a.enrich(ctx, f)
 	a.advisePeers(f)
 	switch {
 	case f.Code == "UNAVAILABLE" && a.choice.IfUnreachable != "":

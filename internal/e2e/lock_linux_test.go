@@ -106,7 +106,8 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 	for _, c := range []struct{ name, script, want string }{
 		{"streams and exit code", `echo in | code chord lock a -- sh -c 'cat; exit 42' '' '${x}'; code chord lock a --wait 0 -- true`, "in\ncode 42\ncode 0\n"},
 		{"nested token", `chord lock b -- chord lock c -- sh -c 'chord get c -o json | grep -cF $CHORD_LOCK_FENCE'`, "1\n"},
-		{"other data", `chord put -q d v; code chord lock d -- echo ran; chord get d`, "code 4\nv"},
+		{"other data", `chord put -q d v; code chord lock d -- echo ran; chord get d`, "code 2\nv"},
+		{"Ctrl-C", `code setsid bash -c 'chord lock g -- bash -c "kill -INT -- -$$; exec sleep 999"; echo continued'`, "code 130\n"},
 		{"gives up", `hold 1m "$tree"; for w in 0 200ms; do code chord lock "$PWD" --wait $w -- echo ran; done; kill $!; ended; code wait $!`, "code 4\ncode 4\ncode 143\n"},
 		{"repeated signals", `hold 1m 'trap echo TERM; trap "exit 7" USR1; echo; while :; do sleep 0.1; done'
 			for i in 1 2 3; do kill $!; read -r <&3; sleep 0.2; done; kill -USR1 $!; code wait $!`, "code 7\n"},
@@ -125,11 +126,18 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 			}
 		})
 	}
-	t.Run("terminal", func(t *testing.T) { // only the foreground may change a terminal's settings
-		cmd := bashScript(t, t.TempDir(), ring, `chord lock f -- sh -c 'stty -echo && kill -TSTP $$'; stty echo`)
-		cmd.Stdin, cmd.SysProcAttr = openTerminal(t).slave, &syscall.SysProcAttr{Setsid: true, Setctty: true}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
-	})
+	// Only the foreground may change a terminal's settings.
+	for _, c := range []struct{ name, script, want string }{
+		{"terminal", `chord lock f -- sh -c 'stty -echo && kill -TSTP $$'; stty echo`, "exit status 0"},
+		{"terminal in nested locks", `chord lock h -- chord lock i -- chord lock j -- stty -echo; stty echo`, "exit status 0"},
+		{"Ctrl-C while the command has the terminal", `chord lock k -- sh -c 'stty -echo && kill -INT 0' || true`, "signal: interrupt"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cmd := bashScript(t, t.TempDir(), ring, c.script)
+			cmd.Stdin, cmd.SysProcAttr = openTerminal(t).slave, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+			if out, err := cmd.CombinedOutput(); cmd.ProcessState.String() != c.want {
+				t.Errorf("got %v and error %v, want %s\n%s", cmd.ProcessState, err, c.want, out)
+			}
+		})
+	}
 }

@@ -3,10 +3,14 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,12 +20,19 @@ import (
 
 var forwarded = []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2}
 
+// groupsVariable lists the process groups of the programs that run this one as a job. They keep the terminal until a
+// command needs it, and do not notice the needs of a nested job, so that job takes the terminal from them.
+const groupsVariable = "_CHORD_LOCK_GROUPS"
+
 // tree is a command and its descendants. Only wait may run concurrently with the other methods.
 type tree struct {
 	pid           int // of the command, and so of its process group
 	groups        groups
 	guard         *guard
 	wantsTerminal atomic.Bool // the command is stopped because it has used the terminal
+	interrupted   atomic.Bool // SIGINT has ended the command
+	lenders       []int       // the process groups from which the command may take the terminal
+	lender        int         // the one from which it has
 }
 
 func newTree() (*tree, error) {
@@ -29,11 +40,19 @@ func newTree() (*tree, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the guard process: %w", err)
 	}
-	return &tree{guard: g}, nil
+	t := &tree{guard: g, lenders: []int{syscall.Getpgrp()}}
+	for field := range strings.FieldsSeq(os.Getenv(groupsVariable)) {
+		if group, err := strconv.Atoi(field); err == nil && group > 1 {
+			t.lenders = append(t.lenders, group)
+		}
+	}
+	return t, nil
 }
 
 func (t *tree) start(c Command, deadline time.Time) error {
-	p, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: c.Env, Files: c.Files, Sys: &syscall.SysProcAttr{Setpgid: true}})
+	env := slices.DeleteFunc(slices.Clone(c.Env), func(v string) bool { return strings.HasPrefix(v, groupsVariable+"=") })
+	env = append(env, groupsVariable+"="+strings.Trim(fmt.Sprint(t.lenders), "[]"))
+	p, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: env, Files: c.Files, Sys: &syscall.SysProcAttr{Setpgid: true}})
 	if err != nil {
 		return err
 	}
@@ -57,6 +76,7 @@ func (t *tree) wait() exit {
 		case status.Exited():
 			return exit{code: status.ExitStatus()}
 		case status.Signaled():
+			t.interrupted.Store(status.Signal() == unix.SIGINT)
 			return exit{code: 128 + int(status.Signal())}
 		case status.StopSignal() == unix.SIGTTIN, status.StopSignal() == unix.SIGTTOU:
 			t.wantsTerminal.Store(true)
@@ -85,22 +105,42 @@ func (t *tree) signal(s os.Signal) {
 func (t *tree) poll(deadline time.Time) (running bool) {
 	t.guard.watch(t.pid, deadline)
 	if t.wantsTerminal.Load() {
-		if moved := moveTerminal(syscall.Getpgrp(), t.pid); moved {
-			t.wantsTerminal.Store(false)
-			_ = unix.Kill(-t.pid, unix.SIGCONT)
-		}
+		t.takeTerminal()
 	}
 	t.groups.dropEmpty()
 	return len(t.groups) > 0
+}
+
+func (t *tree) takeTerminal() {
+	for _, group := range t.lenders {
+		if moved := moveTerminal(group, t.pid); moved {
+			t.lender = group
+			t.wantsTerminal.Store(false)
+			_ = unix.Kill(-t.pid, unix.SIGCONT)
+			return
+		}
+	}
 }
 
 func (t *tree) kill() error { return t.groups.kill() }
 
 func (t *tree) close() {
 	t.guard.stop()
-	if t.pid != 0 {
-		moveTerminal(t.pid, syscall.Getpgrp())
+	if t.pid == 0 {
+		return
 	}
+	lender := cmp.Or(t.lender, syscall.Getpgrp()) // an interactive shell takes the terminal by itself
+	if moved := moveTerminal(t.pid, lender); moved && t.interrupted.Load() {
+		_ = unix.Kill(-lender, unix.SIGINT) // Ctrl-C has reached only the command
+	}
+}
+
+// Interrupt ends this program with SIGINT. After Ctrl-C, a shell stops its script only if the running program has ended
+// that way. Interrupt returns if the signal is ignored.
+func Interrupt() {
+	signal.Reset(unix.SIGINT)
+	_ = unix.Kill(os.Getpid(), unix.SIGINT)
+	time.Sleep(time.Second) // another thread may handle the signal
 }
 
 // moveTerminal brings the process group to into the foreground, if there is a terminal and the group from has it.

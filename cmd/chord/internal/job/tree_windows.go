@@ -123,3 +123,6 @@ func (t *tree) poll(time.Time) (running bool) {
 func (t *tree) kill() error { return windows.TerminateJobObject(t.job, 1) }
 
 func (t *tree) close() { _ = windows.CloseHandle(t.job) }
+
+// Interrupt does nothing, because a script on Windows gets Ctrl-C from the console.
+func Interrupt() {}
