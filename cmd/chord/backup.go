@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/replication"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -42,8 +43,8 @@ To verify a backup, run "chordd inspect DIR". To restore a backup into a new dat
 named NEW, run "chordd restore DIR NEW".
 
 With --all, every server writes a backup to DIR/HOST_PORT on its own machine, where HOST and PORT
-are the server's address. To restore the whole ring, restore every server's backup and start all
-the servers.
+are the server's address. With --strict, the command also fails if a server that has replicas is
+down. To restore the whole ring, restore every server's backup and start all the servers.
 
 To save the whole ring to one file instead, use "chord snapshot save".
 
@@ -63,7 +64,8 @@ See https://github.com/chordkv/chord/blob/main/docs/server-backups.md`,
 			if all {
 				return a.backupAll(cmd.Context(), args[0], wait, strict)
 			}
-			return a.backup(cmd.Context(), args[0], wait, strict)
+			_, err := a.backup(cmd.Context(), args[0], wait, strict)
+			return err
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "back up every server in the ring")
@@ -79,9 +81,14 @@ type backupJSON struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// backup has the process at --server back itself up.
-func (a *app) backup(ctx context.Context, dir string, wait time.Duration, strict bool) error {
-	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
+// backup has the process at --server back itself up. It returns the replicas that this process considers down.
+func (a *app) backup(ctx context.Context, dir string, wait time.Duration, strict bool) (down []string, err error) {
+	err = a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
+		for _, lag := range c.status.GetReplication().GetBehind() {
+			if replication.State(lag.GetState()) == replication.Down {
+				down = append(down, lag.GetAddr())
+			}
+		}
 		done, err := call(ctx, c, "backup", wait, c.Backup, &chordv1.BackupRequest{Dir: dir})
 		if err != nil {
 			return err
@@ -106,6 +113,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration, strict
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return stale
 	})
+	return down, err
 }
 
 // backupAll has every process of the ring back itself up. One that fails does not keep the others from it.
@@ -119,21 +127,30 @@ func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration, str
 		missing++
 		a.enrich(ctx, explain(err)).Print(a.ErrPage(), program, a.JSON(), a.StyleFor(a.StderrTTY))
 	}
+	var down []string // the ring no longer lists them, but they still have replicas
 	for _, addr := range addrs {
 		one := *a
 		one.globals.servers = []string{addr}
-		if err := one.backup(ctx, path.Join(dir, strings.ReplaceAll(addr, ":", "_")), wait, strict); err != nil {
+		reported, err := one.backup(ctx, path.Join(dir, strings.ReplaceAll(addr, ":", "_")), wait, strict)
+		if err != nil {
 			miss(err)
 		}
+		down = append(down, reported...)
 	}
 	for _, addr := range slices.Sorted(maps.Keys(silent)) {
 		miss(silent[addr])
 	}
-	if missing > 0 && strict {
-		return fmt.Errorf("%d of %d servers have no up-to-date backup", missing, len(addrs)+len(silent))
+	slices.Sort(down)
+	down = slices.DeleteFunc(slices.Compact(down), func(addr string) bool { return slices.Contains(addrs, addr) || silent[addr] != nil })
+	if len(down) > 0 && !a.JSON() { // also with --quiet
+		fmt.Fprintf(a.ErrPage(), "Warning: these servers are down, and were not backed up: %s\n", strings.Join(down, ", "))
+	}
+	servers := len(addrs) + len(silent) + len(down)
+	if missing+len(down) > 0 && strict {
+		return fmt.Errorf("%d of %d servers have no up-to-date backup", missing+len(down), servers)
 	}
 	if missing > 0 {
-		return fmt.Errorf("%d of %d servers were not backed up", missing, len(addrs)+len(silent))
+		return fmt.Errorf("%d of %d servers were not backed up", missing+len(down), servers)
 	}
 	return nil
 }

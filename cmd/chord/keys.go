@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
@@ -77,6 +78,13 @@ then omitted, and the exit code is 1.`,
 	cmd.Flags().BoolVarP(&l.null, "null", "0", false, "end each key with a NUL instead of a newline, and do not escape it")
 	cmd.Flags().IntVar(&l.limit, "limit", 0, "maximum number of keys to list; 0 lists all")
 	cmd.Flags().StringVar(&after, "after", "", "continue after this `key`, as printed by an earlier listing")
+	hintAtFlagErrors(cmd, func(err error) string {
+		var unknown *pflag.NotExistError
+		if !errors.As(err, &unknown) || unknown.GetSpecifiedName() != "prefix" {
+			return ""
+		}
+		return "The prefix needs no flag: chord keys PREFIX"
+	})
 	return cmd
 }
 

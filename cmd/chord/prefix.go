@@ -105,7 +105,8 @@ type deletedJSON struct {
 
 func (a *app) delPrefix(ctx context.Context, prefix []byte, dryRun bool) error {
 	if len(a.shownKey(prefix)) == 0 {
-		return cli.Usagef("del: the prefix is empty, so it would match every key").WithHint(`To delete all keys, run "chord keys -0 | chord del -0 -"%s.`, shell.Local().PipeWarning())
+		return cli.Usagef("del: the prefix is empty, so it would match every key").
+			WithHint(`To delete all keys, pipe "chord keys -0" into "chord del -0 -"%s. Give both commands the same --server and --db as this one.`, shell.Local().PipeWarning())
 	}
 	c, _, err := a.openWithLimits(ctx)
 	if err != nil {

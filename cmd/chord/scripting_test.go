@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -47,12 +50,13 @@ func TestScriptingSession(t *testing.T) {
 		{"mget -", strings.Repeat("j/1\x00", 4<<20), cli.ExitUsage, "add -0"},
 		{"get --prefix=j/", "", cli.ExitUsage, "chord get --prefix j/"},
 		{"del --prefix=j/", "", cli.ExitUsage, "chord del --prefix j/"},
+		{"keys --prefix j/", "", cli.ExitUsage, "chord keys PREFIX"},
 		{"lock name ls -l", "", cli.ExitUsage, `Put "--" before the command`},
 		{"lock name ls --all", "", cli.ExitUsage, `Put "--" before the command`},
 		{"lock name --leas 5s -- ls", "", cli.ExitUsage, "Did you mean --lease?"},
 
 		{"del --prefix ", "", cli.ExitUsage, "prefix is empty"},
-		{"del --db 3 --prefix ", "", cli.ExitUsage, "prefix is empty"},
+		{"del --db 3 --prefix ", "", cli.ExitUsage, "the same --server and --db"},
 		{"del --prefix a b", "", cli.ExitUsage, "several keys"},
 		{`del a\b --dry-run`, "", cli.ExitUsage, "requires --prefix"},
 		{`del a\b c --if-version 1.0-1`, "", cli.ExitUsage, "single key"},
@@ -71,6 +75,8 @@ func TestScriptingSession(t *testing.T) {
 		{`del - a\b missing`, "", cli.ExitNotFound, "del: 1 of 3 keys not found"},
 		{"put --db 3 \x1f\x8b\x08 gzip", "", 0, ""},
 		{"mget --db 3 -0 -", "\x1f\x8b\x08\x00", 0, "\tgzip\n"},
+		{"put --key-hex 2020 spaces", "", 0, ""},
+		{"mget - --format tsv", "  \n", 0, "spaces"},
 
 		{"lock name true", "", cli.ExitUsage, `"--"`},
 		{"lock name --lease 10ms -- true", "", cli.ExitUsage, "--lease"},
@@ -93,6 +99,40 @@ func TestStrictImport(t *testing.T) {
 	wantContains(t, w.exits(t, cli.ExitOther, lossy, "import", "-", "--strict"), "line 3")
 	w.exits(t, cli.ExitOK, harmless, "import", "-", "--strict")
 	w.must(t, "import", file)
+
+	const page = `{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":%t}`
+	first, last := fmt.Sprintf(page, true), fmt.Sprintf(page, false)
+	wantContains(t, w.exits(t, cli.ExitOther, "", "import", saved(t, "etcd.json", []byte(first)), "--strict"), "beyond the limit")
+	w.exits(t, cli.ExitOK, first, "import", "-")
+	w.exits(t, cli.ExitOK, first+last, "import", "-", "--strict")
+}
+
+// A chunked value that lacks any of its blocks must not replace a live value.
+func TestStrictImportOfChunkedValues(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		r := startLab(t, 1)
+		old := strings.Repeat("x", 300_000)
+		r.chord(0, old, "put", "k", "-", "--chunked")
+		lines := slices.Collect(strings.Lines(r.chord(0, "", "export", "--prefix", "k", "--quiet")))
+		slices.Reverse(lines) // the manifest comes first, and the record of the upload last
+		r.chord(0, "live", "put", "k", "-", "--chunked")
+		wantValue := func(want string) {
+			t.Helper()
+			if got := r.chord(0, "", "get", "k"); got != want {
+				t.Fatalf("got %.20q, want %.20q", got, want)
+			}
+		}
+		for n := 1; n < len(lines)-1; n++ {
+			wantContains(t, r.chord(cli.ExitOther, strings.Join(lines[:n], ""), "import", "-", "--strict"), "1 failed")
+			wantValue("live")
+		}
+		r.chord(0, strings.Join(lines, ""), "import", "-", "--strict")
+		wantValue(old)
+		r.chord(0, lines[0], "import", "-", "--strict") // the ring has the blocks
+		wantValue(old)
+		r.chord(0, strings.Join(lines, "")+`{"key":"k","value":"later"}`+"\n", "import", "-", "--strict")
+		wantValue("later")
+	})
 }
 
 func TestStrictBackup(t *testing.T) {
@@ -104,6 +144,12 @@ func TestStrictBackup(t *testing.T) {
 	for _, flag := range []string{"--quiet", "--all", "-ojson"} {
 		wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--strict", flag), "catching up", "not up to date")
 	}
+
+	// The ring stops listing a server long before it replaces its replicas.
+	w.admin.backupWarning = ""
+	w.admin.status.Replication = &chordv1.ReplicationStatus{Behind: []*chordv1.ReplicaLag{{Addr: "127.0.0.1:7430", State: "down"}}}
+	wantContains(t, w.exits(t, cli.ExitOK, "", "backup", "/mnt/a", "--all"), "not backed up: 127.0.0.1:7430\n")
+	wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--all", "--strict"), "1 of 4 servers")
 }
 
 func TestLockRisks(t *testing.T) { memnet.Bubble(t, testLockRisks) }

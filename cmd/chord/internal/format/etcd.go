@@ -49,6 +49,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	if names, _, _ := jsonNames(head); slices.Contains(names, "key") {
 		return s.eachObject(parseEtcd, emit) // they were taken out of the answer
 	}
+	more := false // after the latest response; the next one may be the next page
 	for {
 		switch s.PeekKind() {
 		case '{':
@@ -56,10 +57,14 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 			if _, err := s.token(); !errors.Is(err, io.EOF) {
 				return err
 			}
+			if more {
+				return emit(Entry{Number: s.read + 1, Skip: true, LeftOut: []string{"keys beyond the limit of an etcd response"}})
+			}
 			return nil
 		default:
 			return errors.New(`the input is not the output of "etcdctl get --prefix '' -w json"`)
 		}
+		more = false
 		err := s.eachChild(func() error {
 			name, err := s.token()
 			if err != nil {
@@ -78,6 +83,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 					return emit(e)
 				})
 			case member == "more" && s.PeekKind() == 't':
+				more = true
 				o.warn("The etcd response was cut off by a limit, so the file contains only some of the keys.")
 			}
 			return s.skip()

@@ -69,7 +69,7 @@ func allQuoted(head []byte) bool {
 // tsvKeys returns the keys in the beginning of a file. If "chord export" has written key<TAB>value, that is a pair.
 func tsvKeys(head []byte) (keys [][]byte) {
 	for line := range bytes.Lines(head) {
-		if e := parseTSVLine(bytes.TrimSuffix(line, []byte("\n")), true); !e.Skip && e.Err == nil {
+		if e := parseTSVLine(bytes.TrimSuffix(line, []byte("\n")), true); len(bytes.TrimSpace(line)) > 0 && e.Err == nil {
 			keys = append(keys, e.Key)
 		}
 	}
@@ -108,7 +108,7 @@ func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
 	// A CR at the end is a line end made on Windows; one that belongs to the value is written \r.
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	k, v, ok := bytes.Cut(line, []byte("\t"))
-	if len(bytes.Trim(line, "\t")) == 0 || !ok && len(bytes.TrimSpace(line)) == 0 { // an empty row of a spreadsheet
+	if len(bytes.Trim(line, "\t")) == 0 || !ok && !keysOnly && len(bytes.TrimSpace(line)) == 0 { // an empty row of a spreadsheet
 		e.Skip = true
 		return e
 	}
