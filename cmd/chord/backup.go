@@ -142,15 +142,20 @@ func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration, str
 	}
 	slices.Sort(down)
 	down = slices.DeleteFunc(slices.Compact(down), func(addr string) bool { return slices.Contains(addrs, addr) || silent[addr] != nil })
-	if len(down) > 0 && !a.JSON() { // also with --quiet
-		fmt.Fprintf(a.ErrPage(), "Warning: these servers are down, and were not backed up: %s\n", strings.Join(down, ", "))
+	for _, addr := range down {
+		switch {
+		case strict || missing > 0:
+			miss(&cli.Failure{Exit: cli.ExitUnavailable, Code: "UNAVAILABLE", Message: addr + " is down, and was not backed up", Retryable: true})
+		case !a.JSON(): // also with --quiet
+			fmt.Fprintf(a.ErrPage(), "Warning: %s is down, and was not backed up.\n", addr)
+		}
 	}
 	servers := len(addrs) + len(silent) + len(down)
-	if missing+len(down) > 0 && strict {
-		return fmt.Errorf("%d of %d servers have no up-to-date backup", missing+len(down), servers)
+	if missing > 0 && strict {
+		return fmt.Errorf("%d of %d servers have no up-to-date backup", missing, servers)
 	}
 	if missing > 0 {
-		return fmt.Errorf("%d of %d servers were not backed up", missing+len(down), servers)
+		return fmt.Errorf("%d of %d servers were not backed up", missing, servers)
 	}
 	return nil
 }

@@ -1,15 +1,16 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/chunk"
 )
@@ -21,7 +22,7 @@ import (
 // heldManifests has the manifests that wait for the end of the input, by key.
 type heldManifests map[string]format.Entry
 
-var errBlocksMissing = errlike.New(node.ErrInvalid, `the chunked value was not stored, because some of its blocks are neither in the input nor in the ring; to select keys, use "chord export --prefix"`)
+var errPartsMissing = errlike.New(node.ErrInvalid, `the chunked value was not stored, because parts of it are missing; if the input was filtered, export it again with "chord export --prefix"`)
 
 func (im *importer) hold(e format.Entry) {
 	im.mu.Lock()
@@ -32,7 +33,7 @@ func (im *importer) hold(e format.Entry) {
 	im.held[string(e.Key)] = e
 }
 
-// dropHeld forgets a manifest that a later entry overwrites.
+// dropHeld counts a manifest that a later entry overwrites as stored.
 func (im *importer) dropHeld(key []byte) {
 	e, ok := im.held[string(key)]
 	if !ok {
@@ -42,6 +43,8 @@ func (im *importer) dropHeld(key []byte) {
 	defer im.mu.Unlock()
 	delete(im.open, e.Number)
 	delete(im.held, string(key))
+	im.result.Lines++
+	im.acknowledge(key)
 }
 
 func (im *importer) putHeld(ctx context.Context) error {
@@ -57,19 +60,36 @@ func (im *importer) putHeld(ctx context.Context) error {
 	return nil
 }
 
-// putIfWhole stores a manifest if its value can be read.
 func (im *importer) putIfWhole(ctx context.Context, p format.Pair) error {
-	v, err := chunk.Open(im.cfg.blocks, p.Key, node.Result{Value: p.Value}, chunk.Options{Level: im.cfg.level, Patience: im.cfg.keyDeadline})
-	if err == nil {
-		err = v.Download(ctx, io.Discard, 0)
-	}
+	err := im.checkWhole(ctx, p)
 	switch {
 	case err == nil:
 		return im.put(ctx, p)
 	case ctx.Err() != nil:
 		return errNotStarted
-	case errors.Is(err, chunk.ErrReplaced), errors.Is(err, node.ErrCorrupt): // which one depends on whether the key exists
-		return errBlocksMissing
+	}
+	return err
+}
+
+// checkWhole reads the records of a chunked value. Without the record of its upload, "chord gc-chunks" would free the
+// blocks.
+func (im *importer) checkWhole(ctx context.Context, p format.Pair) error {
+	// With another version than the key's, package chunk would report every failed read as ErrReplaced.
+	now, err := im.do(ctx, node.Op{Kind: node.OpGet, Key: p.Key, Level: node.LevelQuorum})
+	if err != nil {
+		return err
+	}
+	v, err := chunk.Open(im.cfg.blocks, p.Key, node.Result{Value: p.Value, Version: now.Version}, chunk.Options{Level: im.cfg.level, Patience: im.cfg.keyDeadline})
+	if err != nil {
+		return err
+	}
+	recorded := false
+	err = v.Records(ctx, func(key, _ []byte) error {
+		recorded = recorded || bytes.HasPrefix(key, []byte(keyspace.UploadPrefix))
+		return nil
+	})
+	if errors.Is(err, node.ErrCorrupt) || err == nil && !recorded {
+		return errPartsMissing
 	}
 	return err
 }

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
@@ -100,11 +103,12 @@ func TestStrictImport(t *testing.T) {
 	w.exits(t, cli.ExitOK, harmless, "import", "-", "--strict")
 	w.must(t, "import", file)
 
-	const page = `{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":%t}`
-	first, last := fmt.Sprintf(page, true), fmt.Sprintf(page, false)
-	wantContains(t, w.exits(t, cli.ExitOther, "", "import", saved(t, "etcd.json", []byte(first)), "--strict"), "beyond the limit")
+	const page = `{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":%t,"count":%d}`
+	first, last := fmt.Sprintf(page, true, 2), fmt.Sprintf(page, false, 1)
+	wantContains(t, w.exits(t, cli.ExitOther, "", "import", saved(t, "etcd.json", []byte(first)), "--strict"), "a limit has cut off")
 	w.exits(t, cli.ExitOK, first, "import", "-")
 	w.exits(t, cli.ExitOK, first+last, "import", "-", "--strict")
+	w.exits(t, cli.ExitOther, fmt.Sprintf(page, true, 500)+last, "import", "-", "--strict")
 }
 
 // A chunked value that lacks any of its blocks must not replace a live value.
@@ -115,14 +119,14 @@ func TestStrictImportOfChunkedValues(t *testing.T) {
 		r.chord(0, old, "put", "k", "-", "--chunked")
 		lines := slices.Collect(strings.Lines(r.chord(0, "", "export", "--prefix", "k", "--quiet")))
 		slices.Reverse(lines) // the manifest comes first, and the record of the upload last
-		r.chord(0, "live", "put", "k", "-", "--chunked")
+		r.chord(0, "live", "put", "k", "-")
 		wantValue := func(want string) {
 			t.Helper()
 			if got := r.chord(0, "", "get", "k"); got != want {
 				t.Fatalf("got %.20q, want %.20q", got, want)
 			}
 		}
-		for n := 1; n < len(lines)-1; n++ {
+		for n := 1; n < len(lines); n++ {
 			wantContains(t, r.chord(cli.ExitOther, strings.Join(lines[:n], ""), "import", "-", "--strict"), "1 failed")
 			wantValue("live")
 		}
@@ -133,6 +137,19 @@ func TestStrictImportOfChunkedValues(t *testing.T) {
 		r.chord(0, strings.Join(lines, "")+`{"key":"k","value":"later"}`+"\n", "import", "-", "--strict")
 		wantValue("later")
 	})
+}
+
+// An interrupted import must leave a manifest that it has held back to --resume.
+func TestHeldManifestIsResumed(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	im := newImporter(importConfig{strict: true, limits: limits{keyBytes: 10, valueBytes: 10}}, importCheckpoint{}, nil, nil)
+	err := im.run(ctx, func(emit func(format.Entry) error) error {
+		defer cancel()
+		return emit(format.Entry{Number: 1, Pair: format.Pair{Key: []byte("k"), Manifest: true}})
+	})
+	if redo := im.checkpoint().Redo; !errors.Is(err, context.Canceled) || len(redo) != 1 || redo[0].Line != 1 {
+		t.Errorf("got error %v, and the lines %v to resume", err, redo)
+	}
 }
 
 func TestStrictBackup(t *testing.T) {
@@ -148,8 +165,8 @@ func TestStrictBackup(t *testing.T) {
 	// The ring stops listing a server long before it replaces its replicas.
 	w.admin.backupWarning = ""
 	w.admin.status.Replication = &chordv1.ReplicationStatus{Behind: []*chordv1.ReplicaLag{{Addr: "127.0.0.1:7430", State: "down"}}}
-	wantContains(t, w.exits(t, cli.ExitOK, "", "backup", "/mnt/a", "--all"), "not backed up: 127.0.0.1:7430\n")
-	wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--all", "--strict"), "1 of 4 servers")
+	wantContains(t, w.exits(t, cli.ExitOK, "", "backup", "/mnt/a", "--all"), "127.0.0.1:7430 is down")
+	wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--all", "--strict", "-ojson"), "127.0.0.1:7430 is down", "1 of 4 servers")
 }
 
 func TestLockRisks(t *testing.T) { memnet.Bubble(t, testLockRisks) }

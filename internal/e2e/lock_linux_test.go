@@ -131,6 +131,9 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 		{"terminal", `chord lock f -- sh -c 'stty -echo && kill -TSTP $$'; stty echo`, "exit status 0"},
 		{"terminal in nested locks", `chord lock h -- chord lock i -- chord lock j -- stty -echo; stty echo`, "exit status 0"},
 		{"Ctrl-C while the command has the terminal", `chord lock k -- sh -c 'stty -echo && kill -INT 0' || true`, "signal: interrupt"},
+		{"Ctrl-C that the command handles", `chord lock l -- sh -c 'trap "exit 130" INT; stty -echo && kill -INT 0' || true`, "signal: interrupt"},
+		{"SIGINT to chord alone", `chord lock m -- sh -c 'stty -echo && kill -INT $PPID && exec sleep 999' || true`, "exit status 0"},
+		{"terminal after an outer lock is lost", `chord lock n --lease 4s -- chord lock o -- sh -c 'stty -echo; chord del n; sleep 999' || stty echo`, "exit status 0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cmd := bashScript(t, t.TempDir(), ring, c.script)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -49,7 +50,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	if names, _, _ := jsonNames(head); slices.Contains(names, "key") {
 		return s.eachObject(parseEtcd, emit) // they were taken out of the answer
 	}
-	more := false // after the latest response; the next one may be the next page
+	var pages etcdPages
 	for {
 		switch s.PeekKind() {
 		case '{':
@@ -57,14 +58,14 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 			if _, err := s.token(); !errors.Is(err, io.EOF) {
 				return err
 			}
-			if more {
-				return emit(Entry{Number: s.read + 1, Skip: true, LeftOut: []string{"keys beyond the limit of an etcd response"}})
+			if pages.cutOff() {
+				return emit(Entry{Number: s.read + 1, Skip: true, LeftOut: []string{"rest of an etcd dump that a limit has cut off"}})
 			}
 			return nil
 		default:
 			return errors.New(`the input is not the output of "etcdctl get --prefix '' -w json"`)
 		}
-		more = false
+		first, count, more := s.read, int64(0), false
 		err := s.eachChild(func() error {
 			name, err := s.token()
 			if err != nil {
@@ -82,6 +83,12 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 					e.Number = s.read
 					return emit(e)
 				})
+			case member == "count" && s.PeekKind() == '0':
+				number, err := s.token()
+				if err == nil {
+					count, _ = strconv.ParseInt(number.String(), 10, 64) // with 0, no page seems to continue another
+				}
+				return err
 			case member == "more" && s.PeekKind() == 't':
 				more = true
 				o.warn("The etcd response was cut off by a limit, so the file contains only some of the keys.")
@@ -91,8 +98,24 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		if err != nil {
 			return err
 		}
+		pages.add(s.read-first, count, more)
 	}
 }
+
+// etcdPages tells the pages of one listing from responses that a limit has cut off. A response counts the keys from its
+// own first key to the end of the range.
+type etcdPages struct {
+	more bool  // the latest response was cut off
+	left int64 // keys that it has left out
+	gap  bool  // an earlier response was cut off, and not continued
+}
+
+func (p *etcdPages) add(keys, count int64, more bool) {
+	p.gap = p.gap || p.more && count != p.left
+	p.more, p.left = more, count-keys
+}
+
+func (p *etcdPages) cutOff() bool { return p.more || p.gap }
 
 func parseEtcd(v jsontext.Value) (e Entry) {
 	var p etcdPair

@@ -30,7 +30,8 @@ type tree struct {
 	groups        groups
 	guard         *guard
 	wantsTerminal atomic.Bool // the command is stopped because it has used the terminal
-	interrupted   atomic.Bool // SIGINT has ended the command
+	interrupted   atomic.Bool // SIGINT has ended the command, directly or through its handler
+	gotInterrupt  bool        // this program has received SIGINT, so that signal did not come from the command's terminal
 	lenders       []int       // the process groups from which the command may take the terminal
 	lender        int         // the one from which it has
 }
@@ -74,6 +75,7 @@ func (t *tree) wait() exit {
 		case err != nil:
 			return exit{err: fmt.Errorf("wait for the command: %w", err)}
 		case status.Exited():
+			t.interrupted.Store(status.ExitStatus() == 128+int(unix.SIGINT))
 			return exit{code: status.ExitStatus()}
 		case status.Signaled():
 			t.interrupted.Store(status.Signal() == unix.SIGINT)
@@ -89,6 +91,7 @@ func (t *tree) wait() exit {
 // signal forwards a signal. That fails if the command has just ended, which wait reports.
 func (t *tree) signal(s os.Signal) {
 	number := s.(syscall.Signal)
+	t.gotInterrupt = t.gotInterrupt || number == unix.SIGINT
 	if number == unix.SIGUSR1 || number == unix.SIGUSR2 { // these would kill the children that do not expect them
 		_ = unix.Kill(t.pid, number)
 		return
@@ -122,22 +125,33 @@ func (t *tree) takeTerminal() {
 	}
 }
 
-func (t *tree) kill() error { return t.groups.kill() }
+// home returns the process group that gets the terminal back. An interactive shell takes the terminal without a lender.
+func (t *tree) home() int { return cmp.Or(t.lender, syscall.Getpgrp()) }
+
+func (t *tree) kill() error {
+	_, _ = t.groups.addDescendants() // the kill reports a failure
+	for group := range t.groups {
+		moveTerminal(group, t.home()) // a nested job cannot return the terminal once it is killed
+	}
+	return t.groups.kill()
+}
 
 func (t *tree) close() {
 	t.guard.stop()
 	if t.pid == 0 {
 		return
 	}
-	lender := cmp.Or(t.lender, syscall.Getpgrp()) // an interactive shell takes the terminal by itself
-	if moved := moveTerminal(t.pid, lender); moved && t.interrupted.Load() {
-		_ = unix.Kill(-lender, unix.SIGINT) // Ctrl-C has reached only the command
+	if moved := moveTerminal(t.pid, t.home()); moved && t.interrupted.Load() && !t.gotInterrupt {
+		_ = unix.Kill(-t.home(), unix.SIGINT) // Ctrl-C has reached only the command
 	}
 }
 
 // Interrupt ends this program with SIGINT. After Ctrl-C, a shell stops its script only if the running program has ended
-// that way. Interrupt returns if the signal is ignored.
+// that way. Interrupt returns if the signal is ignored, as it is for the first process of a container.
 func Interrupt() {
+	if os.Getpid() == 1 { // the runtime would exit with code 2
+		return
+	}
 	signal.Reset(unix.SIGINT)
 	_ = unix.Kill(os.Getpid(), unix.SIGINT)
 	time.Sleep(time.Second) // another thread may handle the signal
