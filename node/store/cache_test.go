@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // The block cache gets its eighth of CacheBytes less the half memtable that it passes to the version index, and the
-// memory of the two memtables that are rarely needed. Direct reads take three quarters of that.
+// memory of the two memtables that are rarely needed. Direct reads leave 8 MiB of that.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	testtier.FullOnly(t)
 	opts := store.Manual(smallOptions())
@@ -43,7 +44,7 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 		t.Errorf("%d bytes of blocks in a cache of %d after 20 MB were read", got, opts.CacheBytes)
 	}
 	noError(t, p.RefreshDirectReads())
-	if got := p.Metrics().CacheBytes; got < 2<<20 || got > 3<<20 {
+	if got := p.Metrics().CacheBytes; got < 7<<20 || got > 9<<20 {
 		t.Errorf("%d bytes of blocks remain beside direct reads", got)
 	}
 }
@@ -77,5 +78,26 @@ func TestNewKeysReadNoBlocks(t *testing.T) {
 	}
 	if got := p.Metrics().CacheMisses - before; got > 100 {
 		t.Errorf("1,500 new keys read %d blocks", got)
+	}
+}
+
+// Direct reads leave Pebble little of its block cache. A purge that used Pebble's search would load the filters and indexes
+// again for each tombstone, while writes wait for its locks.
+func TestPurgeReadsDirectly(t *testing.T) {
+	const keys = 200 // too few for a range deletion
+	opts := manualOptions()
+	opts.FS, opts.CacheBytes = vfs.NewMem(), 32<<20
+	p := openPebble(t, "store", opts)
+	for i := range keys {
+		apply(t, p, tombstone(fmt.Sprint("key-", i), 1))
+	}
+	noError(t, p.Flush(), p.RefreshDirectReads())
+	p.ClearCache()
+	before := p.Metrics().DirectReads
+	entries, err := p.Tombstones(math.MaxUint64, kv.Entry{}, keys)
+	noError(t, err)
+	dropped, err := p.Drop(append(entries, entries[keys-1]))
+	if direct := p.Metrics().DirectReads - before; err != nil || dropped != keys || direct < 2*keys {
+		t.Errorf("dropped %d of %d tombstones with %d direct reads (%v)", dropped, keys, direct, err)
 	}
 }

@@ -15,14 +15,19 @@ import (
 // This file connects the store to package direct, which has to learn of every change of a record. The store changes
 // records in three ways: writeThrough reports its batches, and commitTables and stopWrites suspend direct reads.
 
+// minBlockCacheBytes is the part of the block cache that direct reads take only for their own indexes.
+const minBlockCacheBytes = 8 << 20
+
 // directConfig gives direct reads up to three quarters of the block cache. The rest suffices for scans, and for the few
-// reads that remain with Pebble.
+// reads that remain with Pebble, unless the cache is so small that one more memtable would displace that rest. Each of
+// those reads would then load the filters and indexes of all levels again.
 func (p *Pebble) directConfig() direct.Config {
 	_, files := p.opts.fileShares()
 	return direct.Config{
 		FS: p.fs, Dir: p.dir, Prefix: recordSpace,
 		MemTableBytes: p.opts.MemTableBytes, CacheBytes: p.opts.engineCacheBytes(),
 		MaxBytes: p.opts.blockCacheBytes() / 4 * 3, MaxFiles: files,
+		SpareBytes:    p.opts.blockCacheBytes() - minBlockCacheBytes,
 		MaxBlockBytes: maxCachedBytes, // only the block cache keeps larger records in memory
 	}
 }

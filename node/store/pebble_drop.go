@@ -53,14 +53,17 @@ func (p *Pebble) dropChunk(entries []kv.Entry) (*change, error) {
 	ids := make([]ring.ID, len(entries))
 	for i := range entries {
 		ids[i] = placeOf(entries[i].Place, entries[i].Key)
+		_, _ = p.VersionAt(ids[i], entries[i].Key) // loads the version index, so that no write waits for this read
 	}
 	c := p.lockStripes(ids)
-	c.batch = p.db.NewIndexedBatch()
+	c.batch = p.db.NewBatch()
+	dropped := make(map[string]bool) // an entry may be repeated
 	var diskKey []byte
 	for i, e := range entries {
 		diskKey = appendDiskKey(diskKey[:0], ids[i], e.Key)
-		stored, err := p.headIn(c.batch, diskKey)
-		if err == nil && !stored.version.IsZero() && stored.version == e.Version {
+		stored, err := p.lockedHead(ids[i], diskKey)
+		if err == nil && !stored.version.IsZero() && stored.version == e.Version && !dropped[string(e.Key)] {
+			dropped[string(e.Key)] = true
 			c.wrote(keyWrite{prefix: digitsOf(ids[i]), key: e.Key, old: stored.version})
 			err = errors.Join(c.batch.Delete(diskKey, nil), c.index(diskKey, stored, head{}))
 		}
@@ -73,4 +76,16 @@ func (p *Pebble) dropChunk(entries []kv.Entry) (*change, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// lockedHead returns the head of a record. The caller holds the key's stripe, so no commit overlaps the read.
+func (p *Pebble) lockedHead(id ring.ID, diskKey []byte) (head, error) {
+	if at, ok := p.cache.lock(id, userKey(diskKey)); ok {
+		h, cached := at.head()
+		at.unlock()
+		if cached {
+			return h, nil
+		}
+	}
+	return p.headIn(pointReader{p}, diskKey)
 }

@@ -85,7 +85,7 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 	if !less(lower, upper) {
 		return nil, nil
 	}
-	entries, err := p.leases(lower, upper, limit)
+	entries, err := p.indexEntries(lower, upper, limit)
 	if len(entries) == limit {
 		upper = keyAfter(entries[limit-1])
 	}
@@ -109,8 +109,8 @@ func (p *Pebble) expire(before int64, limit int) (keys [][]byte, err error) {
 	return keys, errors.Join(err, p.awaitSync(changes))
 }
 
-// leases returns up to limit entries of the expiry index between two keys, oldest first.
-func (p *Pebble) leases(lower, upper []byte, limit int) (entries [][]byte, err error) {
+// indexEntries returns up to limit entries of the time index between two keys, oldest first.
+func (p *Pebble) indexEntries(lower, upper []byte, limit int) (entries [][]byte, err error) {
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return nil, err

@@ -86,11 +86,7 @@ func (p *Pebble) Tombstones(before uint64, after kv.Entry, limit int) (entries [
 		after.Place = placeOf(after.Place, after.Key)
 		lower = append(appendIndexKey(nil, tombstoneSpace, after.Version.Time, appendDiskKey(nil, after.Place, after.Key)), 0)
 	}
-	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: appendIndexKey(nil, tombstoneSpace, before, nil)})
-	if err == nil {
-		entries, err = p.tombstones(it, limit)
-		err = errors.Join(err, it.Close())
-	}
+	entries, err = p.tombstones(lower, appendIndexKey(nil, tombstoneSpace, before, nil), limit)
 	if err == nil {
 		err = p.syncSeen()
 	}
@@ -100,23 +96,36 @@ func (p *Pebble) Tombstones(before uint64, after kv.Entry, limit int) (entries [
 	return entries, nil
 }
 
-// tombstones returns up to limit tombstones from an iterator over the time index. It deletes stale entries.
-func (p *Pebble) tombstones(it *pebble.Iterator, limit int) (entries []kv.Entry, err error) {
-	for ok := it.First(); ok && len(entries) < limit; ok = it.Next() {
-		diskKey := it.Key()[indexOverhead:]
-		stored, err := p.headIn(p.db, diskKey)
+// tombstones returns up to limit tombstones between two keys of the time index. It deletes stale entries.
+//
+// It reads the index in short pages. A concurrent purge makes every entry of an open iterator stale, so one iterator
+// could run through the whole index, and keep replaced tables on the disk for many seconds.
+func (p *Pebble) tombstones(lower, upper []byte, limit int) (entries []kv.Entry, err error) {
+	const pageSize = 128
+	for len(entries) < limit && bytes.Compare(lower, upper) < 0 {
+		wanted := min(limit-len(entries), pageSize)
+		page, err := p.indexEntries(lower, upper, wanted)
 		if err != nil {
 			return nil, err
 		}
-		if !bytes.Equal(stored.entryKey(diskKey), it.Key()) {
-			if err := p.forgetEntry(it.Key()); err != nil {
+		for _, entry := range page {
+			diskKey := entry[indexOverhead:]
+			stored, err := p.headIn(pointReader{p}, diskKey)
+			if err != nil {
 				return nil, err
 			}
-			continue
+			if bytes.Equal(stored.entryKey(diskKey), entry) {
+				entries = append(entries, kv.Entry{Place: placeIn(diskKey), Key: userKey(diskKey), Version: stored.version})
+			} else if err := p.forgetEntry(entry); err != nil {
+				return nil, err
+			}
 		}
-		entries = append(entries, kv.Entry{Place: placeIn(diskKey), Key: append([]byte(nil), userKey(diskKey)...), Version: stored.version})
+		if len(page) < wanted {
+			break
+		}
+		lower = keyAfter(page[len(page)-1])
 	}
-	return entries, it.Error()
+	return entries, nil
 }
 
 // forgetEntry deletes a stale entry from the time index. It first checks again under the stripe's lock, because a
@@ -125,7 +134,7 @@ func (p *Pebble) forgetEntry(entry []byte) error {
 	diskKey := entry[indexOverhead:]
 	c := p.lockStripes([]ring.ID{placeIn(diskKey)})
 	defer unlock(c.stripes)
-	stored, err := p.headIn(p.db, diskKey)
+	stored, err := p.headIn(pointReader{p}, diskKey)
 	if err != nil || bytes.Equal(stored.entryKey(diskKey), entry) {
 		return err
 	}

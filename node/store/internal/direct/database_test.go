@@ -32,7 +32,7 @@ type database struct {
 func testConfig() Config {
 	return Config{
 		FS: vfs.NewMem(), Dir: "db", Prefix: 'k', MemTableBytes: 128 << 10, CacheBytes: 8 << 20,
-		MaxBytes: 4 << 20, MaxFiles: 1000, MaxBlockBytes: 8 << 10,
+		MaxBytes: 4 << 20, SpareBytes: 4 << 20, MaxFiles: 1000, MaxBlockBytes: 8 << 10,
 	}
 }
 

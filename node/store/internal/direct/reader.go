@@ -27,6 +27,8 @@ type Config struct {
 
 	// MaxBytes limits the memory. The oldest tables are left to Pebble first, because every read passes the newer ones.
 	MaxBytes int64
+	// SpareBytes limits what the Reader takes from the block cache, unless it needs more itself.
+	SpareBytes int64
 	// MaxFiles limits the open files. Further files are opened for each read, which costs far less than Pebble's search.
 	MaxFiles int
 	// MaxBlockBytes is the size of the largest block that the Reader reads.

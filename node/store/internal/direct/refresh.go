@@ -118,7 +118,8 @@ func (r *Reader) load(ctx context.Context, files []*file) (complete bool) {
 			reserved += f.indexBytes + x.servedBytes
 		}
 	}
-	r.reserve(min(reserved, r.config.MaxBytes))
+	wanted := max(used, min(reserved, r.config.SpareBytes))
+	r.reserve(min(wanted, r.config.MaxBytes))
 	return complete
 }
 
