@@ -144,11 +144,14 @@ func notAcquired(ctx context.Context, err error) error {
 	case errors.Is(err, node.ErrCondition): // scripts take ExitPrecondition for a busy lock, and try again later
 		return cli.Usagef("%v", err).WithHint("Choose another name.")
 	}
-	f := explain(err)
-	if strings.Contains(f.Hint, "--consistency") {
+	return err
+}
+
+// adviseLock replaces advice that does not apply to locks.
+func (a *app) adviseLock(f *cli.Failure) {
+	if a.command == "lock" && strings.Contains(f.Hint, "--consistency") {
 		f.Hint = `A lock needs a quorum. Run "chord doctor" to see which servers are missing.`
 	}
-	return f
 }
 
 func lockLost(name string, err error) error {

@@ -90,6 +90,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	f = a.enrich(ctx, f)
 	a.advisePeers(f)
+	a.adviseLock(f)
 	switch {
 	case f.Code == "UNAVAILABLE" && a.choice.IfUnreachable != "":
 		f.Hint = strings.Replace(f.Hint, hintUnavailable, a.choice.IfUnreachable, 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 )
@@ -167,6 +168,12 @@ func TestStrictBackup(t *testing.T) {
 	w.admin.status.Replication = &chordv1.ReplicationStatus{Behind: []*chordv1.ReplicaLag{{Addr: "127.0.0.1:7430", State: "down"}}}
 	wantContains(t, w.exits(t, cli.ExitOK, "", "backup", "/mnt/a", "--all"), "127.0.0.1:7430 is down")
 	wantContains(t, w.exits(t, cli.ExitOther, "", "backup", "/mnt/a", "--all", "--strict", "-ojson"), "127.0.0.1:7430 is down", "1 of 4 servers")
+}
+
+func TestLockAdvice(t *testing.T) {
+	f := explain(node.ErrConsistency)
+	(&app{command: "lock"}).adviseLock(f)
+	wantContains(t, f.Hint, "A lock needs a quorum")
 }
 
 func TestLockRisks(t *testing.T) { memnet.Bubble(t, testLockRisks) }
