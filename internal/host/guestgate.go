@@ -3,6 +3,8 @@ package host
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,14 +20,16 @@ const (
 	surveyTimeout = 8 * time.Second
 	// unknownReleaseFor is how long a silent server of an unknown release keeps guests out, as it delays a new data format.
 	unknownReleaseFor = time.Hour
-	// maxRememberedReleases limits the memory of a server that sees many peers come and go.
-	maxRememberedReleases = 1024
+	// handshakeFor is how long a handshake counts although the server is not among the known ones. A new server needs
+	// some time to become known.
+	handshakeFor = 5 * time.Minute
 )
 
 // guestGate admits a ring's first guest only when every member can call guests.
 type guestGate struct {
 	members func(context.Context) ([]string, error) // including the replicas that are down
 	greet   func(context.Context, []string) []node.Greeting
+	known   func() []string // nil if this server cannot relay
 
 	surveying *semaphore.Weighted // guards the next three fields
 	surveyed  time.Time
@@ -33,23 +37,28 @@ type guestGate struct {
 	silent    map[string]time.Time // since when each member has failed to respond
 
 	mu       sync.Mutex
-	upgraded map[string]bool // by address, as of the last handshake
+	upgraded map[string]time.Time // the last handshake of each server that can call guests
 }
 
 // greeted notes a server's release, so that the server does not keep guests out if it is down later.
 func (g *guestGate) greeted(addr string, h *node.Hello) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.upgraded == nil || len(g.upgraded) >= maxRememberedReleases {
-		g.upgraded = map[string]bool{}
+	maps.DeleteFunc(g.upgraded, func(other string, at time.Time) bool {
+		return other == addr || time.Since(at) > handshakeFor && (g.known == nil || !slices.Contains(g.known(), other))
+	})
+	if g.upgraded == nil {
+		g.upgraded = map[string]time.Time{}
 	}
-	g.upgraded[addr] = h.KnowsGuests
+	if h.KnowsGuests {
+		g.upgraded[addr] = time.Now()
+	}
 }
 
 func (g *guestGate) isUpgraded(addr string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.upgraded[addr]
+	return !g.upgraded[addr].IsZero()
 }
 
 // check returns why the ring cannot have guests yet, or nil.

@@ -47,3 +47,20 @@ func TestGuestsWaitForTheUpgrade(t *testing.T) {
 		}
 	})
 }
+
+// A known server may be down for long, and must not keep guests out then.
+func TestGuestGateForgetsDepartedServers(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		g, hello := &guestGate{known: func() []string { return []string{"asleep"} }}, &node.Hello{KnowsGuests: true}
+		g.greeted("asleep", hello)
+		g.greeted("departed", hello)
+		time.Sleep(2 * handshakeFor)
+		g.greeted("new", hello)
+		g.greeted("newer", hello)
+		for addr, want := range map[string]bool{"asleep": true, "departed": false, "new": true} {
+			if got := g.isUpgraded(addr); got != want {
+				t.Errorf("%s: got %v, want %v", addr, got, want)
+			}
+		}
+	})
+}

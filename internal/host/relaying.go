@@ -75,6 +75,7 @@ func (p *process) enableRelaying() {
 	r := p.member.relaying
 	releases := &upgradeRing{process: p}
 	r.gate.members, r.gate.greet, r.gate.surveying = releases.Members, releases.Greet, semaphore.NewWeighted(1)
+	r.gate.known = r.core.Known
 	r.directAddr = directAddress(p.cfg, p.listener)
 	r.rpc = p.server.Internal(contract.InModule{}).EnableRelaying(contract.RelayHooks{
 		DirectAddr: r.directAddr, Admit: r.admit, Exiting: r.exiting,
