@@ -346,4 +346,12 @@ func TestInterrupted(t *testing.T) {
 	if got, want := w.chord(t, "get", "k"), cli.ExitInterrupted; got != want {
 		t.Errorf("exit code: got %d, want %d", got, want)
 	}
+
+	// An interrupted connection attempt fails like one to a server that is down.
+	w.ring.down = goldenFailures["refused"]
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got, want := w.run(ctx, []string{"get", "k"}), cli.ExitInterrupted; got != want {
+		t.Errorf("exit code while connecting: got %d, want %d", got, want)
+	}
 }
