@@ -64,10 +64,14 @@ func importError(r importResult, stopped error) error {
 	case stopped != nil:
 		return stopped
 	case r.Failed > 0:
+		hint := "Run the same command with --resume to retry them."
+		if r.Errors["INVALID"] == r.Failed {
+			hint = "Correct the errors above first, because a retry would fail in the same way."
+		}
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
 			Message: fmt.Sprintf("import incomplete: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    "Run the same command with --resume to retry them.",
+			Hint:    hint,
 		}
 	}
 	return nil

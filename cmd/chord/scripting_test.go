@@ -128,7 +128,7 @@ func TestStrictImportOfChunkedValues(t *testing.T) {
 			}
 		}
 		for n := 1; n < len(lines); n++ {
-			wantContains(t, r.chord(cli.ExitOther, strings.Join(lines[:n], ""), "import", "-", "--strict"), "1 failed")
+			wantContains(t, r.chord(cli.ExitOther, strings.Join(lines[:n], ""), "import", "-", "--strict"), "1 failed", "Correct the errors")
 			wantValue("live")
 		}
 		r.chord(0, strings.Join(lines, ""), "import", "-", "--strict")
