@@ -75,7 +75,9 @@ func startHomes(t *testing.T) *homes {
 		t: t, rand: rand.New(rand.NewPCG(testSeed(t), 0)), net: newInternet(t, 3), ledger: newLedger(t, 2000, 12),
 		judged: map[*laptop]int{}, failed: map[*laptop]int{},
 	}
-	h.ledger.ownWrites = true
+	h.ledger.atHome = func(peer string) bool {
+		return h.all[slices.IndexFunc(h.all, func(l *laptop) bool { return l.name == peer })].listens()
+	}
 	add := func(name, namespace string, site int, args ...string) *laptop {
 		l := &laptop{friend: newFriend(t, namespace), name: name, net: h.net, ledger: h.ledger, site: site, args: args}
 		h.all = append(h.all, l)

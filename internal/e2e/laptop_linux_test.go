@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -30,6 +32,8 @@ type laptop struct {
 	client  *localClient
 	awake   atomic.Pointer[localClient] // nil while the machine is off
 	share   atomic.Pointer[share]       // counts the plain operations that begin now; may be nil
+
+	stopping atomic.Pointer[os.Process] // the peer, from its Ctrl-C until its next start
 
 	transfers, failedTransfers atomic.Int64 // of chunked values
 }
@@ -60,6 +64,7 @@ func (s *share) count(err error) {
 }
 
 func (l *laptop) boot() {
+	l.stopping.Store(nil)
 	l.start("chordd", l.args...)
 	l.client = startLocalClient(l.friend)
 	l.awake.Store(l.client)
@@ -74,6 +79,7 @@ func (l *laptop) leave(how absence) {
 		l.net.must(errors.Join(l.client.signal(syscall.SIGSTOP), l.server.Process.Signal(syscall.SIGSTOP)))
 		l.net.filter(l.namespace, silenceRules)
 	case interrupted:
+		l.stopping.Store(l.server.Process)
 		l.stop()
 		l.awake.Store(nil)
 		l.net.must(l.client.signal(syscall.SIGKILL))
@@ -84,6 +90,19 @@ func (l *laptop) leave(how absence) {
 		l.net.must(errors.Join(l.client.signal(syscall.SIGKILL), l.server.Process.Kill()))
 		_ = l.server.Wait() // it reports the signal
 	}
+}
+
+// listeningSocket matches a socket that listens on port 7400, in /proc/PID/net/tcp.
+var listeningSocket = regexp.MustCompile(`:1CE8 0+:0000 0A `)
+
+// listens reports whether the peer's port is open. A peer that stops closes it seconds before it exits, and its clients
+// continue with another peer meanwhile.
+func (l *laptop) listens() bool {
+	peer := l.stopping.Load()
+	return peer == nil || slices.ContainsFunc([]string{"tcp", "tcp6"}, func(table string) bool {
+		sockets, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", peer.Pid, table)) // it is missing after the exit
+		return listeningSocket.Match(sockets)
+	})
 }
 
 func (l *laptop) comeBack() {

@@ -28,7 +28,9 @@ const replayPeriod = 30 * time.Second
 type ledger struct {
 	t              *testing.T
 	plain, chunked []*ledgerKey
-	ownWrites      bool // a peer's clients must read their own writes
+	// atHome reports whether a peer's clients still use that peer, instead of having failed over to another. While they
+	// do, they must read their own writes. If atHome is nil, the ledger does not check that.
+	atHome func(peer string) bool
 
 	lastReturn atomic.Int64 // of any peer, in Unix nanoseconds
 	complaints atomic.Int32
@@ -135,6 +137,9 @@ func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string
 	if err != nil && !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
+	if l.atHome != nil && !l.atHome(peer) {
+		w.peer += " through another peer"
+	}
 	// An offline write takes no round trip, unless its peer has first waited for the ring.
 	immediate := r.Offline && time.Since(w.began) < 40*time.Millisecond
 	replaying := w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
@@ -184,7 +189,7 @@ func (l *ledger) read(k *ledgerKey, peer string, do doFunc) (*ledgerWrite, error
 			w.version = r.Version
 		}
 	}
-	if own := k.lastAcked(peer); l.ownWrites && !w.includes(own) {
+	if own := k.lastAcked(peer); l.atHome != nil && !w.includes(own) && l.atHome(peer) {
 		l.complain(k, "%s serves %v (offline: %t) after its own %v", peer, w, r.Offline, own)
 	}
 	return w, nil
