@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/chordkv/chord/internal/base/inflight"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -149,7 +150,8 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 	}
 	latest := v.caller
 	latest.opts.Level = node.LevelQuorum // one replica may not know yet what has taken its place
-	if now, nowErr := latest.get(ctx, v.Key); nowErr == nil && now.Version != v.Version {
+	now, nowErr := latest.get(ctx, v.Key)
+	if nowErr == nil && now.Version != v.Version {
 		if m, err := ParseManifest(now.Value); !now.Manifest || err != nil || m.Upload != v.Upload {
 			return nil, ErrReplaced
 		}
@@ -165,6 +167,9 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if now.Offline { // The ring may have replaced the value, and freed its blocks.
+		return nil, forced.ErrOffline
 	}
 	if !r.Found {
 		return nil, fmt.Errorf("%w: a block of the value is missing: %x", node.ErrCorrupt, h[:8])

@@ -3,6 +3,8 @@ package chunk_test
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io"
 	"testing"
 
 	"github.com/chordkv/chord/node"
@@ -27,4 +29,33 @@ func TestOfflineUploadKeepsOldBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantBlocks(t, f, 2*before)
+}
+
+// staleManifest answers like a peer that has a quorum for the blocks again, but not yet for the value's key.
+type staleManifest struct {
+	*fakeRing
+	copied node.Result
+}
+
+func (s staleManifest) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if string(op.Key) == "k" {
+		return s.copied, nil
+	}
+	return s.fakeRing.Do(ctx, op)
+}
+
+// The ring has freed the blocks of a value that the peer's copy still has. Nothing is corrupt.
+func TestOutdatedOfflineValueIsUnavailable(t *testing.T) {
+	f := newRing(smallBlock)
+	upload(t, f, "k", pseudo(3*smallBlock, 1))
+	copied := get(t, f, "k")
+	copied.Offline = true
+	upload(t, f, "k", pseudo(3*smallBlock, 2))
+	v, err := chunk.Open(staleManifest{f, copied}, []byte("k"), copied, chunk.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := v.Download(t.Context(), io.Discard, 0); !errors.Is(err, node.ErrConsistency) {
+		t.Errorf("got %v, want a missing quorum", err)
+	}
 }
