@@ -139,8 +139,8 @@ func TestEmptyDiskHasNotRejoined(t *testing.T) {
 	})
 }
 
-// The blocks of a chunked conflict are in the ring, where only the open loss protects them while its peer is away.
-func TestChunkedConflictIsNotConfirmed(t *testing.T) {
+// The blocks of a chunked conflict are in the ring, where only a hold protects them once the loss has been cleared.
+func TestChunkedConflictNeedsAHold(t *testing.T) {
 	inFork(t, true, func(f *fork) {
 		f.set(f.away, "key", "away")
 		f.set(f.ring, "key", "ring")
@@ -154,12 +154,12 @@ func TestChunkedConflictIsNotConfirmed(t *testing.T) {
 		f.replayFor(5 * time.Second)
 		f.wantKept("key=away")
 		for range 2 { // The second search starts at the manifest.
-			if f.replayer.Confirms(f.t.Context(), new(forced.Loss)) {
-				f.t.Error("the replay is confirmed while a conflict needs blocks")
+			if confirmed, hold := f.replayer.Confirms(f.t.Context(), new(forced.Loss)), f.replayer.KeepsManifest(); !confirmed || !hold {
+				f.t.Errorf("confirmed: %t, needs a hold: %t; want both", confirmed, hold)
 			}
 		}
-		if _, err := f.replayer.Discard(); err != nil || !f.replayer.Confirms(f.t.Context(), new(forced.Loss)) {
-			f.t.Errorf("the replay is not confirmed after the conflict has been discarded (error: %v)", err)
+		if _, err := f.replayer.Discard(); err != nil || f.replayer.KeepsManifest() {
+			f.t.Errorf("the peer needs a hold after the conflict has been discarded (error: %v)", err)
 		}
 	})
 }

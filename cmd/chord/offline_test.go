@@ -339,3 +339,40 @@ func TestChunkedConflictOfAbsentPeer(t *testing.T) {
 		})
 	}
 }
+
+// A chunked conflict does not keep a possible loss reported after the replay, and its blocks stay protected.
+func TestChunkedConflictAfterForcedElection(t *testing.T) {
+	testtier.FullOnly(t)
+	for _, workOffline := range []bool{true, false} {
+		t.Run(fmt.Sprint("work-offline=", workOffline), func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				r := startPeers(t, 3, func(c *host.Config) { c.WorkOffline = workOffline })
+				connect := func(link memnet.Link) {
+					memnet.Connect(link, r.peers[0].Host, r.peers[1].Host)
+					memnet.Connect(link, r.peers[0].Host, r.peers[2].Host)
+				}
+				holder := r.peers[2]
+				connect(memnet.Link{Down: true})
+				time.Sleep(20 * time.Second)
+				r.run(0, time.Minute, blocks("a"), "put --chunked k - --server "+holder.cfg.Listen)
+				r.peers[1].crash()
+				holder.crash()
+				connect(memnet.Link{})
+				time.Sleep(5 * time.Second)
+				r.run(0, time.Minute, "", "recover --yes --server "+r.peers[0].cfg.Listen)
+				time.Sleep(5 * time.Second)
+				r.run(0, time.Minute, "", "put k newer")
+				<-r.peers[1].start(t)
+				<-holder.start(t)
+				time.Sleep(time.Minute)
+				r.run(cli.ExitPrecondition, time.Second, "", "recover --acknowledge-loss --yes") // nothing is lost
+
+				holder.crash()
+				time.Sleep(time.Minute)
+				if _, stderr := r.run(cli.ExitPrecondition, time.Minute, "", "gc-chunks --yes --older-than 1m"); !strings.Contains(stderr, holder.cfg.Listen) {
+					t.Errorf("the refusal does not name the peer: %s", stderr)
+				}
+			})
+		})
+	}
+}

@@ -42,7 +42,13 @@ func (f *forcedElections) confirmReplays(ctx context.Context) {
 	server := f.core.Internal(contract.InModule{}).Replays()
 	// Bound: the loop ends when ctx does.
 	for f.live.Sleep(ctx, confirmEvery) == nil {
-		f.losses.Confirm(server.Disk(), func(loss *forced.Loss) bool { return f.replayer.Confirms(ctx, loss) })
+		f.losses.Confirm(server.Disk(), func(loss *forced.Loss) bool {
+			replayed := f.replayer.Confirms(ctx, loss)
+			if replayed { // The hold spreads with the confirmation, so the blocks are protected at every moment.
+				f.losses.SetHold(server.Disk(), f.local.Addr, f.replayer.KeepsManifest())
+			}
+			return replayed
+		})
 		if needed := f.replayer.KeepsManifest(); writesOffline || !needed {
 			f.losses.SetHold(server.Disk(), f.local.Addr, needed)
 		}

@@ -166,6 +166,8 @@ func (r *Replayer) Status() Status {
 // Confirms reports whether the server has given back all its records that a forced election has abandoned. The order of
 // the checks matters, because the records are pending by the time that the server has rejoined. A torn collection, or a
 // record that is never replayed, may be the loss itself (mutant pendingConfirmed). Calls must not overlap.
+//
+// A confirmation can end the possible loss, so the caller must first open a hold if KeepsManifest then returns true.
 func (r *Replayer) Confirms(ctx context.Context, loss *forced.Loss) bool {
 	if !r.server.Ready() {
 		return false
@@ -174,7 +176,11 @@ func (r *Replayer) Confirms(ctx context.Context, loss *forced.Loss) bool {
 	defer cancel()
 	rejoined := r.server.Ring.Rejoined(ctx, loss)
 	replayed := r.archive.pending.size()+r.archive.unmerged.size() == 0 || pendingConfirmed.on()
-	return rejoined && replayed && !r.mayKeepManifest()
+	if !rejoined || !replayed {
+		return false
+	}
+	r.searched = -1 // The replay may have added as many conflicts as an operator has discarded.
+	return true
 }
 
 // KeepsManifest reports whether a conflict may be a chunked value. It searches the conflicts only if their number has

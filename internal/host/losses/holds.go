@@ -9,8 +9,8 @@ import (
 )
 
 // A hold is an entry that reports no loss. It says that a peer keeps a chunked value as a conflict, and so keeps
-// "chord gc-chunks" from deleting that value's blocks, however long the peer is away. The conflict of an offline write
-// needs one, because it comes with no forced election.
+// "chord gc-chunks" from deleting that value's blocks, however long the peer is away. A possible loss does that too,
+// but it ends with the replay, and the conflict of an offline write comes with none.
 
 // IsHold reports whether an entry is a hold. A hold awaits one disk, but names no election.
 func IsHold(e *chordv1.ForcedElection) bool {
