@@ -123,8 +123,7 @@ func explainSetAside(c adminConn, err error) error {
 }
 
 // checkNothingAway returns an error if blocks may only look orphaned, because their value is on a peer's disk that is
-// away, or has been set aside. A peer that keeps a chunked value as a conflict leaves its loss or a hold open for
-// this check.
+// away, or has been set aside. A peer that keeps a chunked value as a conflict opens a hold for this check.
 func (a *app) checkNothingAway(ctx context.Context, c client) error {
 	view, err := dash.Collect(ctx, a.globals.servers, c)
 	if err != nil {
@@ -137,7 +136,7 @@ func (a *app) checkNothingAway(ctx context.Context, c client) error {
 		return &cli.Failure{
 			Exit: cli.ExitPrecondition, Code: "BLOCKS_IN_USE",
 			Message: "gc-chunks: nothing was deleted, because " + describeHolds(away),
-			Hint:    `When that peer is back, export and discard its conflicts. If it is permanently lost, run "chord recover --acknowledge-loss".`,
+			Hint:    `When that peer is back, export and discard its conflicts. If it has none left, or is permanently lost, run "chord recover --acknowledge-loss".`,
 		}
 	}
 	if !slices.ContainsFunc(view.Processes, holds) {

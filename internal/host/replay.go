@@ -38,20 +38,16 @@ const confirmEvery = 2 * time.Second
 // confirmReplays tells the ring which forced elections this peer has replayed its records for, and whether it needs
 // a hold, until the server stops.
 func (f *forcedElections) confirmReplays(ctx context.Context) {
-	writesOffline := f.cfg.WorkOffline || f.data.aside.OfflineWrites() > 0
 	server := f.core.Internal(contract.InModule{}).Replays()
+	updateHold := func() { f.losses.SetHold(server.Disk(), f.local.Addr, f.replayer.KeepsManifest()) }
 	// Bound: the loop ends when ctx does.
 	for f.live.Sleep(ctx, confirmEvery) == nil {
 		f.losses.Confirm(server.Disk(), func(loss *forced.Loss) bool {
 			replayed := f.replayer.Confirms(ctx, loss)
-			if replayed { // The hold spreads with the confirmation, so the blocks are protected at every moment.
-				f.losses.SetHold(server.Disk(), f.local.Addr, f.replayer.KeepsManifest())
-			}
+			updateHold() // The hold spreads with the confirmation, so the blocks are protected at every moment.
 			return replayed
 		})
-		if needed := f.replayer.KeepsManifest(); writesOffline || !needed {
-			f.losses.SetHold(server.Disk(), f.local.Addr, needed)
-		}
+		updateHold()
 	}
 }
 

@@ -72,7 +72,8 @@ func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error)
 // Download writes the value to w, starting at block number firstBlock. It verifies each block before writing it.
 //
 // Download returns [ErrReplaced] if the value was replaced during the download. If a block is missing or corrupt, the
-// error wraps node.ErrCorrupt. If a write to w fails, Download returns that error.
+// error wraps node.ErrCorrupt. A peer that works offline may have an outdated value, so a missing block then gives
+// node.ErrConsistency. If a write to w fails, Download returns that error.
 func (v *Value) Download(ctx context.Context, w io.Writer, firstBlock int64) error {
 	if err := v.write(ctx, w, firstBlock); err != nil {
 		return fmt.Errorf("get %.64q: %w", v.Key, err)
@@ -168,7 +169,7 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if now.Offline { // The ring may have replaced the value, and freed its blocks.
+	if !r.Found && now.Offline { // The ring may have replaced the value, and freed its blocks.
 		return nil, forced.ErrOffline
 	}
 	if !r.Found {
