@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/ring"
 )
 
 // Two of three replicas keep their quorum, but their firewall makes them look stopped to the third and to a newcomer.
@@ -108,5 +110,42 @@ func TestOnlyOneHalfContinues(t *testing.T) {
 		c.converge(time.Minute)
 		c.wantValue(fewer[0], "key", "newer")
 		c.wantAll(keys)
+	})
+}
+
+// A write that a forced election has missed must remain a candidate for a conflict.
+func TestMissedWritesAreNotInherited(t *testing.T) {
+	force := func(c *cluster, p *process) {
+		time.Sleep(giveUpTime)
+		if err := p.Recover(c.t.Context(), ring.FullArc()); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	wantMissed := func(c *cluster, writers, others []*process) {
+		c.setLinks(writers, others, nil)
+		c.converge(time.Minute)
+		inherited := slices.ContainsFunc(writers, func(p *process) bool { return p.inherited.Load() })
+		if aside := setAsideOn(writers, "key", "missed"); !aside || inherited {
+			c.t.Errorf("the write is set aside: %t, and counts as inherited: %t", aside, inherited)
+		}
+	}
+	// An operator gives up on two replicas of three, which have kept their quorum.
+	inSmallRing(t, 3, workingOffline(5), func(c *cluster, procs []*process, _ [][]byte) {
+		c.setLinks(procs[:2], procs[2:], errLinkDown)
+		time.Sleep(giveUpTime)
+		c.put(procs[0], "key", "missed")
+		force(c, procs[2])
+		wantMissed(c, procs[:2], procs[2:])
+	})
+	// Both halves of a set of two continue: one at an operator's command, and then the other by itself.
+	inSmallRing(t, 3, workingOffline(5), func(c *cluster, procs []*process, _ [][]byte) {
+		c.setLinks(procs[2:], procs[:2], errLinkDown)
+		time.Sleep(2 * silentTime)
+		c.setLinks(procs[:1], procs[1:2], errLinkDown)
+		force(c, procs[0])
+		c.put(procs[0], "key", "missed")
+		c.setLinks(procs[2:], procs[1:2], nil)
+		time.Sleep(2 * silentTime)
+		wantMissed(c, procs[:1], procs[1:])
 	})
 }

@@ -30,8 +30,12 @@ func (h *Host) installForcedHooks(p *node.Process) {
 				t.partners = t.partners.With(uint64(hostRuntime{h}.Now().UnixMilli())<<16, forced.LostRecords)
 			},
 		})
-		hooks.SetAside = func(ctx context.Context, arc ring.Arc) error {
-			_, err := replayer.Add(ctx, h.serverStore(), arc)
+		hooks.SetAside = func(ctx context.Context, arc ring.Arc, inherited bool) error {
+			add := replayer.Add
+			if inherited {
+				add = replayer.AddInherited
+			}
+			_, err := add(ctx, h.serverStore(), arc)
 			if o.settingAside != nil {
 				o.settingAside(h)
 			}

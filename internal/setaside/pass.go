@@ -82,6 +82,13 @@ func (p *pass) conflicts(loser, winner *node.Record) bool {
 	return isData && loser.Exists() && !p.server.Ring.Expired(loser) && !overwritten
 }
 
+// wasInherited reports whether the ring has had an entry's value. A block does not count, because a conflict in another
+// key range may need it.
+func (p *pass) wasInherited(e *entry) bool {
+	copies := p.inherited.Load()
+	return p.offline == nil && copies != nil && slices.Contains(*copies, e.copy) && keyspace.KindOf(e.Key) == keyspace.User
+}
+
 // decisions is what a batch of entries has come to. The fields are carried out in their order.
 type decisions struct {
 	losers  []entry // to store as conflicts
@@ -176,7 +183,7 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 	case forced.SameWrite(e.Version, current.Version):
 	case e.Version.Newer(current.Version):
 		return p.offer(d, e, current)
-	case p.conflicts(&e.Record, current) && !losersDropped.on():
+	case p.conflicts(&e.Record, current) && !p.wasInherited(&e) && !losersDropped.on():
 		d.losers = append(d.losers, entry{Record: e.Record})
 	case e.Manifest && e.Exists() && p.offline == nil:
 		err = p.noteLostManifest(&e, current)

@@ -60,6 +60,8 @@ type Replayer struct {
 	begun, complete atomic.Uint32
 	last            atomic.Pointer[pass] // the last pass that has ended, or nil
 	busy            atomic.Bool          // a pass or Discard is running
+	// The copies from AddInherited. A restart forgets them, which can only leave more conflicts.
+	inherited atomic.Pointer[[]uint32]
 
 	built  map[node.Version]built // by the version of the source; only passes use it
 	failed map[ring.Arc]uint32    // the copies that Add has not completed; only Add uses it
@@ -87,10 +89,21 @@ func NewReplayer(a *Archive, s Server) *Replayer {
 // Add implements Keeper. Each call makes a copy of its own, because a collection's head fits only the pages that were
 // stored with it (mutant copiesMerged). What a failed call has copied is replayed too.
 func (r *Replayer) Add(ctx context.Context, from node.Store, arc ring.Arc) (added int, err error) {
+	return r.add(ctx, from, arc, false)
+}
+
+// AddInherited is like Add, for records with which the ring has continued; see forced.Hooks.SetAside. A plain or chunked
+// value among them that loses is no conflict, because the ring has had it.
+func (r *Replayer) AddInherited(ctx context.Context, from node.Store, arc ring.Arc) (added int, err error) {
+	return r.add(ctx, from, arc, true)
+}
+
+func (r *Replayer) add(ctx context.Context, from node.Store, arc ring.Arc, inherited bool) (added int, err error) {
 	if err := r.dropFailed(from, arc); err != nil {
 		return 0, err
 	}
 	number := r.begun.Add(1)
+	r.noteCopy(number, inherited)
 	defer func() {
 		if err != nil {
 			r.failed[arc] = number
@@ -115,6 +128,18 @@ func (r *Replayer) Add(ctx context.Context, from node.Store, arc ring.Arc) (adde
 		}
 		return entries, nil
 	})
+}
+
+// noteCopy updates the list of inherited copies before a new copy is written.
+func (r *Replayer) noteCopy(number uint32, inherited bool) {
+	var copies []uint32
+	if known := r.inherited.Load(); known != nil && r.archive.pending.size() > 0 {
+		copies = slices.Clone(*known)
+	}
+	if inherited {
+		copies = append(copies, number)
+	}
+	r.inherited.Store(&copies)
 }
 
 // dropFailed removes what a failed call of Add has copied, as far as the originals still exist. Otherwise the retries

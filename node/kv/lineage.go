@@ -15,6 +15,9 @@ type Lineage struct {
 	By ring.ID
 	// Since limits that knowledge. An ancestor up to this epoch may have been forced without a record.
 	Since uint64
+	// Inherits is a fingerprint of the lineage that the forced election has replaced, if the election has kept every
+	// write that a quorum acknowledged in that lineage. It is zero if that is not known.
+	Inherits uint64
 }
 
 // OrSince returns l, unless it is unknown. In that case, it returns all that is known of a result with the given epoch.

@@ -30,8 +30,9 @@ type Hooks struct {
 	// Elected reports a forced election. It must not block.
 	Elected func(Election)
 	// SetAside durably copies the server's records in a key range to a place where the ring does not use them. The
-	// originals stay until a call has succeeded. Calls do not overlap.
-	SetAside func(ctx context.Context, arc ring.Arc) error
+	// originals stay until a call has succeeded. Calls do not overlap. If inherited is true, the ring has continued with
+	// every one of those records that a quorum acknowledged; see kv.Lineage.Inherits.
+	SetAside func(ctx context.Context, arc ring.Arc, inherited bool) error
 	// Abandoning durably records the last replica set that the server knows of a history, before the server accepts that
 	// the forced election with the given epoch has abandoned it. Calls may repeat and overlap.
 	Abandoning func(epoch uint64, partners []Disk)

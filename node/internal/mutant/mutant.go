@@ -85,6 +85,10 @@ const (
 	EmptyCopyKept
 	// SurvivorsLast: with Config.WorkOffline, the candidate of a forced election stores its result before the old replicas.
 	SurvivorsLast
+	// AllInherited: every forced election claims to have kept all acknowledged writes.
+	AllInherited
+	// RivalInherited: that claim also covers the writes after another forced election.
+	RivalInherited
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.

@@ -18,7 +18,7 @@ var names = []string{
 	"purge-unelected", "synced-unrecorded", "synced-uninherited", "outdated-votes", "refill-unconfirmed",
 	"settled-alone",
 	"deadline-ignored", "snapshot-unpaused",
-	"offline-refusals-trusted", "empty-copy-kept", "survivors-last",
+	"offline-refusals-trusted", "empty-copy-kept", "survivors-last", "all-inherited", "rival-inherited",
 	"promise-ignored", "promise-forgotten", "group-forgotten", "same-after-loss", "one-majority", "old-not-told",
 	"unfinished-ignored", "newest-wins", "unfilled-count", "near-unfinished",
 	"strangers-silent", "fill-unpromised", "fetch-unpromised", "fetched-from-all", "gate-open",

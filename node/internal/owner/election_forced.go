@@ -106,7 +106,7 @@ func (e *Election) startEmpty(ctx context.Context, span *Span) error {
 	if mutant.ReopenStale.On() {
 		return nil
 	}
-	if err := o.replica.Retire(ctx, span.Arc, func(own kv.Promise) bool { return own.Promised == e.Ballot }); err != nil {
+	if err := o.replica.Retire(ctx, span.Arc, kv.Lineage{}, func(own kv.Promise) bool { return own.Promised == e.Ballot }); err != nil {
 		return err
 	}
 	return o.clear(ctx, span.Arc, e.Ballot)

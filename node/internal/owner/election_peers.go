@@ -68,7 +68,7 @@ func (e *Election) hasOlderCopy(span *Span, holdings []kv.Holding) bool {
 // is left of newer writes (mutant PartialDeleted).
 func (e *Election) retirePartial(ctx context.Context, span *Span) error {
 	chosen := e.olderCopy(span) // a former replica keeps its old ballot during a fill
-	return e.Node.owner.replica.Retire(ctx, span.Arc, func(own kv.Promise) bool {
+	return e.Node.owner.replica.Retire(ctx, span.Arc, kv.Lineage{}, func(own kv.Promise) bool {
 		return own.Promised == e.Ballot && own.Filled != chosen && !mutant.PartialDeleted.On()
 	})
 }

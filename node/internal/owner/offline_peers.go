@@ -56,12 +56,8 @@ func (e *Election) mayOutrankQuorum(span *Span) bool {
 // stores it. If the candidate stopped in between, that half could regain its quorum without knowing the result, which would
 // outrank it on the candidate's return (mutant SurvivorsLast).
 func (e *Election) fillSurvivors(ctx context.Context, reads replica.DamageGuard) error {
-	o := e.Node.owner
-	if !o.Config.WorkOffline || e.force != guarded || mutant.SurvivorsLast.On() {
-		return nil
-	}
 	for _, span := range e.Spans {
-		if !span.givesUp || len(span.newest.Group) >= o.Config.Replicas {
+		if !e.survivorsFirst(span) || mutant.SurvivorsLast.On() {
 			continue
 		}
 		for _, m := range span.group[1:] { // The first one is this server.
@@ -74,6 +70,29 @@ func (e *Election) fillSurvivors(ctx context.Context, reads replica.DamageGuard)
 		}
 	}
 	return nil
+}
+
+// survivorsFirst reports whether fillSurvivors applies to a span.
+func (e *Election) survivorsFirst(span *Span) bool {
+	o := e.Node.owner
+	return o.Config.WorkOffline && e.force == guarded && span.givesUp && len(span.newest.Group) < o.Config.Replicas
+}
+
+// inheritsAll reports whether a forced election continues with every write that a quorum has acknowledged. Dropped peers
+// keep their old copies, whose values would otherwise become conflicts wherever a key's History no longer lists them.
+//
+// In a set of two, that quorum was both replicas, so one that is in sync is enough (mutant AllInherited). It must also store
+// the result before any other server does, or the old set could acknowledge further writes.
+func (e *Election) inheritsAll(span *Span) bool {
+	set := &span.newest
+	inSync := func(v *Voter) bool {
+		h := span.usable(promised(v))
+		stays := kv.Has(set.Group, v.Member) && kv.Has(span.group, v.Member)
+		return stays && h != nil && h.Deed.Filled == set.Settled && !span.outdated(v)
+	}
+	bothAcknowledged := len(set.Group) == 2 && len(set.Before) == 0 && e.Node.owner.Config.WriteQuorum != 1
+	intact := !span.salvaged && len(span.damaged) == 0
+	return e.survivorsFirst(span) && bothAcknowledged && intact && slices.ContainsFunc(e.Voters, inSync) || mutant.AllInherited.On()
 }
 
 // keepsCopy reports whether a peer that is not in a replica set must keep its records to work offline. A set that is too

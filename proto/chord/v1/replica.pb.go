@@ -153,8 +153,10 @@ type Deed struct {
 	Forced           uint64 `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
 	ForcedKnownSince uint64 `protobuf:"varint,10,opt,name=forced_known_since,json=forcedKnownSince,proto3" json:"forced_known_since,omitempty"`
 	ForcedBy         []byte `protobuf:"bytes,11,opt,name=forced_by,json=forcedBy,proto3" json:"forced_by,omitempty"` // the owner in the ballot of that election; never set by older versions
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Identifies the history from which that election has inherited every write that a quorum acknowledged, or is 0.
+	ForcedInherits uint64 `protobuf:"fixed64,12,opt,name=forced_inherits,json=forcedInherits,proto3" json:"forced_inherits,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Deed) Reset() {
@@ -262,6 +264,13 @@ func (x *Deed) GetForcedBy() []byte {
 		return x.ForcedBy
 	}
 	return nil
+}
+
+func (x *Deed) GetForcedInherits() uint64 {
+	if x != nil {
+		return x.ForcedInherits
+	}
+	return 0
 }
 
 type GrantRequest struct {
@@ -1922,7 +1931,7 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06Member\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x14\n" +
 	"\x05birth\x18\x02 \x01(\x06R\x05birth\x12\x12\n" +
-	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xbf\x03\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xe8\x03\n" +
 	"\x04Deed\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12+\n" +
 	"\bpromised\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\bpromised\x12)\n" +
@@ -1935,7 +1944,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06forced\x18\t \x01(\x04R\x06forced\x12,\n" +
 	"\x12forced_known_since\x18\n" +
 	" \x01(\x04R\x10forcedKnownSince\x12\x1b\n" +
-	"\tforced_by\x18\v \x01(\fR\bforcedBy\"\xcf\x02\n" +
+	"\tforced_by\x18\v \x01(\fR\bforcedBy\x12'\n" +
+	"\x0fforced_inherits\x18\f \x01(\x06R\x0eforcedInherits\"\xcf\x02\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +

@@ -149,6 +149,12 @@ func (m *Deed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ForcedInherits != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ForcedInherits))
+		i--
+		dAtA[i] = 0x61
+	}
 	if len(m.ForcedBy) > 0 {
 		i -= len(m.ForcedBy)
 		copy(dAtA[i:], m.ForcedBy)
@@ -2050,6 +2056,9 @@ func (m *Deed) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.ForcedInherits != 0 {
+		n += 9
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3297,6 +3306,16 @@ func (m *Deed) UnmarshalVT(dAtA []byte) error {
 				m.ForcedBy = []byte{}
 			}
 			iNdEx = postIndex
+		case 12:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ForcedInherits", wireType)
+			}
+			m.ForcedInherits = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ForcedInherits = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

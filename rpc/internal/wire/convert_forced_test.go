@@ -10,7 +10,7 @@ import (
 
 func TestLineageRoundTrip(t *testing.T) {
 	for _, by := range []ring.ID{{}, {7}} {
-		sent := node.Promise{Settled: node.Ballot{Epoch: 5}, Lineage: node.Lineage{Forced: 4, By: by, Since: 2}}
+		sent := node.Promise{Settled: node.Ballot{Epoch: 5}, Lineage: node.Lineage{Forced: 4, By: by, Since: 2, Inherits: 3}}
 		got, err := PromiseFromProto("deed", PromiseToProto(&sent))
 		if err != nil || got.Lineage != sent.Lineage {
 			t.Errorf("got %+v, %v; want %+v", got.Lineage, err, sent.Lineage)
