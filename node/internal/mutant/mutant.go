@@ -85,10 +85,6 @@ const (
 	EmptyCopyKept
 	// SurvivorsLast: with Config.WorkOffline, the candidate of a forced election stores its result before the old replicas.
 	SurvivorsLast
-	// AllInherited: every forced election claims to have kept all acknowledged writes.
-	AllInherited
-	// RivalInherited: that claim also covers the writes after another forced election.
-	RivalInherited
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
@@ -327,6 +323,10 @@ const (
 	ReturnedOutranks
 	// CopySwept: with Config.WorkOffline, a peer of a small ring deletes its copy after it has been dropped.
 	CopySwept
+	// AllInherited: every forced election claims to have kept all acknowledged writes.
+	AllInherited
+	// RivalInherited: that claim also covers the writes after another forced election.
+	RivalInherited
 	// OfflineEarly: a peer works offline before Config.ForgetDead has passed.
 	OfflineEarly
 	// OfflineUnfilled: a peer that works offline reports a key outside its copy as missing.

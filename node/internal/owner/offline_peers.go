@@ -84,13 +84,13 @@ func (e *Election) survivorsFirst(span *Span) bool {
 // In a set of two, that quorum was both replicas, so one that is in sync is enough (mutant AllInherited). It must also store
 // the result before any other server does, or the old set could acknowledge further writes.
 func (e *Election) inheritsAll(span *Span) bool {
-	set := &span.newest
+	o, set := e.Node.owner, &span.newest
 	inSync := func(v *Voter) bool {
 		h := span.usable(promised(v))
 		stays := kv.Has(set.Group, v.Member) && kv.Has(span.group, v.Member)
 		return stays && h != nil && h.Deed.Filled == set.Settled && !span.outdated(v)
 	}
-	bothAcknowledged := len(set.Group) == 2 && len(set.Before) == 0 && e.Node.owner.Config.WriteQuorum != 1
+	bothAcknowledged := len(set.Group) == 2 && len(set.Before) == 0 && o.Need(kv.LevelQuorum, o.Config.WriteQuorum, 2) == 2
 	intact := !span.salvaged && len(span.damaged) == 0
 	return e.survivorsFirst(span) && bothAcknowledged && intact && slices.ContainsFunc(e.Voters, inSync) || mutant.AllInherited.On()
 }
