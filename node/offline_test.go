@@ -33,8 +33,11 @@ type laptop struct {
 
 	refuseBlocks atomic.Bool
 	frozenCopy   atomic.Pointer[node.Record] // what the copy returns instead of its own record
+	lateProbes   atomic.Bool                 // the probes for a quorum time out
+	partlyClosed atomic.Bool                 // the peer works offline, as if some other keys had no quorum
 
-	inspections int // calls of forced.Ring.Inspect
+	inspections int    // calls of forced.Ring.Inspect
+	beforeRing  func() // if set, it runs before the ring executes a client's operation
 }
 
 // blockRefuser is a ring that may have no quorum for blocks.
@@ -47,6 +50,9 @@ func (r blockRefuser) DoBatch(ctx context.Context, ops []node.Op) []node.Answer 
 	if r.l.refuseBlocks.Load() && len(ops) > 0 && keyspace.KindOf(ops[0].Key) == keyspace.Block {
 		return slices.Repeat([]node.Answer{{Err: node.ErrConsistency}}, len(ops))
 	}
+	if r.l.lateProbes.Load() && len(ops) > 0 && ops[0].Peek {
+		return slices.Repeat([]node.Answer{{Err: context.DeadlineExceeded}}, len(ops))
+	}
 	return r.Ring.DoBatch(ctx, ops)
 }
 
@@ -55,6 +61,8 @@ type slowCopy struct {
 	forced.Copy
 	l *laptop
 }
+
+func (c slowCopy) Offline() bool { return c.l.partlyClosed.Load() || c.Copy.Offline() }
 
 func (c slowCopy) Read(at ring.ID, key []byte) (node.Record, error) {
 	if frozen := c.l.frozenCopy.Load(); frozen != nil {
@@ -72,7 +80,13 @@ func (c *cluster) laptopOn(p *process, archive *setaside.Archive) *laptop {
 	l := &laptop{c: c, archive: archive}
 	replayer := setaside.NewReplayer(archive, setaside.Server{Ring: blockRefuser{replaysOf(p), l}, Runtime: p.clock, Ready: p.Ready, Placement: p.Placement})
 	l.Offline = setaside.NewOffline(replayer, setaside.Peer{
-		Copy: slowCopy{p.Internal(contract.InModule{}).Copy(), l}, Do: p.Do, Report: func(setaside.Report) {},
+		Copy: slowCopy{p.Internal(contract.InModule{}).Copy(), l}, Report: func(setaside.Report) {},
+		Do: func(ctx context.Context, op node.Op) (node.Result, error) {
+			if l.beforeRing != nil {
+				l.beforeRing()
+			}
+			return p.Do(ctx, op)
+		},
 		Overwritten: func(_, manifest []byte) { l.freed = append(l.freed, string(manifest)) },
 	})
 	return l

@@ -85,7 +85,7 @@ func (c *returnedCheck) applying(h *Host, records []node.Record) {
 }
 
 // wroteOffline records an offline write. It overwrites the newest record that the peer has: its previous offline write, the
-// record in its replica, or one that it is replaying.
+// record in its replica, one that it is replaying, or one that the ring has shown to its clients.
 func (c *returnedCheck) wroteOffline(h *Host, record *node.Record, newest node.Version) {
 	if stored, _ := h.Store().VersionAt(record.Place, record.Key); stored.Newer(newest) { // a store in memory never fails
 		newest = stored
@@ -94,6 +94,9 @@ func (c *returnedCheck) wroteOffline(h *Host, record *node.Record, newest node.V
 	k.given, k.overwritten = append(k.given, node.Note{Version: record.Version}), append(k.overwritten, newest)
 	if aside, _ := h.traits.archive.Get(record.Place, record.Key); aside.Version.Newer(newest) && h.traits.replayer.Status().Replaying > 0 {
 		k.overwritten = append(k.overwritten, aside.Version)
+	}
+	if shown := h.traits.shown[string(record.Key)]; shown.Newer(newest) && record.Version.Newer(shown) {
+		k.overwritten = append(k.overwritten, shown)
 	}
 }
 

@@ -65,6 +65,8 @@ type traits struct {
 	offline  *setaside.Offline  // of the latest process
 	partners forced.Partners    // a part of the disk
 
+	shown map[string]node.Version // by key, the newest version that the ring has shown to offline
+
 	held    []event   // while the process is paused
 	visits  []*visit  // of the harness
 	seeds   []string  // addresses given to the last Join

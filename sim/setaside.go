@@ -48,11 +48,19 @@ func (h *Host) installForcedHooks(p *node.Process) {
 			}
 		}
 		hooks.Abandoning = func(epoch uint64, partners []forced.Disk) { t.partners = t.partners.With(epoch, partners...) }
+		shown := make(map[string]node.Version)
+		do := func(ctx context.Context, op node.Op) (node.Result, error) {
+			r, err := p.Do(ctx, op)
+			if err == nil && r.Version.Newer(shown[string(op.Key)]) {
+				shown[string(op.Key)] = r.Version
+			}
+			return r, err
+		}
 		offline := setaside.NewOffline(replayer, setaside.Peer{
-			Copy: server.Copy(), Do: p.Do, Report: func(setaside.Report) {},
+			Copy: server.Copy(), Do: do, Report: func(setaside.Report) {},
 			Overwritten: func(_, _ []byte) {}, // no workload writes chunked values
 		})
-		t.replayer, t.offline = replayer, offline
+		t.replayer, t.offline, t.shown = replayer, offline, shown
 		h.Go(func() { replayer.Run(context.Background()) })
 		h.Go(func() { offline.Run(context.Background()) })
 		if o.lossesCleared != nil {

@@ -54,6 +54,8 @@ type ledgerWrite struct {
 	// A replay may have changed the key between the client's read and this plain write, which then overwrote a value
 	// that the client never saw.
 	racing bool
+	// The write was offline and took no round trip, so such a race is far less likely.
+	immediate bool
 }
 
 func (w *ledgerWrite) String() string {
@@ -140,11 +142,9 @@ func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string
 	if l.atHome != nil && !l.atHome(peer) {
 		w.peer += " through another peer"
 	}
-	// An offline write takes no round trip, unless its peer has first waited for the ring.
-	immediate := r.Offline && time.Since(w.began) < 40*time.Millisecond
-	replaying := w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
-	w.racing = !immediate && replaying
-	if replaying && r.Offline { // A peer has yet to regain its quorum, so its replay is still to come.
+	w.immediate = r.Offline && time.Since(w.began) < 40*time.Millisecond
+	w.racing = w.began.Sub(time.Unix(0, l.lastReturn.Load())) < replayPeriod
+	if w.racing && r.Offline { // A peer has yet to regain its quorum, so its replay is still to come.
 		l.expectReplay()
 	}
 	previous := k.lastAcked("")
@@ -245,13 +245,15 @@ func (l *ledger) conflictsIn(export string) map[string][]string {
 // records that they have set aside. If exact is false, those may include values that were simply overwritten.
 func (l *ledger) audit(peers map[string]doFunc, export string, exact bool) {
 	conflicts, keys := l.conflictsIn(export), slices.Concat(l.plain, l.chunked)
-	var acked, offline, reported, raced atomic.Int64
+	var acked, offline, reported, raced, racedOffline atomic.Int64
 	var auditors sync.WaitGroup
 	for part := range slices.Chunk(keys, len(keys)/250+1) {
 		auditors.Go(func() {
 			for _, k := range part {
 				served := l.auditServed(k, peers)
-				raced.Add(l.auditLosers(k, served, conflicts[k.name]))
+				slow, immediate := l.auditLosers(k, served, conflicts[k.name])
+				raced.Add(slow + immediate)
+				racedOffline.Add(immediate)
 				l.auditConflicts(k, served, conflicts[k.name], exact)
 				reported.Add(int64(len(conflicts[k.name])))
 				for _, w := range k.writes {
@@ -269,6 +271,10 @@ func (l *ledger) audit(peers map[string]doFunc, export string, exact bool) {
 	// The ledger cannot tell such a race from a lost conflict, but a race needs a replay within one round trip.
 	if raced.Load() > 10+reported.Load()/25 {
 		l.t.Errorf("%d values are neither served nor exported, which is too many for races with their replay", raced.Load())
+	}
+	// A refill can also reach a peer's copy between an offline read and the write, which are about a millisecond apart.
+	if racedOffline.Load() > 2 {
+		l.t.Errorf("%d values were overwritten offline by clients that had not read them", racedOffline.Load())
 	}
 	l.t.Logf("so far, %d writes were acknowledged, %d of them offline; %d values are conflicts, and %d were overwritten just after their replay",
 		acked.Load(), offline.Load(), reported.Load(), raced.Load())
@@ -289,21 +295,24 @@ func (l *ledger) auditServed(k *ledgerKey, peers map[string]doFunc) (served *led
 }
 
 // auditLosers checks that each acknowledged value is served, is a conflict, or was overwritten by a client that had read
-// it. It returns the number of values that only ledgerWrite.racing excuses.
-func (l *ledger) auditLosers(k *ledgerKey, served *ledgerWrite, conflicts []string) (raced int64) {
+// it. It returns the number of values that only ledgerWrite.racing excuses, by the kind of the racing write.
+func (l *ledger) auditLosers(k *ledgerKey, served *ledgerWrite, conflicts []string) (slow, immediate int64) {
 	for i, w := range k.writes {
 		overwrote := func(later *ledgerWrite) bool { return later.saw == w }
 		mayHave := func(later *ledgerWrite) bool { return later.racing && !later.saw.includes(w) }
 		switch {
 		case !w.acked, w.value == "", w == served, slices.Contains(conflicts, w.value):
 		case slices.ContainsFunc(k.writes[i+1:], overwrote):
+		case slices.ContainsFunc(k.writes[i+1:], func(later *ledgerWrite) bool { return mayHave(later) && !later.immediate }):
+			slow++
 		case slices.ContainsFunc(k.writes[i+1:], mayHave):
-			raced++
+			l.t.Logf("%s: %v was overwritten offline by a client that had not read it", k.name, w)
+			immediate++
 		default:
 			l.complain(k, "%v is neither served, overwritten nor exported as a conflict", w)
 		}
 	}
-	return raced
+	return slow, immediate
 }
 
 // auditConflicts checks that each conflict has lost against a write whose client did not know of it.

@@ -60,4 +60,6 @@ const (
 	uploadDivided
 	// overwrittenBlocksKept: the blocks of an overwritten chunked value stay as conflicts.
 	overwrittenBlocksKept
+	// answerForgotten: a peer serves its copy offline although the ring has shown a newer value to its clients.
+	answerForgotten
 )

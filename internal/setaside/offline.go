@@ -43,6 +43,7 @@ type Offline struct {
 	Peer
 	replayer *Replayer
 	writes   *lazyStore
+	answers  answers
 
 	blocks atomic.Uint64          // counts the offline writes of blocks
 	last   atomic.Pointer[Report] // of the last background replay, or nil
@@ -73,8 +74,9 @@ func (o *Offline) Status() OfflineStatus {
 	return s
 }
 
-// Idle reports whether Do would only call Peer.Do. It is cheap.
-func (o *Offline) Idle() bool { return o.writes.size() == 0 && !o.Copy.Offline() }
+// Idle reports whether Do would only call Peer.Do. It is cheap. A peer that may soon work offline is not idle, because it
+// must see the ring's last answers; see offline_answers.go.
+func (o *Offline) Idle() bool { return o.writes.size() == 0 && !o.Copy.AtRisk() && !o.Copy.Offline() }
 
 // Do is like node.Process.Do, but the peer itself serves gets and plain writes while their keys have no quorum. It then
 // sets node.Result.Offline.
@@ -92,9 +94,10 @@ func (o *Offline) Do(ctx context.Context, op node.Op) (node.Result, error) {
 			return r, err
 		}
 	}
-	unreplayed := o.replayFor(ctx, at, &op)
+	waiting := o.waiting(at, op.Key)
+	unreplayed := o.replayFor(ctx, &op, waiting)
 	if unreplayed == nil {
-		return o.Peer.Do(ctx, op)
+		return o.doInRing(ctx, at, &op, waiting.Version)
 	}
 	// The key stays with this peer until its write has been replayed.
 	r, err := o.serve(ctx, at, &op)
@@ -142,8 +145,7 @@ var errChunked = errors.New("it is a chunked value, whose blocks go first")
 
 // replayFor replays the offline writes that an operation must see (mutant offlineBypassed). A transaction or a program
 // can touch any key of its hash tag. Chunked values are left to the background replay.
-func (o *Offline) replayFor(ctx context.Context, at ring.ID, op *node.Op) error {
-	waiting := o.waiting(at, op.Key)
+func (o *Offline) replayFor(ctx context.Context, op *node.Op, waiting node.Record) error {
 	tag, tagged := o.replayer.server.Placement().TagArc(op.Key)
 	kind := keyspace.KindOf(op.Key)
 	awaitsUpload := kind == keyspace.User || kind == keyspace.Block && op.Kind == node.OpDelete

@@ -24,7 +24,7 @@ var samples = bytes.Split([]byte("0123456789abcdef"), nil)
 // Run replays the offline writes whenever their keys have a quorum, until ctx ends.
 func (o *Offline) Run(ctx context.Context) {
 	r := o.replayer
-	var pause, waited time.Duration
+	var pause, waited, withQuorum time.Duration
 	wasOffline := false
 	for {
 		if err := r.server.Runtime.Sleep(ctx, poll); err != nil {
@@ -37,6 +37,12 @@ func (o *Offline) Run(ctx context.Context) {
 			o.last.Store(nil)
 		}
 		wasOffline = offline
+		withQuorum += poll
+		if offline || o.Copy.AtRisk() {
+			withQuorum = 0
+		} else if withQuorum >= answersStay {
+			o.answers.clear()
+		}
 		if o.writes.size() == 0 || waited < pause {
 			continue
 		}

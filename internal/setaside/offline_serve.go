@@ -96,6 +96,9 @@ func (o *Offline) newest(at ring.ID, key []byte) (newest, own node.Record, err e
 		return newest, own, err
 	}
 	newest, err = o.copied(at, key)
+	if shown := o.answers.get(key); err == nil && shown.Version.Newer(newest.Version) && shown.Version.Newer(own.Version) {
+		return shown.Record, own, nil
+	}
 	if own.Version.Newer(newest.Version) && !offlineUnread.on() {
 		return own, own, nil
 	}
@@ -151,8 +154,10 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		}
 		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
 		next.History = historyAfter(&latest, latest.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
-		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped).
-		lost := o.newPass(ctx).conflicts(&own, &latest) && !offlineLoserDropped.on()
+		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped). If that
+		// write has been replayed, it is a conflict already or has been overwritten, which an answer cannot show.
+		replayed := own.Version == o.answers.get(op.Key).replayed
+		lost := !replayed && o.newPass(ctx).conflicts(&own, &latest) && !offlineLoserDropped.on()
 		if lost {
 			if err := o.replayer.archive.conflicts.put(entry{Record: own}); err != nil {
 				return node.Result{}, err

@@ -14,6 +14,9 @@ type Copy interface {
 	// Offline reports whether the peer has kv.Config.WorkOffline, and has lacked a quorum for some of its keys for
 	// kv.Config.ForgetDead. That includes a former member that has not found its ring since its start.
 	Offline() bool
+	// AtRisk reports whether the peer has kv.Config.WorkOffline, is a member of its ring, and is still trying to win
+	// some of its keys. A member works offline only after such a period.
+	AtRisk() bool
 	// Missing returns the sorted addresses of the replicas whose absence leaves the peer without a quorum.
 	Missing() []string
 	// LacksQuorum reports whether the peer is a replica at a ring position, and half or more of the replicas there are

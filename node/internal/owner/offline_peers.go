@@ -109,6 +109,11 @@ func (o *Owner) servesEmpty(own *kv.Promise) bool {
 	return o.Config.WorkOffline && !own.Filled.IsZero() && !mutant.EmptyCopyKept.On()
 }
 
+// LacksKeys reports whether a virtual node of this server is still trying to win some of its keys.
+func (o *Owner) LacksKeys() bool {
+	return slices.ContainsFunc(o.Nodes, func(n *Node) bool { return n.attempt.Load() != nil })
+}
+
 // LongWithoutQuorum reports whether some keys of this server's virtual nodes have had no quorum for Config.ForgetDead.
 func (o *Owner) LongWithoutQuorum() bool {
 	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {

@@ -28,6 +28,8 @@ func (c localCopy) Offline() bool {
 	return c.owner.LongWithoutQuorum()
 }
 
+func (c localCopy) AtRisk() bool { return c.Config.WorkOffline && c.Ready() && c.owner.LacksKeys() }
+
 func (c localCopy) Missing() (addrs []string) {
 	var missing []kv.Member
 	for _, n := range c.owner.Nodes {
@@ -56,7 +58,8 @@ func (c localCopy) Check(op *kv.Op) (ring.ID, error) {
 	if err := c.validate(op); err != nil {
 		return ring.ID{}, err
 	}
-	if err := c.checkRecordSize(&kv.Record{Key: op.Key, Value: op.Value}, new(kv.Record)); err != nil && op.Kind == kv.OpPut {
+	// The ring may have applied a retried write, which must then get its result.
+	if err := c.checkRecordSize(&kv.Record{Key: op.Key, Value: op.Value}, new(kv.Record)); err != nil && op.Kind == kv.OpPut && !op.Retry {
 		return ring.ID{}, err
 	}
 	return c.PlaceOf(op.Key)
