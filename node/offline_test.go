@@ -37,6 +37,7 @@ type laptop struct {
 	partlyClosed atomic.Bool                 // the peer works offline, as if some other keys had no quorum
 
 	inspections int    // calls of forced.Ring.Inspect
+	fetches     int    // those of them that ask for values
 	beforeRing  func() // if set, it runs before the ring executes a client's operation
 }
 
@@ -188,6 +189,9 @@ func (s split) reconnect() {
 
 func (r blockRefuser) Inspect(ctx context.Context, keys [][]byte, bare bool) []forced.Inspected {
 	r.l.inspections++
+	if !bare {
+		r.l.fetches++
+	}
 	return r.Ring.Inspect(ctx, keys, bare)
 }
 
@@ -205,8 +209,9 @@ func TestConflictsAreFetchedTogether(t *testing.T) {
 		}
 		s.reconnect()
 		s.wantReplayed(conflicts...)
-		if s.inspections > 1+3 {
-			s.t.Errorf("the replay has taken %d inspections, want one for the versions and three for the values", s.inspections)
+		// A second pass asks for the versions again if the other two replicas were faster than the peer's own.
+		if s.fetches != 3 || s.inspections > 2+3 {
+			s.t.Errorf("the replay has taken %d inspections, %d of them for values; want up to 5, and 3", s.inspections, s.fetches)
 		}
 	})
 }
