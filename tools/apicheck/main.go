@@ -1,13 +1,14 @@
 // Command apicheck compares the Go API of the working tree with that of each release, using apidiff. It prints the
 // incompatible changes, and exits with 1 if there are any:
 //
-//	go -C tools run ./apicheck
+//	go -C tools run ./apicheck [-latest]
 //
 // It finds changes that the tests of internal/released cannot see, such as a struct that is no longer comparable.
 package main
 
 import (
 	_ "embed"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -29,6 +30,7 @@ type release struct {
 	typesMoved bool
 }
 
+// releases lists the oldest first.
 var releases = []release{
 	{"133ab21", true},
 	{"8c8b22b", true},
@@ -46,13 +48,19 @@ var known string
 const root = ".."
 
 func main() {
+	latest := flag.Bool("latest", false, "compare only with the latest release, because each release has to be compiled")
+	flag.Parse()
 	log.SetFlags(0)
+	selected := releases
+	if *latest {
+		selected = releases[len(releases)-1:]
+	}
 	current, err := load(root)
 	if err != nil {
 		log.Fatal(err)
 	}
 	failed := false
-	for _, r := range releases {
+	for _, r := range selected {
 		released, err := loadCommit(r.commit)
 		if err != nil {
 			log.Fatalf("%s: %v", r.commit, err)
