@@ -115,6 +115,12 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 		{"leftovers", `hold 1m 'sleep 999 & echo'; ended; code wait $!`, "code 0\n"},
 		{"lock deleted", `hold 5s "$tree"; chord del -q "$PWD"; ended; code wait $!`, "code 1\n"},
 		{"chord killed", `hold 1h "$tree"; kill -KILL $!; ended; code wait $!`, "code 137\n"},
+		{"chord killed by name", `hold 1h "$tree"; killed=
+			for p in $(grep -ls "^PPid:.$!$" /proc/[0-9]*/status | cut -d/ -f3) $!; do
+				read -rd '' name </proc/$p/cmdline
+				case $name$(</proc/$p/comm) in *chord*) killed="$killed $p" ;; esac
+			done
+			kill -KILL $killed; ended; code wait $!`, "code 137\n"},
 		{"chord paused", `hold 4s "exec flock file sh -c '$tree'"; kill -STOP $!
 			code chord lock "$PWD" -- flock -n file true; kill -CONT $!; code wait $!`, "code 0\ncode 1\n"},
 	} {

@@ -9,13 +9,18 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
 )
 
-// guardArgument makes this program a guard.
-const guardArgument = "__guard"
+const (
+	// guardArgument makes this program a guard.
+	guardArgument = "__guard"
+	// guardName differs from this program's name, so that "killall -9 chord" leaves the guard to kill the job.
+	guardName = "lock-guard"
+)
 
 // guard is a process that kills the job when its input ends, or when the last deadline that it has read passes.
 type guard struct {
@@ -29,7 +34,10 @@ func startGuard() (*guard, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{cmd: exec.Command(self, guardArgument)}
+	if runtime.GOOS == "linux" { // it names a process after the executed file, whatever the arguments say
+		self = "/proc/self/exe"
+	}
+	g := &guard{cmd: &exec.Cmd{Path: self, Args: []string{guardName, guardArgument}}}
 	g.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // it must survive a signal to this program's group
 	if g.input, err = g.cmd.StdinPipe(); err != nil {
 		return nil, err
